@@ -23,10 +23,11 @@ _VALUE: Final = frozenset(
     }
 )
 _INTEGRITY: Final = frozenset({"Integrity constraint violation", "WITH CHECK OPTION violation"})
+_NOT_CONNECTED: Final = "Client unable to establish connection"
 _GONE: Final = frozenset(
     {
         "Disconnect error",
-        "Client unable to establish connection",
+        _NOT_CONNECTED,
         "Connection not open",
         "Server rejected the connection",
         "Connection failure during transaction",
@@ -81,7 +82,8 @@ def sort(found: Exception, *, committing: bool) -> StepError:
         return error(told, "locked", sent=committing)
     if name == "Invalid authorization specification" or _any(_LOGIN, told):
         return _permanent(told, "credential")
-    if name in _GONE and _any(_CERTIFICATE, told):
+    # TLS that fails later is a connection that broke: a commit may have got through.
+    if name == _NOT_CONNECTED and _any(_CERTIFICATE, told):
         return _permanent(told, "certificate")
     if name in _INTEGRITY:
         return StepError(told, error_class=ErrorClass.DATA, error_code="integrity")

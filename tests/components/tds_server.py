@@ -68,11 +68,14 @@ def _meet(client: socket.socket, files: Files, heard: Heard) -> None:
             _write(client, _PRELOGIN, answer)
         if not is_done:
             came.write(_read(client))
-    while not heard.logins or not heard.logins[-1]:
+    # A refusal that came before the login could be read with the end of the handshake, as its part.
+    login = b""
+    while not login:
         try:
-            heard.logins.append(tls.read(65536))
+            login = tls.read(65536)
         except ssl.SSLWantReadError:
             came.write(client.recv(65536) or _end())
+    heard.logins.append(login)
     told = struct.pack("<iBBH", 18456, 1, 14, len(_TEXT)) + _TEXT.encode("utf-16le") + bytes(6)
     error = b"\xaa" + struct.pack("<H", len(told)) + told
     tls.write(_packet(_RESPONSE, error + b"\xfd" + struct.pack("<HHQ", 2, 0, 0)))

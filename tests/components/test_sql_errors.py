@@ -49,6 +49,8 @@ SQL_SERVER = {
     ("Syntax error or access violation", "The log for 'd' is full"): (DEFINITE, "unavailable"),
     ("Invalid authorization specification", "Login failed for 'u'"): (PERMANENT, "credential"),
     ("Communication link failure", "TCP Provider"): (DEFINITE, "unreachable"),
+    ("Communication link failure", "SSL Provider: 0x80090308"): (DEFINITE, "unreachable"),
+    ("Client unable to establish connection", "SSL Provider"): (PERMANENT, "certificate"),
     ("Connection operation failed", "Failed to load the driver."): (PERMANENT, "missing_library"),
     ("General error", "Transaction count after EXECUTE"): (PERMANENT, "committed_itself"),
 }

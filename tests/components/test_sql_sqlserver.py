@@ -185,6 +185,7 @@ async def test_the_driver_itself_meets_tls_and_a_refused_login(
         assert await refused("require") == "credential"
         monkeypatch.setenv("SSL_CERT_FILE", str(files.ca))
         assert await refused("verify") == "credential"
+        assert len(heard.logins) == 2, "each was heard before it was refused"
 
 
 def test_an_authority_of_its_own_is_refused_openly() -> None:
