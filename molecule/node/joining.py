@@ -38,9 +38,10 @@ class Joining:
     ) -> None:
         self.is_wanted = is_wanted
         """False on a node that was there from the beginning."""
+        self.birth = birth
+        """Of its data folder."""
         self._addresses = addresses
         self._clients = clients
-        self._birth = birth
         self._address = address
         self._told = ""
 
@@ -48,7 +49,7 @@ class Joining:
         """Ask until the leader among them has answered."""
         for member in self._addresses.voters:
             try:
-                await self._clients.join(member, birth=self._birth, address=self._address)
+                await self._clients.join(member, birth=self.birth, address=self._address)
             except NoLeader:
                 continue
             except MoleculeError as error:

@@ -49,6 +49,11 @@ class Group(Protocol):
         """Who takes part, as in force here."""
         ...
 
+    @property
+    def is_change_committed(self) -> bool:
+        """Whether that configuration is known to be committed."""
+        ...
+
     def learners(self) -> tuple[LearnerProgress, ...]:
         """How far each learner is."""
         ...
@@ -144,7 +149,7 @@ class Membership:
 
     async def run(self, joining: Joining) -> None:
         """Promote learners while this node leads, for ever; first get this node itself in."""
-        while joining.is_wanted and not self._group.is_formed:
+        while joining.is_wanted and not self._is_in(joining.birth):
             await joining.once()
             await asyncio.sleep(_ROUND_S)
         while True:
@@ -155,6 +160,15 @@ class Membership:
             for learner in self._group.learners():
                 if learner.answers_in_time and not learner.needs_snapshot:
                     await self._promote_if_complete(learner.node)
+
+    def _is_in(self, birth: str) -> bool:
+        """For good: the entry by which a leader took this node in may be lost with that leader."""
+        group = self._group
+        known = group.configuration.member(self._me)
+        if not group.is_formed or known is None or known.birth not in ("", birth):
+            return False
+        # Nobody is promoted before the entry is committed that made a learner of it.
+        return group.is_change_committed or group.configuration.is_voter(self._me)
 
     async def _promote_if_complete(self, node: str) -> None:
         try:

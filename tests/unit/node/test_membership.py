@@ -33,6 +33,7 @@ class Group:
     def __init__(self) -> None:
         self.is_leader = True
         self.is_formed = True
+        self.is_change_committed = True
         self.applied_index = 7
         self.configuration = Configuration(VOTERS)
         self.progress: tuple[LearnerProgress, ...] = ()
@@ -203,6 +204,33 @@ async def test_a_newcomer_asks_on_until_the_leader_answers(parts: Parts) -> None
     clients.answers = [LearnerBehind("one moment"), LearnerBehind("one moment")]
     await newcomer.once()
     assert newcomer.reason == "one moment"
+
+
+@pytest.mark.parametrize(
+    ("known", "is_committed", "asks"),
+    [
+        (Configuration(), True, True),
+        (Configuration(VOTERS[1:], VOTERS[:1]), False, True),
+        (Configuration((Member("n1", "a:1", "an earlier folder"), VOTERS[1])), True, True),
+        (Configuration(VOTERS[1:], VOTERS[:1]), True, False),
+        (Configuration(VOTERS), False, False),
+    ],
+    ids=["told alone", "not committed", "its namesake", "learner", "voter"],
+)
+async def test_a_newcomer_asks_on_while_its_entry_can_be_lost_with_a_leader(
+    parts: Parts, known: Configuration, is_committed: bool, asks: bool
+) -> None:
+    clients = Clients()
+    parts.group.configuration, parts.group.is_change_committed = known, is_committed
+    newcomer = Joining(
+        is_wanted=True, addresses=parts.addresses, clients=clients, birth="b1", address="a:1"
+    )
+
+    running = asyncio.create_task(parts.membership.run(newcomer))
+    await asyncio.sleep(0)
+    running.cancel()
+
+    assert bool(clients.asked) is asks
 
 
 def test_members_are_found_again_by_a_process_that_reads_no_log(tmp_path: Path) -> None:
