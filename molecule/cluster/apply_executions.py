@@ -26,6 +26,7 @@ from molecule.cluster import (
     tokens,
     transitions,
     undoing,
+    unheard,
 )
 from molecule.cluster.apply_deployments import actor_text
 from molecule.cluster.bounds import duration
@@ -176,6 +177,8 @@ def end_attempt(state: ClusterState, command: wire.EndAttempt, changes: Changes)
     changes.touch(execution)
     answers.keep(state, execution, command, changes)
     execution.token_ended = execution.token
+    if command.state != _S.WAITING:
+        unheard.note(state, execution)
     progress_of(execution).documents_failed += command.documents_failed
     records.tell_steps(state, execution, command.steps, changes)
     records.keep_dead_letters(state, execution, command.dead_letters, changes)

@@ -14,6 +14,7 @@ from molecule.cluster import (
     parts,
     tokens,
     transitions,
+    unheard,
 )
 from molecule.cluster.changes import Changes
 from molecule.cluster.execution import NO_GROUP, Answer, Awaited, Execution, progress_of
@@ -75,6 +76,7 @@ def wait_for_rest(state: ClusterState, execution: Execution, changes: Changes) -
     awaited = tuple(Awaited(name) for name in ends)
     reason = WaitReason.DISPATCHED.value
     transitions.wait(state, execution, changes, until_ms=0, reason=reason, awaited=awaited)
+    unheard.note(state, execution)
 
 
 def _part(

@@ -199,6 +199,8 @@ class Progress:
     """The connection whose gate it waits at, or was let through and has not called yet."""
     assume: str = ""
     """What a person said of `once` effects that it may have had before a restore."""
+    is_unheard: bool = False
+    """A holder may have sent what no checkpoint tells; see `unheard.py`."""
     parts_begun: int = 0
     parts_open: tuple[int, ...] = ()
     """Numbers of its parts that go on; see `parts.py`."""

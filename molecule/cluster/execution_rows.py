@@ -106,6 +106,7 @@ def _progress_row(progress: Progress) -> state_pb2.ProgressRow:
         ],
         compared=baseline_rows.compared_rows(progress.compared),
         assume=progress.assume,
+        is_unheard=progress.is_unheard,
         parts_begun=progress.parts_begun,
         parts_open=progress.parts_open,
     )
@@ -250,6 +251,7 @@ def _progress(row: state_pb2.ProgressRow) -> Progress:
         items={one.serial: one.queue for one in row.items},
         compared=baseline_rows.compared(row.compared),
         assume=row.assume,
+        is_unheard=row.is_unheard,
         parts_begun=row.parts_begun,
         parts_open=tuple(row.parts_open),
     )

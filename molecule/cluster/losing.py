@@ -7,7 +7,7 @@ as FAILED here while nobody knows what became of a `once` effect of it.
 from dataclasses import asdict, replace
 from typing import Final
 
-from molecule.cluster import holding, queues, transitions
+from molecule.cluster import holding, queues, transitions, unheard
 from molecule.cluster.changes import Changes
 from molecule.cluster.execution import Death, Execution, progress_of
 from molecule.cluster.state import ClusterState
@@ -34,6 +34,7 @@ def lose(
     """
     changes.touch(execution)
     state.totals["moved"] += 1
+    unheard.note(state, execution)
     version = queues.version_of(state, execution)
     progress = progress_of(execution)
     if charge is not None and _is_budget_spent(execution, charge, budget=version.crash_budget):

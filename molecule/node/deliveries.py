@@ -7,12 +7,12 @@ with each heartbeat closes every gap that a lost delivery leaves.
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final, Protocol
 
-from molecule.cluster import parts, queues
+from molecule.cluster import parts, queues, unheard
 from molecule.cluster.concurrency import Straggler
 from molecule.cluster.documents import signal_slot
 from molecule.cluster.execution import Execution, Intent, Signal
 from molecule.cluster.state import ClusterState, Node, TriggerAssignment
-from molecule.model import dispatches, reasons
+from molecule.model import dispatches
 from molecule.model.ids import ExecutionId, ProcessName
 from molecule.storage.rows import PayloadRow
 from molecule.wire.v1 import commands_pb2 as c
@@ -20,11 +20,6 @@ from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
 
 _RESULT: Final = "result"
-_UNHEARD: Final = reasons.OWNER_LOST | {
-    *("node_returned", "hold_over", "released"),
-    *("drained", "handed_back", "cancelled"),  # perhaps in the middle of a request
-}
-"""What the last owner sent behind its last checkpoint is not known."""
 
 PayloadName = tuple[str, str]
 """Execution and slot."""
@@ -78,8 +73,7 @@ def run_message(
         cancelled=execution.is_cancelled,
         credentials_version=state.credentials_version,
         trace=execution.trace,
-        # A doubt is waited for, and then that is the reason. Its intent is still there.
-        may_repeat=execution.reason in _UNHEARD or bool(execution.intents),
+        may_repeat=unheard.may_repeat(state, execution),
     )
     given = found.get((execution.id, "input"))
     if given is not None:

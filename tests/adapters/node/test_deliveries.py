@@ -73,9 +73,7 @@ async def test_delivery_tells_the_effects_that_nobody_confirmed(node: OneNode) -
         request=c.DocumentRef(digest="ab" * 32, size_bytes=9),
     )
     await node.say(record_intents=c.RecordIntents(execution="e1", token=token, intents=[intent]))
-    run = await message(node)
-    (known,) = run.open_intents
-    assert run.may_repeat
+    (known,) = (await message(node)).open_intents
     assert (known.intent.effect_key, known.token) == ("k", token)
     assert known.intent.request == intent.request
 
