@@ -7,6 +7,7 @@ from molecule.cluster.outcome import Applied
 from molecule.node import deliveries
 from molecule.wire.v1 import commands_pb2 as c
 from tests.fakes.dispatching import Keeping
+from tests.unit.cluster import test_generations as generations
 from tests.unit.cluster.test_parts import begin, held
 
 
@@ -83,3 +84,18 @@ def test_a_holder_that_broke_down_with_a_doubt_may_have_sent_more_than_it_kept()
     answer = c.Answer(effect_key="k", answer="done")
     replica.say(resolve_effects=c.ResolveEffects(execution="e1", answers=[answer]))
     assert may_repeat(replica)
+
+
+@pytest.mark.parametrize(("name", "told"), [("e1", True), ("e2", False)])
+def test_parts_of_what_was_restored_may_repeat_those_that_nobody_knows_any_more(
+    name: str, *, told: bool
+) -> None:
+    replica = Keeping()
+    replica.submit("e1")
+    generations.begin(replica)
+    replica.at_ms = generations.LATER_MS + 1
+    replica.register("n2", life="2", slots=4)
+    generations.release(replica, "repeat")
+    replica.submit("e2")
+    begin(replica, name, held(replica, name), "k")
+    assert may_repeat(replica, f"{name}~1") is told
