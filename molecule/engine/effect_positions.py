@@ -13,7 +13,7 @@ from molecule.engine import failures
 from molecule.engine.documents import Block, DocumentList, block_of
 from molecule.engine.frames import Effects, Sequence
 from molecule.model import payload
-from molecule.model.effect import Effect
+from molecule.model.effect import Effect, ErrorClass
 from molecule.model.execution import WaitReason
 from molecule.model.ids import EffectKey
 
@@ -62,7 +62,8 @@ def restore(
     frame.tries, frame.retries = tree["tries"], tree.get("retries", 0)
     frame.started_at_ms, frame.duration_us = tree.get("started", 0), tree.get("spent", 0)
     frame.failed = failures.of_bound(tree["failed"]) if "failed" in tree else None
-    frame.may_be_done, frame.due_ms = tree.get("unsure", False), tree.get("due", 0)
+    frame.may_be_done = tree.get("unsure", False) or _was_not_answered(frame)
+    frame.due_ms = tree.get("due", 0)
     frame.started = tree.get("executions", {})
     frame.held_at = tree.get("held_at", "")
     frame.held_by = WaitReason(tree.get("held_by", WaitReason.RETRY))
@@ -78,3 +79,9 @@ def encode_request(request: Request | None) -> bytes:
     if request is None:
         return b""
     return payload.encode_value({"target": request.target, "body": request.body})
+
+
+def _was_not_answered(frame: Effects) -> bool:
+    """Of the last try of the current request: all that a position of 0.1.0 tells of it."""
+    failed = frame.failed if frame.tries else None
+    return failed is not None and failed.error_class is ErrorClass.TRANSIENT_UNKNOWN

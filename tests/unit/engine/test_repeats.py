@@ -60,6 +60,21 @@ def test_an_answer_that_was_lost_is_known_to_the_next_owner() -> None:
     assert (execution.attempts, execution.told) == (2, [False, True])
 
 
+@pytest.mark.parametrize(("failure", "told"), [(UNKNOWN, True), (DEFINITE, False)])
+def test_a_position_of_the_first_release_tells_of_a_lost_answer_by_its_failure(
+    failure: ErrorClass, *, told: bool
+) -> None:
+    execution = Watched(a_process(PUT), documents(1, 2))
+    execution.target.failures["put"] = [(failure, False)]
+    execution.target.after_ms = 3_600_000
+    execution.now_ms = execution.attempt().wait_until_ms
+    execution.kept.position = execution.kept.position.replace(b'"unsure":true,', b"")
+    assert b"unsure" not in execution.kept.position
+
+    assert execution.run().state is ExecutionState.COMPLETED
+    assert execution.told == [False, told, False]
+
+
 def test_what_is_sent_after_an_owner_was_lost_may_have_happened() -> None:
     steps = f"{PUT[:-1]}, {{id: rest, type: wait, for: 1d}}, {{id: last, type: target.put}}]"
     execution = Watched(a_process(steps), documents(1, 2), crash=lost_at(1))
