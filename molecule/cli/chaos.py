@@ -102,7 +102,7 @@ def run(
         kinds = chaos_guard.chosen(faults, found, members)
         chosen_seed = seed if seed is not None else secrets.randbits(32)
         if process:
-            there.ask(Call(f"show {process}", "GET", f"/api/v1/processes/{process}"))
+            chaos_guard.deployed(work, _process(there, process))
         folder = chaos_guard.fresh_folder(out, chosen_seed)
         if not process:
             chaos_play.deploy(there)
@@ -150,6 +150,11 @@ def heal(*, shared: Shared = SHARED) -> None:
 def _status(cluster: Cluster) -> dict[str, Any]:
     call = Call("show the cluster", "GET", "/api/v1/cluster", query={"fresh": "true"})
     value = cluster.ask(call).value
+    return value if isinstance(value, dict) else {}
+
+
+def _process(cluster: Cluster, name: str) -> dict[str, Any]:
+    value = cluster.ask(Call(f"show {name}", "GET", f"/api/v1/processes/{name}")).value
     return value if isinstance(value, dict) else {}
 
 

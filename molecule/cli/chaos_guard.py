@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from molecule.chaos import hooks, means
+from molecule.chaos.asking import Work
 from molecule.chaos.faults import Kind
 from molecule.chaos.history import FILE
 from molecule.chaos.hooks import Hooks, WrongHooks
@@ -27,7 +28,7 @@ def refused(what: str, *, why: str = "", then: str = "") -> Failure:
 
 
 def allowed(context: Context, status: dict[str, Any], *, production: bool, named: str) -> None:
-    """Refuse a production environment unless told twice, and a name that is another cluster's."""
+    """Refuse a context of production unless told twice, and a name that is another cluster's."""
     cluster = str(status.get("cluster", ""))
     if named and named != cluster:
         raise refused(
@@ -49,6 +50,17 @@ def minutes(asked: float) -> None:
         raise refused(
             f"--minutes {asked:g} is no length of time",
             then="give a number of minutes above 0, such as --minutes 5 or --minutes 0.5",
+        )
+
+
+def deployed(work: Work, shown: dict[str, Any]) -> None:
+    """The process is deployed where it is to be submitted; else every submission is refused."""
+    places = sorted(str(one["environment"]) for one in shown.get("deployments") or ())
+    if work.environment not in places:
+        raise refused(
+            f"{work.process} is not deployed to {work.environment}",
+            why=f"it is deployed to {', '.join(places) or 'no environment'}",
+            then="name another one with --environment, or deploy it there: molecule apply",
         )
 
 

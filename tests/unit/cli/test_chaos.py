@@ -103,6 +103,18 @@ def test_wrong_usage_is_refused_before_anything_is_broken(
     assert not list(shell.folder.glob("chaos-*"))
 
 
+def test_a_process_is_refused_where_it_is_not_deployed(shell: Shell, door: FakeDoor) -> None:
+    context(shell, chaos={"hooks": {"kill": HOOK}})
+    door.resources["process/orders"] = {"deployments": [{"environment": "staging"}]}
+
+    said = shell.run("chaos", "run", "--process", "orders", "--environment", "stagin")
+
+    assert said.code == 2
+    assert "orders is not deployed to stagin" in said.talk
+    assert "it is deployed to staging" in said.talk
+    assert not list(shell.folder.glob("chaos-*"))
+
+
 def test_nothing_that_can_be_made_is_a_failure(shell: Shell) -> None:
     said = shell.run("chaos", "run")
 
