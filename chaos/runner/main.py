@@ -182,8 +182,8 @@ def _run(order: Order, out: Path | None) -> int:
     if not faults:
         _say("no kind of fault is left that can be made on this machine")
         return PROVES_NOTHING
-    if out is not None and (out / _CLUSTER).exists():
-        _say(f"{out} holds the cluster of an earlier run: give another folder with --out")
+    if out is not None and (refusal := _why_not_in(out)):
+        _say(f"{out} {refusal}: give another folder with --out")
         return WRONG_USAGE
     for line in asyncio.run(leftovers.sweep()):
         _say(line)
@@ -192,7 +192,6 @@ def _run(order: Order, out: Path | None) -> int:
         _say("this machine has no processor for each node: what takes long is told, not judged")
     with tempfile.TemporaryDirectory(prefix=leftovers.TEMPORARY) as base:
         folder = Path(base) if out is None else out
-        folder.mkdir(parents=True, exist_ok=True)
         place = folder.resolve() / _CLUSTER
         order = replace(order, folder=place, is_fair=is_fair)
         began_s = time.monotonic()
@@ -219,6 +218,17 @@ def _run(order: Order, out: Path | None) -> int:
         if passed:
             return 0
         return BROKEN if verdict.violations or verdict.trouble else PROVES_NOTHING
+
+
+def _why_not_in(out: Path) -> str:
+    """Why a run cannot be kept in this folder; empty: it can, and the folder is there."""
+    try:
+        out.mkdir(parents=True, exist_ok=True)
+    except OSError as error:
+        return f"cannot be made ({error.strerror})"
+    if (out / _CLUSTER).exists():
+        return "holds the cluster of an earlier run"
+    return "holds the history of an earlier run" if (out / "history.jsonl").exists() else ""
 
 
 def _possible(order: Order) -> Order:

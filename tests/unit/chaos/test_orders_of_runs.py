@@ -44,6 +44,24 @@ def test_a_folder_with_the_cluster_of_an_earlier_run_is_refused(
     assert "holds the cluster of an earlier run" in capsys.readouterr().out
 
 
+@pytest.mark.parametrize(
+    ("out", "told"),
+    [(".", "holds the history of an earlier run"), ("history.jsonl", "cannot be made")],
+)
+def test_neither_a_history_nor_a_file_is_written_over(
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+    out: str,
+    told: str,
+) -> None:
+    (tmp_path / "history.jsonl").touch()
+    monkeypatch.setattr(main, "_play", None)
+
+    assert main.run(["--faults", "kill", "--out", str(tmp_path / out)]) == main.WRONG_USAGE
+    assert told in capsys.readouterr().out
+
+
 def test_help_shows_commands_line_by_line_and_names_what_can_be_chosen(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
