@@ -14,7 +14,7 @@ from chaos.verdict import judge
 
 
 def main(argv: Sequence[str]) -> int:
-    """1 when the run failed, 2 when the file is no history."""
+    """1 when the run failed, 2 when the file is no history or the report cannot be written."""
     parser = argparse.ArgumentParser(
         prog="./dev chaos report",
         description=__doc__,
@@ -39,11 +39,15 @@ def main(argv: Sequence[str]) -> int:
         return 2
     verdict = judge(history)
     found = figures.of(history, verdict)
-    if given.html is not None:
-        given.html.write_text(page(found), encoding="utf-8")
-    if given.json is not None:
-        given.json.write_text(json.dumps(found, indent=1) + "\n", encoding="utf-8")
     tell(history, verdict)
+    try:
+        if given.html is not None:
+            given.html.write_text(page(found), encoding="utf-8")
+        if given.json is not None:
+            given.json.write_text(json.dumps(found, indent=1) + "\n", encoding="utf-8")
+    except OSError as error:
+        sys.stderr.write(f"chaos report: the report cannot be written: {error}\n")
+        return 2
     return 0 if found["passed"] else 1
 
 

@@ -30,23 +30,24 @@ def main(argv: Sequence[str]) -> int:
         description=__doc__,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
-    parser.add_argument("--simulations", type=Path, nargs="+", help="of ./dev simulate --json")
-    parser.add_argument("--crash-points", type=Path, help="of ./dev chaos crashpoints --json")
-    parser.add_argument("--museum", type=Path, nargs="+", help="of tests.simulation.medians --json")
-    parser.add_argument("--runs", type=Path, nargs="+", help="report.json of runs")
+    parser.add_argument("--simulations", type=_given, nargs="+", help="of ./dev simulate --json")
+    parser.add_argument("--crash-points", type=_given, help="of ./dev chaos crashpoints --json")
+    parser.add_argument(
+        "--museum", type=_given, nargs="+", help="of tests.simulation.medians --json"
+    )
+    parser.add_argument("--runs", type=_given, nargs="+", help="report.json of runs")
     parser.add_argument("--add", action="store_true", help="to what is recorded of their kind")
     given = parser.parse_args(argv)
     record = _read(RECORD) if RECORD.exists() else {}
     if given.simulations:
-        told = [_read(path) for path in given.simulations]
         known = record.get("simulations", []) if given.add else []
-        record["simulations"] = [*known, *(one for one in told if one not in known)]
-    if given.crash_points:
-        record["crash_points"] = _read(given.crash_points)
-    for path in given.museum or ():
-        record["museum"] = {**record.get("museum", {}), **_read(path)}
+        record["simulations"] = [*known, *(one for one in given.simulations if one not in known)]
+    if given.crash_points is not None:
+        record["crash_points"] = given.crash_points
+    for told in given.museum or ():
+        record["museum"] = {**record.get("museum", {}), **told}
     if given.runs:
-        _add_runs(record, [_read(path) for path in given.runs], to_known=given.add)
+        _add_runs(record, given.runs, to_known=given.add)
     record["commits"] = newest.described(record)
     RECORD.write_text(json.dumps(record, indent=1, sort_keys=True) + "\n", encoding="utf-8")
     sys.stdout.write(f"written: {RECORD.relative_to(ROOT)}; draw it with ./dev docs\n")
@@ -66,6 +67,16 @@ def _add_runs(
             runs = [*runs, run]
             fresh.append(report)
     record["runs"], record["kinds"] = runs, joined([*kinds, *_kinds(fresh)])
+
+
+def _given(text: str) -> Any:
+    """What a file holds that the command line names."""
+    try:
+        return _read(Path(text))
+    except OSError as error:
+        raise argparse.ArgumentTypeError(f"{text}: {error.strerror}") from None
+    except ValueError as error:
+        raise argparse.ArgumentTypeError(f"{text}: it is not JSON: {error}") from None
 
 
 def _read(path: Path) -> Any:

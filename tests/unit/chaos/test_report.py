@@ -177,3 +177,27 @@ def test_where_there_is_no_history_it_says_what_to_name(
     told = capsys.readouterr().err
     assert f"{tmp_path / 'history.jsonl'}: No such file" in told
     assert "name the folder that a run was given with --out" in told
+
+
+@pytest.mark.parametrize("option", ["--html", "--json"])
+def test_a_report_that_cannot_be_written_is_no_failed_run(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], option: str
+) -> None:
+    write(good(3), tmp_path / "history.jsonl")
+
+    assert main([str(tmp_path), option, str(tmp_path / "nowhere" / "report")]) == 2
+    assert "the report cannot be written" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("option", ["--simulations", "--crash-points", "--museum", "--runs"])
+@pytest.mark.parametrize(("name", "why"), [("gone", "No such file"), ("text", "it is not JSON")])
+def test_what_cannot_be_read_is_not_recorded(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], option: str, name: str, why: str
+) -> None:
+    (tmp_path / "text").write_text("passed\n", encoding="utf-8")
+
+    with pytest.raises(SystemExit) as refused:
+        record.main([option, str(tmp_path / name)])
+
+    assert refused.value.code == 2
+    assert f"{tmp_path / name}: {why}" in capsys.readouterr().err
