@@ -77,7 +77,7 @@ def run(
     ] = "",
     lose_majority: LoseMajority = False,
     production: Annotated[
-        bool, Parameter(help="For a context that is marked so, with --cluster.")
+        bool, Parameter(help="To break production all the same, with --cluster.")
     ] = False,
     cluster: Annotated[str, Parameter(help="The cluster's name, typed to be sure.")] = "",
     shared: Shared = SHARED,
@@ -97,7 +97,9 @@ def run(
     found = chaos_guard.here(asked, local, lose_majority=lose_majority)
     with Cluster(asked) as there:
         status = _status(there)
-        chaos_guard.allowed(asked, status, production=production, named=cluster)
+        chaos_guard.allowed(
+            asked, status, environment=environment, production=production, named=cluster
+        )
         members = Members.told(status)
         kinds = chaos_guard.chosen(faults, found, members)
         chosen_seed = seed if seed is not None else secrets.randbits(32)

@@ -20,6 +20,7 @@ from molecule.cli.failures import ExitCode, Failure
 from molecule.cli.local import LocalCluster
 
 _NAMES: Final = tuple(kind.value for kind in Kind)
+_PRODUCTION: Final = ("prod", "production")
 
 
 def refused(what: str, *, why: str = "", then: str = "") -> Failure:
@@ -27,8 +28,13 @@ def refused(what: str, *, why: str = "", then: str = "") -> Failure:
     return Failure(what, why=why, then=then, code=ExitCode.WRONG_USAGE)
 
 
-def allowed(context: Context, status: dict[str, Any], *, production: bool, named: str) -> None:
-    """Refuse a context of production unless told twice, and a name that is another cluster's."""
+def allowed(
+    context: Context, status: dict[str, Any], *, environment: str, production: bool, named: str
+) -> None:
+    """Refuse production unless told twice, and a name that is another cluster's.
+
+    Production is a context that is marked so, and an `environment` that is called so.
+    """
     cluster = str(status.get("cluster", ""))
     if named and named != cluster:
         raise refused(
@@ -36,11 +42,20 @@ def allowed(context: Context, status: dict[str, Any], *, production: bool, named
             why=f"{context.source} leads there",
             then="name the file of the cluster that is meant with --context",
         )
-    if context.is_production and not (production and named):
+    if production and named:
+        return
+    twice = f"to break it all the same, give both --production and --cluster {cluster}"
+    if context.is_production:
         raise refused(
             f"the cluster {cluster} is marked as production",
             why=f"`production` is true in {context.source}",
-            then=f"to break it all the same, give both --production and --cluster {cluster}",
+            then=twice,
+        )
+    if environment in _PRODUCTION:
+        raise refused(
+            f"the cluster {cluster} seems to be production",
+            why=f"--environment names {environment}",
+            then=twice,
         )
 
 

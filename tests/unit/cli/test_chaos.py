@@ -151,6 +151,15 @@ def test_a_production_mark_that_is_none_is_refused(shell: Shell) -> None:
     assert "`production` must be true or false" in said.talk
 
 
+def test_an_environment_that_is_called_production_is_asked_for_twice(shell: Shell) -> None:
+    context(shell)
+    work = ("chaos", "run", "--process", "greet", "--environment", "production")
+
+    assert "seems to be production" in shell.run(*work, "--production").talk
+    told_twice = shell.run(*work, "--production", "--cluster", "staging")
+    assert "no fault can be made from here" in told_twice.talk
+
+
 def test_wrong_hooks_are_told_with_their_place(shell: Shell) -> None:
     context(shell, chaos={"hooks": {"kill": {"begin": ["true"], "end": ["true"]}}})
 
