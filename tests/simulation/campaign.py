@@ -115,9 +115,12 @@ def explain(report: Report, setup: AnySetup, *, minimises: bool = True) -> str:
         str(report.violation),
         f"seed {report.seed}, commit {commit()[:7]}",
         f"replay: {setup.command(report.seed)}",
-        f"{len(faults)} of {len(report.plan)} faults are enough:",
+        f"{len(faults)} of {len(report.plan)} faults are enough{':' if faults else ''}",
         *(f"  {fault}" for fault in faults),
     ]
+    if faults != report.plan:
+        # The same invariant, but another run: it may break at another time and place.
+        lines.append(f"with these: {setup.run(report.seed, faults).violation}")
     return "\n".join(lines)
 
 

@@ -32,8 +32,7 @@ from tests.simulation.whole.setups import WholeSetup
 
 _FAULTS = 1_200
 """Many: the calm end of a run takes as long whatever their number."""
-_WHOLE_FAULTS = 1_200
-"""Many: the calm end of a run takes as long whatever their number."""
+_WHOLE_FAULTS = 2_400
 """Of whole nodes: most of them are small."""
 _VOTERS = 3
 _OF_CONSENSUS = ("member", "guards_off", "aim", "changes")
@@ -48,6 +47,7 @@ def main(arguments: list[str] | None = None) -> int:
     parser = _parser()
     asked = parser.parse_args(arguments)
     _refuse_idle(asked, parser)
+    _refuse_impossible(asked, parser)
     if asked.faults is None:
         asked.faults = _WHOLE_FAULTS if asked.whole else _FAULTS
     if asked.total_faults:
@@ -77,8 +77,8 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument("--changes", action="store_true", help="members join and leave")
     parser.add_argument("--disks-forget", action="store_true", help="failed syncs lose for good")
     parser.add_argument("--whole", action="store_true", help="whole nodes, not consensus alone")
-    parser.add_argument("--guard-off", default="", choices=("", *GUARDS), help="with --whole")
-    parser.add_argument("--toward", default="", choices=("", *AIMS), help="with --whole")
+    parser.add_argument("--guard-off", default="", choices=GUARDS, help="with --whole")
+    parser.add_argument("--toward", default="", choices=AIMS, help="with --whole")
     parser.add_argument("--trace", action="store_true", help="print the last events of the run")
     parser.add_argument("--no-minimise", action="store_true", help="keep the whole fault list")
     parser.add_argument("--total-faults", type=int, help="run fresh seeds until so many struck")
@@ -103,11 +103,20 @@ def _refuse_idle(asked: argparse.Namespace, parser: argparse.ArgumentParser) -> 
         parser.error("--faults has to be 1 or more: runs without faults never come to a total")
 
 
+def _refuse_impossible(asked: argparse.Namespace, parser: argparse.ArgumentParser) -> None:
+    """Leave before anything has run."""
+    for name, least in (("faults", 0), ("total_faults", 1), ("processes", 1)):
+        if (given := getattr(asked, name)) is not None and given < least:
+            parser.error(f"--{name.replace('_', '-')} has to be {least} or more")
+    if asked.json is not None and (asked.json.is_dir() or not asked.json.parent.is_dir()):
+        parser.error(f"--json has to name a file in a folder that is there, not {asked.json}")
+
+
 def _rows(text: str) -> tuple[int, ...]:
-    rows = tuple(int(word) for word in text.split(","))
-    if unknown := [row for row in rows if row not in ROWS]:
+    words = text.split(",")
+    if unknown := [word for word in words if word not in map(str, ROWS)]:
         raise argparse.ArgumentTypeError(f"no guard of row {unknown[0]}; there are {ROWS}")
-    return rows
+    return tuple(map(int, words))
 
 
 def _one(asked: argparse.Namespace) -> int:

@@ -62,6 +62,8 @@ def test_failure_tells_how_to_replay_it_and_which_faults_are_enough() -> None:
     assert f"--seed {report.seed} --voters 3 --faults 30 --guards-off 3" in text
     assert str(report.violation) in text
     assert f"of {len(report.plan)} faults are enough" in text
+    assert report.violation is not None
+    assert f"with these: {report.violation.invariant}" in text
 
 
 def test_a_run_that_held_says_so(
@@ -81,6 +83,10 @@ def test_a_run_that_held_says_so(
         ("--total-faults 9 --voters 5", "--voters is for one run: leave --total-faults out"),
         ("--seed 7 --json x.json", "--json is for many runs: add --total-faults"),
         ("--total-faults 9 --faults 0", "runs without faults never come to a total"),
+        ("--faults -1", "--faults has to be 0 or more"),
+        ("--total-faults 9 --processes 0", "--processes has to be 1 or more"),
+        ("--total-faults 9 --json nowhere/x.json", "in a folder that is there"),
+        ("--guards-off x", "no guard of row x"),
     ],
 )
 def test_an_option_that_would_do_nothing_is_refused(

@@ -2,7 +2,8 @@
 
 What is asked on a connection that breaks before the answer has an unknown outcome; without a
 connection nothing was asked. What must stay true: messages travel as bytes, in the order of their
-connection, and a broken connection ends all that it carried at both ends.
+connection unless a fault holds one call back, and a broken connection ends all that it carried at
+both ends.
 """
 
 import asyncio
@@ -36,6 +37,17 @@ class Spoken:
     name: str = ""
 
 
+@dataclass(frozen=True, slots=True)
+class Mishap:
+    """What befalls one call while its connection lives: each is a stream of its own."""
+
+    held_s: float
+    """Its question leaves so much later, and those behind it overtake."""
+    breaks: bool
+    """The caller hears that it broke, and the question arrives all the same."""
+    met: Callable[[], None]
+
+
 class Calls:
     """One per life of a node process."""
 
@@ -49,6 +61,8 @@ class Calls:
         self._served: dict[tuple[str, int, int], tuple[asyncio.Queue[bytes | None], Any]] = {}
         self.answers: dict[str, Answer] = {}
         self.serve: Serve | None = None
+        self.mishaps: list[Mishap] = []
+        """They lie in wait, each for one of the next calls."""
         self.is_gone: Callable[[str], bool] = lambda _: False
         """Who left the cluster is answered nothing, as by the product's service."""
 
@@ -121,8 +135,17 @@ class Calls:
         if connection is None:
             raise Unavailable(f"the node {peer} cannot be reached")
         key = (peer, connection, next(self._numbers))
+        question = Spoken("ask", key[2], content, name)
+        if self.mishaps:
+            mishap = self.mishaps.pop(0)
+            mishap.met()
+            self._loop.call_later(mishap.held_s, self._say, peer, connection, question)
+            if mishap.breaks:
+                await asyncio.sleep(0)
+                raise OutcomeUnknown(f"the call to {peer} broke")
+        else:
+            self._say(peer, connection, question)
         future = self._asked[key] = self._loop.create_future()
-        self._say(peer, connection, Spoken("ask", key[2], content, name))
         try:
             answered: bytes = await future
             return answered
@@ -164,6 +187,14 @@ class Calls:
         """End one's own session."""
         if self._own.pop(key, None) is not None:
             self._say(key[0], key[1], Spoken("close", key[2], b""))
+
+    def break_sessions(self) -> bool:
+        """One's own end, while their connections live; no when there was none."""
+        sessions = dict(self._own)
+        for key, incoming in sessions.items():
+            self.close(key)
+            incoming.put_nowait(None)
+        return bool(sessions)
 
     def _heard(self, key: tuple[str, int, int], content: bytes) -> None:
         known = self._served.get(key)

@@ -13,7 +13,9 @@ from tests.simulation.faults import Fault, FaultKind, plan
 from tests.simulation.host import Host, ProcessState
 from tests.simulation.options import Options
 from tests.simulation.strikes import Scene, choose
+from tests.simulation.whole.calls import Calls, Mishap
 from tests.simulation.whole.machine import Machine
+from tests.simulation.whole.member import NodeMember
 from tests.simulation.whole.target import Mood, Target
 
 
@@ -31,6 +33,10 @@ class WholeKind(enum.Enum):
     LATE_WORDS = "late_words"
     LATE_ANSWERS = "late_answers"
     STUCK = "stuck"
+    CALL_OVERTAKEN = "call_overtaken"
+    CALL_BREAKS = "call_breaks"
+    SESSION_BREAKS = "session_breaks"
+    WORKER_STALLS = "worker_stalls"
 
 
 LINKS = (
@@ -53,9 +59,16 @@ DISKS = (
 PROCESSES = (FaultKind.KILL, FaultKind.PAUSE, FaultKind.PAUSE_MANY)
 AIMED = (WholeKind.LATE_WORDS, WholeKind.LATE_ANSWERS)
 """What cuts come to by chance now and then, made on purpose; for the museum."""
+BRIEF = (
+    WholeKind.CALL_OVERTAKEN,
+    WholeKind.CALL_BREAKS,
+    WholeKind.SESSION_BREAKS,
+    WholeKind.WORKER_STALLS,
+)
+"""They strike one stream or one worker, and consensus notices nothing."""
 KINDS = (
     *(*PROCESSES, *LINKS, *DISKS),
-    *(kind for kind in WholeKind if kind not in (*AIMED, WholeKind.STUCK)),
+    *(kind for kind in WholeKind if kind not in (*AIMED, *BRIEF, WholeKind.STUCK)),
 )
 """Not drift: clocks that differ by more than the margin of a lease are outside of the promise."""
 SMALL: tuple[Any, ...] = (
@@ -63,8 +76,11 @@ SMALL: tuple[Any, ...] = (
     WholeKind.TARGET_SLOW,
     WholeKind.TARGET_BUSY,
     WholeKind.TARGET_MUTE,
+    *BRIEF,
 )
 """Nobody has to recover from these, so that they can follow each other closely."""
+_WAYLAID_S = 0.5
+"""So long a fault waits for a call."""
 
 
 def plans(seed: int, options: Options, small_every_s: float) -> tuple[Fault, ...]:
@@ -193,6 +209,55 @@ def _mood(scene: Whole, fault: Fault, mood: Mood) -> bool:
     return False
 
 
+def _call_overtaken(scene: Whole, fault: Fault, rng: random.Random) -> bool:
+    return _waylay(scene, fault, rng, breaks=False)
+
+
+def _call_breaks(scene: Whole, fault: Fault, rng: random.Random) -> bool:
+    return _waylay(scene, fault, rng, breaks=True)
+
+
+def _waylay(scene: Whole, fault: Fault, rng: random.Random, *, breaks: bool) -> bool:
+    """The next call of a node, if it makes one soon."""
+    calls = _calls_of_a_follower(scene, fault, rng)
+    if calls is None:
+        return False
+    mishap = Mishap(fault.seconds, breaks, partial(_count, scene))
+    calls.mishaps.append(mishap)
+
+    def mend() -> None:
+        if mishap in calls.mishaps:
+            calls.mishaps.remove(mishap)
+
+    scene.undo_after(_WAYLAID_S, mend)
+    return False
+
+
+def _session_breaks(scene: Whole, fault: Fault, rng: random.Random) -> bool:
+    """The way by which work is assigned, while that of the voters lives."""
+    calls = _calls_of_a_follower(scene, fault, rng)
+    return calls is not None and calls.break_sessions()
+
+
+def _calls_of_a_follower(scene: Whole, fault: Fault, rng: random.Random) -> Calls | None:
+    """A leader has no session to break, and few questions."""
+    host = choose(scene, replace(fault, target="follower"), rng)
+    if host is None or host.state is not ProcessState.RUNNING:
+        return None
+    return host.member.calls if isinstance(host.member, NodeMember) else None
+
+
+def _worker_stalls(scene: Whole, fault: Fault, rng: random.Random) -> bool:
+    workers = [each for machine in scene.machines.values() for each in machine.workers.values()]
+    if workers:
+        rng.choice(workers).worker.loop.stall(fault.seconds, partial(_count, scene))
+    return False
+
+
+def _count(scene: Whole) -> None:
+    scene.met += 1
+
+
 def _clocks_set(scene: Whole, fault: Fault, rng: random.Random) -> bool:
     """All wall clocks were slow and are set: the time of the cluster catches up for a while."""
     del fault
@@ -269,4 +334,8 @@ _STRIKES: dict[WholeKind, Strike] = {
     WholeKind.LATE_WORDS: _late_words,
     WholeKind.LATE_ANSWERS: _late_answers,
     WholeKind.STUCK: _stuck,
+    WholeKind.CALL_OVERTAKEN: _call_overtaken,
+    WholeKind.CALL_BREAKS: _call_breaks,
+    WholeKind.SESSION_BREAKS: _session_breaks,
+    WholeKind.WORKER_STALLS: _worker_stalls,
 }

@@ -86,6 +86,7 @@ class ProcessLoop(asyncio.AbstractEventLoop):
         self._failed = failed
         self._ready: deque[asyncio.Handle] = deque()
         self._turn_is_due = False
+        self._stall: tuple[float, Callable[[], None]] | None = None
         self._number = 0
         # Of a dead process nothing may be cleaned up by the interpreter: it had no time to.
         self._tasks: list[_Task] = []
@@ -104,6 +105,10 @@ class ProcessLoop(asyncio.AbstractEventLoop):
         """SIGCONT: everything that came meanwhile is there at once."""
         self.is_stopped = False
         self._wake()
+
+    def stall(self, seconds: float, met: Callable[[], None]) -> None:
+        """It gets no processor for so long; `met` if there was something to do meanwhile."""
+        self._stall = (self._queue.now_s + seconds, met)
 
     def kill(self) -> None:
         """Nothing of it runs any more."""
@@ -158,6 +163,13 @@ class ProcessLoop(asyncio.AbstractEventLoop):
         self._turn_is_due = False
         if self.is_dead or self.is_stopped:
             return
+        if self._stall is not None:
+            (until_s, met), self._stall = self._stall, None
+            if self._queue.now_s < until_s:
+                met()
+                self._turn_is_due = True
+                self._queue.at(until_s, self._turn)
+                return
         ready = self._ready
         goes_on = True
         while goes_on:

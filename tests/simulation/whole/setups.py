@@ -45,7 +45,7 @@ def draw(seed: int, voters: int, faults: int) -> tuple[Options, WholeOptions]:
     rng = random.Random(f"whole options {seed}")
     kinds: Any = tuple(kind for kind in KINDS if rng.random() < 0.4) or KINDS[:1]
     every_s = rng.choice((0.2, 0.4, 0.1, 1.0))
-    small_every_s = rng.choice((0.05, 0.1))
+    small_every_s = rng.choice((0.025, 0.05))
     sync_max_s = rng.choice((0.001, 0.002, 0.02))
     options = Options(
         voters=voters,
@@ -107,7 +107,7 @@ class WholeSetup:
     """One kind of whole run."""
 
     voters: int = 3
-    faults: int = 60
+    faults: int = 120
     guard_off: str = ""
     """The name of a guard of the museum."""
     toward: str = ""

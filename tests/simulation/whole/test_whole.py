@@ -7,13 +7,13 @@ import pytest
 
 from tests.simulation.campaign import explain
 from tests.simulation.faults import Fault
-from tests.simulation.whole.faults import WholeKind
+from tests.simulation.whole.faults import BRIEF, WholeKind
 from tests.simulation.whole.setups import WholeSetup, run
 from tests.simulation.whole.world import WholeWorld
 
 PARTS = 2
 RUNS_OF_A_PART = 3
-FAULTS = 150
+FAULTS = 300
 """Most of them are small."""
 RUNS_MAX = 8
 """Until one has shown what it is about: in one of twenty nobody comes or goes, say."""
@@ -126,6 +126,27 @@ def test_a_busy_target_that_nobody_asks_is_no_fault() -> None:
     before_all = Fault(at_s=0.1, kind=busy, target="any", seconds=0.1, salt=1)
 
     assert WholeSetup(faults=0).run(1, (before_all,)).struck == 0
+
+
+@pytest.mark.parametrize("kind", BRIEF)
+def test_a_brief_fault_counts_where_it_met_something(kind: Any) -> None:
+    faults = tuple(
+        Fault(at_s=2.0 + turn * 0.1, kind=kind, target="any", seconds=0.1, salt=turn)
+        for turn in range(40)
+    )
+
+    report = WholeSetup(faults=0).run(1, faults)
+
+    assert report.violation is None, report.violation
+    assert 0 < report.struck <= len(faults)
+
+
+@pytest.mark.parametrize("kind", BRIEF)
+def test_a_brief_fault_that_meets_nothing_is_none(kind: Any) -> None:
+    # Alone, a node has nobody to call, and as yet no worker.
+    before_all = Fault(at_s=0.01, kind=kind, target="any", seconds=0.1, salt=1)
+
+    assert WholeSetup(voters=1, faults=0).run(1, (before_all,)).struck == 0
 
 
 def test_a_seed_replays_event_for_event() -> None:
