@@ -193,7 +193,7 @@ def test_a_tail_behind_a_large_entry_is_cut_when_another_leader_wrote_over_it() 
 
 @pytest.mark.parametrize(
     ("toward", "seed"),
-    [("paths", 3), ("paths", 5), ("clocks", 1), ("clocks", 3), ("keys", 1), ("", 5005)],
+    [("paths", 3), ("paths", 5), ("clocks", 1), ("clocks", 3), ("keys", 1), ("", 3), ("", 7)],
 )
 def test_whole_nodes_keep_promises_that_were_broken(toward: str, seed: int) -> None:
     # A once request left long after its intent, for another path's slow one was waited for; verify
