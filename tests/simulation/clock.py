@@ -36,15 +36,15 @@ class EventQueue:
     def at(self, when_s: float, action: Callable[..., None], *args: object) -> None:
         """Run `action(*args)` at an instant; an instant in the past means now."""
         self._sequence = number = self._sequence + 1
-        now_s = self.now_s
-        _push(self._heap, (max(now_s, when_s), number, action, args))
+        if when_s < self.now_s:  # noqa: PLR1730 - for each event, and `max` is a call
+            when_s = self.now_s
+        _push(self._heap, (when_s, number, action, args))
 
     def after(self, delay_s: float, action: Callable[..., None], *args: object) -> None:
         """Run `action(*args)` after a delay."""
         self._sequence = number = self._sequence + 1
-        now_s = self.now_s
-        when_s = now_s + delay_s
-        _push(self._heap, (max(now_s, when_s), number, action, args))
+        when_s = self.now_s + delay_s if delay_s > 0 else self.now_s
+        _push(self._heap, (when_s, number, action, args))
 
     def run_next(self, until_s: float) -> bool:
         """Run the next event if it lies before `until_s`; otherwise move time there and say no."""

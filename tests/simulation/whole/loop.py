@@ -24,6 +24,9 @@ _TASKS_KEPT = 256
 
 Failed = Callable[[str], None]
 
+RUNNING: "list[ProcessLoop | None]" = [None]
+"""The last one runs now; to ask asyncio for it takes a call of the kernel each time."""
+
 
 class _Task(asyncio.Task[Any]):
     """A task whose place in a set follows from its number and not from where it lies in memory."""
@@ -48,18 +51,18 @@ class _Future(asyncio.Future[Any]):
 class _Entered:
     """While it is entered its process is the running one; cheap, for it happens at every input."""
 
-    __slots__ = ("_loop", "_outer")
+    __slots__ = ("_loop",)
 
     def __init__(self, loop: "ProcessLoop") -> None:
         self._loop = loop
-        self._outer: list[asyncio.AbstractEventLoop | None] = []
 
     def __enter__(self) -> None:
-        self._outer.append(asyncio._get_running_loop())
+        RUNNING.append(self._loop)
         asyncio._set_running_loop(self._loop)
 
     def __exit__(self, *_: object) -> None:
-        asyncio._set_running_loop(self._outer.pop())
+        RUNNING.pop()
+        asyncio._set_running_loop(RUNNING[-1])
 
 
 class ProcessLoop(asyncio.AbstractEventLoop):

@@ -16,19 +16,14 @@ from typing import Any
 from molecule.definition import package
 from molecule.definition.built import RunnableProcess
 from molecule.worker import kernel
-from tests.simulation.whole.loop import ProcessLoop
+from tests.simulation.whole.loop import RUNNING, ProcessLoop
 
 WALL_EPOCH_S = 1_700_000_000.0
 
 
-def _process() -> ProcessLoop | None:
-    loop = asyncio._get_running_loop()
-    return loop if isinstance(loop, ProcessLoop) else None
-
-
 def _clock(real: Callable[..., Any], unit: float, *, is_wall: bool = False) -> Callable[..., Any]:
     def read(*args: Any) -> Any:
-        process = _process()
+        process = RUNNING[-1]
         if process is None:
             return real(*args)
         seconds = WALL_EPOCH_S + process.wall_s() if is_wall else process.clock.now_s()
@@ -41,7 +36,7 @@ def _chance(
     real: Callable[..., Any], draw: Callable[[ProcessLoop, int], Any]
 ) -> Callable[..., Any]:
     def drawn(size: int | None = None) -> Any:
-        process = _process()
+        process = RUNNING[-1]
         return real(size) if process is None else draw(process, 32 if size is None else size)
 
     return drawn
@@ -49,7 +44,7 @@ def _chance(
 
 def _began(generator: Any) -> None:
     """An abandoned generator is kept by its process, and not closed behind the back of it."""
-    process = _process()
+    process = RUNNING[-1]
     if process is not None:
         process.generators.append(generator)
 
