@@ -13,6 +13,8 @@ from molecule.config import Limits
 
 _SILENT_LEASES = 2
 """After so many leases without a sign of life a worker is killed."""
+_END_ASKS = 5
+"""So often a supervisor is asked to end a worker, at least, before it is taken for stuck."""
 _DIED_MAX = 64
 """So many of the last dead ones are known: what they said before may come a moment later."""
 _START_BACKOFF_US = 200_000
@@ -33,6 +35,7 @@ class Seat:
     heard_at_us: int = 0
     """Last sign of life; until it is ready, when its start was asked for."""
     end_asked_at_us: int = 0
+    end_asks: int = 0
     cause: str = ""
     """Why the agent had it killed: `memory`, `silent`; empty: it did not."""
     is_leaving: bool = False
@@ -202,11 +205,13 @@ class Seats:
             if stays or now_us - seat.heard_at_us > allowed_us:
                 seat.cause = seat.cause or "silent"
                 seat.end_asked_at_us = seat.end_asked_at_us or now_us
+                seat.end_asks += 1
                 yield seat
 
     def outlives_its_end(self, seat: Seat, *, now_us: int) -> bool:
         """True when the supervisor was asked to end it long ago and does not."""
-        return now_us - seat.end_asked_at_us > self._allowed_us
+        # Time alone does not tell it: on a machine that was frozen the supervisor had none of it.
+        return seat.end_asks >= _END_ASKS and now_us - seat.end_asked_at_us > self._allowed_us
 
 
 def _busyness(seat: Seat) -> tuple[int, str]:

@@ -305,9 +305,18 @@ def test_a_node_whose_supervisor_does_not_end_a_silent_worker_gives_up_its_work(
     agent.heard_leader(a_run("e1"), now_us=0)
     agent.worker_ready("w1", now_us=0)
     asked_us = 2 * LEASE_US + 1
-    assert agent.round(now_us=asked_us).fatal is None
-    assert agent.round(now_us=asked_us + 2 * LEASE_US).fatal is None
+    for turn in range(9):
+        assert agent.round(now_us=asked_us + turn * LEASE_US // 4).fatal is None
     assert "w1" in str(agent.round(now_us=asked_us + 2 * LEASE_US + 1).fatal)
+
+
+def test_a_supervisor_that_was_frozen_with_its_node_is_not_taken_for_stuck() -> None:
+    agent = an_agent()
+    agent.heard_leader(a_run("e1"), now_us=0)
+    agent.worker_ready("w1", now_us=0)
+    assert agent.round(now_us=3 * LEASE_US).kill_workers == ["w1"]
+    woken = agent.round(now_us=6 * LEASE_US)
+    assert (woken.kill_workers, woken.fatal) == (["w1"], None)
 
 
 def test_a_copy_of_a_delivery_that_was_held_up_starts_nothing_again() -> None:
