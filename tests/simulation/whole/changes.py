@@ -63,6 +63,10 @@ class Changes(Operator):
         if self.changes != before:
             self._changed_s = self._site.queue.now_s
             self._changed()
+        in_force = self._in_force(host)
+        if in_force is not None and in_force.index < self.committed.index:
+            # One that was cut off counts the voters of before, however long ago that was.
+            self._changed_s = self._site.queue.now_s
 
     def is_done(self) -> bool:
         """Nobody is on the way in or out."""

@@ -1,6 +1,7 @@
 """On how many disks a document must be while machines come and go."""
 
 import random
+from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any
 
@@ -47,6 +48,19 @@ def test_one_that_may_have_been_put_before_a_change_outlives_each_loss() -> None
     queue.run_next(1.0)
 
     assert changes.needed(is_new=True) == 2
+
+
+@pytest.mark.parametrize(("index", "needed"), [(0, 2), (7, 3)])
+def test_a_change_is_new_as_long_as_a_node_has_not_heard_of_it(index: int, needed: int) -> None:
+    changes, queue = _changes(4)
+    changes.committed = replace(changes.committed, index=7)
+    known = replace(changes.committed, index=index)
+    host: Any = SimpleNamespace(view=SimpleNamespace(configuration=known, committed=known))
+    queue.run_next(60.0)
+
+    changes.saw(host)
+
+    assert changes.needed(is_new=True) == needed
 
 
 def test_a_lost_disk_has_one_less() -> None:
