@@ -44,6 +44,10 @@ class Addresses:
         """The internal address of a node; None when nobody told it."""
         return self._told.get(node)
 
+    def hear_of(self, node: str, address: str) -> None:
+        """Where to reach one that is not known here; who votes stays as it is."""
+        self._told.setdefault(node, address)
+
     def told(self, *, leader: str | None) -> p.MembersReply:
         """As another node is told."""
         voters = [

@@ -1,5 +1,6 @@
 """Calls about members that must reach the leader: a newcomer's own, and what people ask for."""
 
+import contextlib
 from collections.abc import Awaitable, Callable
 from typing import Protocol
 
@@ -19,13 +20,17 @@ class MemberClients(Protocol):
         """Ask the leader `node` to let a newcomer receive the log."""
         ...
 
+    async def members(self, node: str) -> p.MembersReply:
+        """Who leads and who votes, as `node` knows it."""
+        ...
+
     async def change(self, node: str, request: p.ChangeRequest) -> int:
         """Ask the leader `node` for a change of members."""
         ...
 
 
 class Joining:
-    """One per life of a node: asks the members it was told of, one by one, to let it in."""
+    """One per life of a node: asks the members it has heard of, one by one, to let it in."""
 
     def __init__(
         self,
@@ -44,13 +49,15 @@ class Joining:
         self._clients = clients
         self._address = address
         self._told = ""
+        self._heard_of: set[str] = set()
 
     async def once(self) -> None:
         """Ask until the leader among them has answered."""
-        for member in self._addresses.voters:
+        for member in sorted({*self._addresses.voters, *self._heard_of}):
             try:
                 await self._clients.join(member, birth=self.birth, address=self._address)
             except NoLeader:
+                await self._hear_of_others(member)
                 continue
             except MoleculeError as error:
                 if error.message != self._told:
@@ -58,6 +65,14 @@ class Joining:
                     _log.warning("not_admitted_yet", member=member, reason=error.message)
                 continue
             return
+
+    async def _hear_of_others(self, member: str) -> None:
+        """The leader may be one that joined after this node was told who votes."""
+        with contextlib.suppress(MoleculeError):
+            for voter in (await self._clients.members(member)).voters:
+                if voter.address:
+                    self._addresses.hear_of(voter.node, voter.address)
+                    self._heard_of.add(voter.node)
 
     @property
     def reason(self) -> str:

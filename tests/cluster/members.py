@@ -27,13 +27,17 @@ class Growing(Cluster):
 
     async def join(self, node: str, *, at: str) -> None:
         """A new node in this folder joins through the node `at`; returns when it votes."""
+        await self.let_in(node, at=at)
+        self.local = await local.started(self.local.place.folder, node)
+
+    async def let_in(self, node: str, *, at: str) -> None:
+        """A new node in this folder has all that it needs to join, and is not started yet."""
         token = JoinToken.parse(await self.token())
         folder = self.local.place.folder
         place = local_files.next_node(folder, node=node, host="127.0.0.1", first_port=None)
         await asyncio.to_thread(
             joining.obtain, self.place(at).http, token, node=place, folder=folder
         )
-        self.local = await local.started(folder, node)
 
     async def leave(self, node: str, *, dead: bool = False) -> httpx2.Response:
         """Drain a node and take it out; stop it when it left."""

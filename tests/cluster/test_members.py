@@ -9,10 +9,12 @@ from pathlib import Path
 import pytest
 import pytest_asyncio
 
-from molecule.cli import joining, local_files
+from molecule.cli import joining, local, local_files
 from molecule.cli.failures import Failure
 from molecule.cli.joining import JoinToken
+from molecule.cli.waiting import until
 from tests.cluster import patience
+from tests.cluster.cluster import MOVED_WITHIN_S
 from tests.cluster.members import Growing
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
@@ -85,6 +87,21 @@ async def test_one_node_becomes_five_and_one_again_under_load(alone: Growing) ->
     await cluster.all_completed(executions)
     assert set(cluster.recorder.counts(name).values()) == {1}
     await cluster.conserved()
+
+
+async def test_a_newcomer_finds_a_leader_that_came_after_it_was_let_in(alone: Growing) -> None:
+    cluster = alone
+    await cluster.let_in("n3", at="n1")
+    await cluster.join("n2", at="n1")
+
+    async def n2_leads() -> bool | None:
+        await cluster.post("/api/v1/cluster/transfer", {"to": "n2"}, at="n1")
+        return (await cluster.status(at="n1"))["leader"] == "n2" or None
+
+    await until(n2_leads, what="n2 to lead", within_s=MOVED_WITHIN_S)
+    cluster.local = await local.started(cluster.local.place.folder, "n3")
+
+    assert await voters(cluster) == ["n1", "n2", "n3"]
 
 
 async def test_a_dead_voter_whose_disk_is_gone_is_replaced_while_work_runs(

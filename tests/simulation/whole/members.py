@@ -44,6 +44,9 @@ class Places:
         """Where a node is."""
         return f"{node}:1"
 
+    def hear_of(self, node: str, address: str) -> None:
+        """Each is where its name says."""
+
     def follow(self, configuration: Configuration) -> None:
         """These are the members now."""
         if configuration.voters:
@@ -75,6 +78,7 @@ class Members:
         self._calls = calls
         self._limits = limits
         self._live = live
+        self._places = places
         config: Any = SimpleNamespace(id=name, join=joins, limits=limits, rpc=places.of(name))
         addresses: Any = places
         self._parts = MemberParts(
@@ -109,6 +113,7 @@ class Members:
         self.is_gone = self._parts.is_gone
         calls.answers |= {
             "join": self._answer_join,
+            "members": self._answer_members,
             "change": self._answer_change,
             "missing": self._answer_missing,
         }
@@ -146,6 +151,10 @@ class Members:
         """Ask the leader `node` to let this one receive the log."""
         return int(await self._ask(node, "join", json.dumps([birth, address]).encode()))
 
+    async def members(self, node: str) -> p.MembersReply:
+        """Who votes, as `node` knows it."""
+        return p.MembersReply.FromString(await self._ask(node, "members", b""))
+
     async def change(self, node: str, request: p.ChangeRequest) -> int:
         """Ask the leader `node` for a change of members."""
         return int(await self._ask(node, "change", request.SerializeToString()))
@@ -168,6 +177,12 @@ class Members:
         birth, address = json.loads(content)
         index = await self._parts.membership.admit(peer, birth=birth, address=address)
         return str(index).encode()
+
+    async def _answer_members(self, peer: str, content: bytes) -> bytes:
+        del peer, content
+        places = self._places
+        voters = [p.MembersReply.Voter(node=one, address=places.of(one)) for one in places.voters]
+        return p.MembersReply(voters=voters).SerializeToString()
 
     async def _answer_change(self, peer: str, content: bytes) -> bytes:
         del peer

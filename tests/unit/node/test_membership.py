@@ -23,6 +23,7 @@ from molecule.node.membership import Membership
 from molecule.raft.catching_up import LearnerProgress
 from molecule.raft.configuration import Configuration, Member
 from molecule.rpc.documents import MissingDocuments
+from molecule.wire.v1 import peer_pb2 as p
 
 VOTERS = (Member("n1", "a:1", "b1"), Member("n2", "a:2", "b2"))
 
@@ -189,6 +190,9 @@ class Clients:
             raise answer
         return 1
 
+    async def members(self, _node: str) -> p.MembersReply:
+        return p.MembersReply(voters=[p.MembersReply.Voter(node="n3", address="a:3")])
+
     async def change(self, _node: str, _request: object) -> int:
         return 1
 
@@ -201,9 +205,21 @@ async def test_a_newcomer_asks_on_until_the_leader_answers(parts: Parts) -> None
     )
     await newcomer.once()
     assert clients.asked == ["n1 b4 a:4", "n2 b4 a:4"]
-    clients.answers = [LearnerBehind("one moment"), LearnerBehind("one moment")]
+    clients.answers = [LearnerBehind("one moment")] * 3
     await newcomer.once()
     assert newcomer.reason == "one moment"
+
+
+async def test_a_newcomer_also_asks_those_whom_members_name(parts: Parts) -> None:
+    clients = Clients()
+    clients.answers = [NoLeader("not me")] * 4
+    newcomer = Joining(
+        is_wanted=True, addresses=parts.addresses, clients=clients, birth="b4", address="a:4"
+    )
+    await newcomer.once()
+    await newcomer.once()
+    assert clients.asked[-1] == "n3 b4 a:4"
+    assert (parts.addresses.of("n3"), parts.addresses.voters) == ("a:3", ("n1", "n2"))
 
 
 @pytest.mark.parametrize(
