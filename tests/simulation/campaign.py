@@ -162,7 +162,11 @@ def whole_setups(first_seed: int, faults: int) -> Iterator[tuple[int, WholeSetup
 
 
 def run_many(
-    seeds: Iterator[tuple[int, AnySetup]], total_faults: int, *, processes: int
+    seeds: Iterator[tuple[int, AnySetup]],
+    total_faults: int,
+    *,
+    processes: int,
+    minimises: bool = True,
 ) -> Iterator[Sum]:
     """Run until that many faults struck; yields the sum so far after each batch."""
     total = Sum()
@@ -171,7 +175,8 @@ def run_many(
         running: list[Future[Sum]] = []
         while total.faults < total_faults and len(total.failures) < _BATCH:
             while len(running) < 2 * processes:
-                running.append(pool.submit(run_some, tuple(itertools.islice(seeds, _BATCH))))
+                batch = tuple(itertools.islice(seeds, _BATCH))
+                running.append(pool.submit(run_some, batch, minimises=minimises))
             total.merge(running.pop(0).result())
             yield total
         for future in running:

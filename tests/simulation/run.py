@@ -37,7 +37,7 @@ _WHOLE_FAULTS = 2_400
 _VOTERS = 3
 _OF_CONSENSUS = ("member", "guards_off", "aim", "changes")
 _OF_WHOLE_NODES = ("guard_off", "toward")
-_OF_ONE_RUN = ("voters", "trace", "no_minimise", *_OF_CONSENSUS, *_OF_WHOLE_NODES)
+_OF_ONE_RUN = ("voters", "trace", *_OF_CONSENSUS, *_OF_WHOLE_NODES)
 _OF_MANY_RUNS = ("processes", "json")
 
 
@@ -160,7 +160,10 @@ def _many(asked: argparse.Namespace) -> int:
     told = 0
     setups = whole_setups if asked.whole else all_setups
     seeds = setups(first_seed, asked.faults)
-    for total in run_many(seeds, asked.total_faults, processes=asked.processes):
+    minimises = not asked.no_minimise
+    for total in run_many(
+        seeds, asked.total_faults, processes=asked.processes, minimises=minimises
+    ):
         for failure in total.failures[told:]:
             _say("", failure.text)
         told = len(total.failures)
