@@ -121,7 +121,9 @@ class Machine:
         self.queue.after(delay_s, due)
 
     def node_started(self, control: Control) -> None:
-        """A new life of the node process begins."""
+        """A new life of the node process begins, behind the end of all workers of the last one."""
+        for name in list(self.workers):
+            self._remove(name, -signal.SIGKILL)
         self.control = control
 
     def node_ended(self, life: str, *, reports: bool) -> None:
