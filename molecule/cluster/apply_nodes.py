@@ -32,6 +32,8 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 _PAST_LIVES_MAX: Final = 8
 """Enough to refuse a registration that was sent long ago and comes again."""
+_RULES_OF_UNKNOWN_LIVES: Final = 6
+"""Since these the end of a life is remembered that never registered."""
 _FORMER_LEASES_MAX: Final = 8
 """Beyond it the shortest counts as the next longer one."""
 _CLOCK_FACTOR: Final = 2
@@ -134,11 +136,14 @@ def report_node_death(
         return Rejected("unknown_node")
     if command.life in node.past_lives:
         return Applied(node.incarnation, {"repeated": True})
-    if node.life != command.life:
+    if node.life != command.life and state.rules_version < _RULES_OF_UNKNOWN_LIVES:
         return Rejected("unknown_life", {"incarnation": node.incarnation})
 
     changes.dirty.mark("nodes", node.id)
-    node.past_lives = (*node.past_lives, node.life)[-_PAST_LIVES_MAX:]
+    node.past_lives = (*node.past_lives, command.life)[-_PAST_LIVES_MAX:]
+    if node.life != command.life:
+        # Its registration may still be on its way, and would end the life that came behind it.
+        return Applied(node.incarnation, {"repeated": True})
     if not node.is_up:
         return Applied(node.incarnation, {"moved": 0})
     evidence = Evidence("node_dead", records.text(state, command.evidence))

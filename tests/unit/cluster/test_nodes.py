@@ -40,9 +40,18 @@ def test_life_that_ended_never_comes_back() -> None:
 
 
 def test_report_of_a_death_that_nobody_knows_is_refused() -> None:
-    replica = Replica()
+    replica = Replica(rules=5)
     assert report(replica, "n9", "1") == Rejected("unknown_node")
     assert report(replica, "n1", "other") == Rejected("unknown_life", {"incarnation": 1})
+
+
+def test_life_that_ended_before_it_registered_does_not_end_the_next_one() -> None:
+    replica = Replica()
+    report(replica, "n1", "2")
+    assert replica.state.nodes[NodeId("n1")].is_up
+    replica.register("n1", life="3")
+    assert reason(replica.register("n1", life="2")) == "ended_life"
+    assert replica.state.nodes[NodeId("n1")].life == "3"
 
 
 def test_report_after_the_verdict_changes_nothing_more() -> None:
