@@ -256,7 +256,8 @@ class Agent:
                 now_us = boottime_us()
                 self.obey(self.rounds.heard_leader(message, now_us=now_us))
                 if self._clock is not None:
-                    self._clock.heed(self.rounds.cluster_time_ms, at_us=now_us)
+                    time_ms, set_ms = self.rounds.cluster_time_ms, self.rounds.set_forward_ms
+                    self._clock.heed(time_ms, at_us=now_us, set_forward_ms=set_ms)
         finally:
             session.close()
 

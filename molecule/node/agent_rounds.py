@@ -40,6 +40,8 @@ class AgentRounds:
         self._said = p.HeartbeatReply()
         """What the leader said last."""
         self.cluster_time_ms = 0
+        self.set_forward_ms = 0
+        """So much of that time was set by its leader, as the log did not tell then."""
         self.headroom_heard = (0, "")
         """The level of the fullest voter and which one it is, as the leader told it last."""
         self.held: dict[str, Held] = {}
@@ -122,7 +124,8 @@ class AgentRounds:
                 self._stop_held(held, "given_up", out, now_us=now_us)
         if reply.incarnation == 0 or reply.incarnation != self.incarnation:
             return False
-        self.cluster_time_ms = max(self.cluster_time_ms, reply.cluster_time_ms)
+        if reply.cluster_time_ms > self.cluster_time_ms:
+            self.cluster_time_ms, self.set_forward_ms = reply.cluster_time_ms, reply.set_forward_ms
         self._said = reply
         # The leader's settings count: while they are being changed, the node's may be others.
         until = sent_us + min(reply.lease_ms * 1000, self.lease_us)

@@ -61,6 +61,10 @@ class ClusterClock:
         """May begin where a majority is until then; None: until a majority was heard."""
         self._heard: tuple[int, int] | None = None
         """The newest cluster time that a leader told this node, and when."""
+        self._heard_set_us = 0
+        """So much of it was set, and no entry said so."""
+        self._owed_us = 0
+        """What the leader before had set, and this one has not yet."""
 
     def follow(self, voters: Collection[str]) -> None:
         """These vote from now on."""
@@ -68,10 +72,14 @@ class ClusterClock:
         for gone in [node for node in self._ahead_us if node not in self._voters]:
             del self._ahead_us[gone]
 
-    def heed(self, cluster_time_ms: int, *, at_us: int) -> None:
-        """A leader told the time of the cluster in a message that arrived at `at_us`."""
+    def heed(self, cluster_time_ms: int, *, at_us: int, set_forward_ms: int = 0) -> None:
+        """A leader told the time of the cluster in a message that arrived at `at_us`.
+
+        `set_forward_ms` of it did not pass but were set, and the log does not know that yet.
+        """
         if self._heard is None or cluster_time_ms * 1000 > self._heard[0]:
             self._heard = (cluster_time_ms * 1000, at_us)
+            self._heard_set_us = set_forward_ms * 1000
 
     def unheard_ms(self) -> int:
         """How long no leader told this node the time; 0 when none ever did."""
@@ -86,7 +94,7 @@ class ClusterClock:
         self._base_us = 0
         self._at_us = self._now_us()
         self._gap_us = 0
-        self._set_forward_us = 0
+        self._set_forward_us = self._owed_us = 0
 
     def claim(self, *, state_ms: int) -> None:
         """Start counting: this node leads now, the state's newest instant is `state_ms`."""
@@ -99,11 +107,18 @@ class ClusterClock:
             self._jumps_until_us = None
         else:
             told_us, at_us = self._heard
-            self._base_us = max(state_ms * 1000, told_us + self._at_us - at_us)
+            told_us += self._at_us - at_us
+            # What was only set would end doubts as if it had passed. It is set again behind the
+            # claim, where entries can say so.
+            self._base_us = max(state_ms * 1000, told_us - self._heard_set_us)
+            self._owed_us = max(0, told_us - self._base_us)
             self._jumps_until_us = 0
 
     def hear(self, node: str, *, wall_clock_ms: int, at_us: int) -> None:
         """A node's wall clock, as a message that arrived at `at_us` told it."""
+        self._base_us += self._owed_us
+        self._set_forward_us += self._owed_us
+        self._owed_us = 0
         if node not in self._voters:
             return
         self._ahead_us[node] = (wall_clock_ms * 1000 - at_us, at_us)

@@ -307,16 +307,15 @@ class Leader:
     def _answer(self, rounds: LeaderRounds, arrived: _Arrived) -> None:
         if self._rounds is not rounds:
             return
-        session = arrived.session
-        self._clock.hear(
-            session.node, wall_clock_ms=arrived.beat.wall_clock_ms, at_us=arrived.at_us
-        )
+        session, beat = arrived.session, arrived.beat
+        self._clock.hear(session.node, wall_clock_ms=beat.wall_clock_ms, at_us=arrived.at_us)
         answer = rounds.hear(
             self._replica.state,
-            arrived.beat,
+            beat,
             node=session.node,
             at_us=arrived.at_us,
             cluster_time_ms=self._clock.now_ms(),
+            set_forward_ms=self._clock.set_forward_ms(),
         )
         for message in answer.messages:
             session.say(message)

@@ -129,11 +129,12 @@ class LeaderRounds:
         node: NodeId,
         at_us: int,
         cluster_time_ms: int,
+        set_forward_ms: int = 0,
     ) -> Answer:
         """Answer a heartbeat that arrived at `at_us`; a majority has confirmed the leader since.
 
         A life that is not registered, or not any more, learns only that: it gets no lease, and
-        nothing is compared with what it holds.
+        nothing is compared with what it holds. `set_forward_ms`: as entries are stamped with it.
         """
         known = state.nodes.get(node)
         is_current = known is not None and known.life == beat.life and known.is_up
@@ -153,6 +154,7 @@ class LeaderRounds:
             incarnation=known.incarnation if known is not None and is_current else 0,
             superseded=known is not None and beat.life in known.past_lives,
             cluster_time_ms=cluster_time_ms,
+            set_forward_ms=max(0, set_forward_ms - state.set_forward_ms),
             lease_ms=self._lease_ms if is_renewed else 0,
             steered=[
                 w.Steered(connection="/".join(one.key), held=one.is_held)

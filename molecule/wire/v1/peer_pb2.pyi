@@ -747,6 +747,7 @@ class HeartbeatReply(_message.Message):
     INCARNATION_FIELD_NUMBER: _builtins.int
     SUPERSEDED_FIELD_NUMBER: _builtins.int
     CLUSTER_TIME_MS_FIELD_NUMBER: _builtins.int
+    SET_FORWARD_MS_FIELD_NUMBER: _builtins.int
     HEADROOM_LEVEL_FIELD_NUMBER: _builtins.int
     FULLEST_NODE_FIELD_NUMBER: _builtins.int
     LEASE_MS_FIELD_NUMBER: _builtins.int
@@ -761,6 +762,8 @@ class HeartbeatReply(_message.Message):
     superseded: _builtins.bool
     """a higher incarnation of this node exists: stop"""
     cluster_time_ms: _builtins.int
+    set_forward_ms: _builtins.int
+    """so much of it was set and did not pass, and no entry says so yet"""
     headroom_level: _builtins.int
     """of the fullest voter: molecule/model/disk.py"""
     fullest_node: _builtins.str
@@ -782,6 +785,7 @@ class HeartbeatReply(_message.Message):
         incarnation: _builtins.int = ...,
         superseded: _builtins.bool = ...,
         cluster_time_ms: _builtins.int = ...,
+        set_forward_ms: _builtins.int = ...,
         headroom_level: _builtins.int = ...,
         fullest_node: _builtins.str = ...,
         lease_ms: _builtins.int = ...,
@@ -792,7 +796,7 @@ class HeartbeatReply(_message.Message):
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_time_ms", b"cluster_time_ms", "drain_left_ms", b"drain_left_ms", "draining", b"draining", "epoch", b"epoch", "fullest_node", b"fullest_node", "headroom_level", b"headroom_level", "incarnation", b"incarnation", "lease_ms", b"lease_ms", "log_levels", b"log_levels", "number", b"number", "steered", b"steered", "superseded", b"superseded"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_time_ms", b"cluster_time_ms", "drain_left_ms", b"drain_left_ms", "draining", b"draining", "epoch", b"epoch", "fullest_node", b"fullest_node", "headroom_level", b"headroom_level", "incarnation", b"incarnation", "lease_ms", b"lease_ms", "log_levels", b"log_levels", "number", b"number", "set_forward_ms", b"set_forward_ms", "steered", b"steered", "superseded", b"superseded"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -92,6 +92,24 @@ def test_a_leader_that_heard_the_one_before_goes_on_from_there_and_does_not_jump
     assert leader.hears(n2=NOW_MS + HOUR_MS, n3=NOW_MS + HOUR_MS) == NOW_MS + 1_400
 
 
+def test_what_the_leader_before_had_set_and_no_entry_told_is_set_again_behind_the_claim() -> None:
+    leader = Leader()
+    leader.clock.heed(NOW_MS + 31_000, at_us=0, set_forward_ms=30_000)
+    leader.at_us = 400_000
+    leader.clock.claim(state_ms=NOW_MS)
+    assert (leader.clock.now_ms(), leader.clock.set_forward_ms()) == (NOW_MS + 1_400, 0)
+    assert leader.hears(n1=NOW_MS + HOUR_MS) == NOW_MS + 31_400
+    assert leader.clock.set_forward_ms() == 30_000
+
+
+def test_what_the_log_has_learnt_meanwhile_is_not_set_twice() -> None:
+    leader = Leader()
+    leader.clock.heed(NOW_MS + 31_000, at_us=0, set_forward_ms=30_000)
+    leader.clock.claim(state_ms=NOW_MS + 31_100)
+    assert leader.hears(n1=NOW_MS + HOUR_MS) == NOW_MS + 31_100
+    assert leader.clock.set_forward_ms() == 0
+
+
 def test_towards_a_majority_that_is_ahead_it_runs_half_as_fast_again_and_no_faster() -> None:
     leader = Leader()
     leader.clock.heed(NOW_MS, at_us=0)

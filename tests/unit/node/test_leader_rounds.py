@@ -47,6 +47,18 @@ def test_heartbeat_of_the_registered_life_is_answered_with_its_incarnation() -> 
     )
 
 
+@pytest.mark.parametrize(("logged_ms", "told_ms"), [(0, 900), (400, 500), (900, 0)])
+def test_nodes_are_told_what_was_set_of_the_time_until_the_log_has_it(
+    logged_ms: int, told_ms: int
+) -> None:
+    replica = Replica()
+    replica.state.set_forward_ms = logged_ms
+    answer = a_leader().hear(
+        replica.state, a_beat(), node=N1, at_us=0, cluster_time_ms=1_234, set_forward_ms=900
+    )
+    assert answer.messages[0].heartbeat.set_forward_ms == told_ms
+
+
 def test_heartbeat_of_an_unknown_life_gets_no_incarnation_and_keeps_nobody_alive() -> None:
     replica, leader = Replica(), a_leader()
     replica.start("e1")
