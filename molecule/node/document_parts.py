@@ -52,6 +52,7 @@ class DocumentParts:
             get_from=self.peers.get_from,
             limits=config.limits,
             on_full=self._full,
+            age_s=driver.age_s,
         )
         self._live = LiveDocuments(
             replica,

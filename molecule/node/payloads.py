@@ -32,6 +32,9 @@ _HASHED_HERE_BYTES: Final = 1024 * 1024
 """Less than a millisecond."""
 
 _COLLECT_SCARCE_S: Final = 30.0
+_CURRENT_S: Final = 2.0
+"""A copy of the log of this age tells who votes; an election makes none older."""
+_LOOK_S: Final = 0.05
 
 
 class Documents(Protocol):
@@ -84,8 +87,13 @@ class Payloads:
         limits: Limits,
         learners: Callable[[], Sequence[str]] = tuple,
         on_full: Callable[[], None] = lambda: None,
+        age_s: Callable[[], float | None] = float,
     ) -> None:
-        """`on_full`: what an execution wants to keep finds no room on this disk."""
+        """`on_full`: what an execution wants to keep finds no room on this disk.
+
+        `age_s`: how old the copy may be that names the `voters`; None: nobody knows.
+        """
+        self._age_s = age_s
         self._me = me
         self._voters = voters
         self._learners = learners
@@ -120,7 +128,29 @@ class Payloads:
             if execution:
                 self._on_full()
             raise
-        voters = self._voters()
+        counted: Sequence[str] | None = None
+        while (voters := self._voters()) != counted:
+            await self._put_at_majority(voters, content, execution, token)
+            counted = voters
+            await self._until_current()
+        await self._tell_learners(content, execution, token)
+        return reference
+
+    async def _until_current(self) -> None:
+        """A node that is behind counts voters that have left, a newcomer even its own namesake."""
+        try:
+            async with asyncio.timeout(self._limits.document_put_ms_max / 1000):
+                while (age_s := self._age_s()) is None or age_s > _CURRENT_S:  # noqa: ASYNC110
+                    await asyncio.sleep(_LOOK_S)
+        except TimeoutError:
+            raise Unavailable(
+                "this node is behind or hears no leader: it cannot tell which voters must have "
+                "the document"
+            ) from None
+
+    async def _put_at_majority(
+        self, voters: Sequence[str], content: bytes, execution: str, token: int
+    ) -> None:
         others = [voter for voter in voters if voter != self._me]
         needed = len(voters) // 2 + 1 - (1 if self._me in voters else 0)
         within_s = self._limits.document_put_ms_max / 1000
@@ -145,8 +175,6 @@ class Payloads:
                     task.cancel()
         if taken < needed:
             raise _not_taken(refusals)
-        await self._tell_learners(content, execution, token)
-        return reference
 
     async def _tell_learners(self, content: bytes, execution: str, token: int) -> None:
         """Give it to those who want to become voters too, for a moment and without a promise.

@@ -106,6 +106,9 @@ class NodeMember(MembershipCalls, ReplicaMember):
     def is_formed(self) -> bool:
         return self._formation.is_formed
 
+    def age_s(self) -> float | None:
+        return self._replica.age(self._port.now_s(), self.applied_index)
+
     def transfer(self, to: str | None = None) -> None:
         self._replica.transfer(self._port.now_s(), to)
         self._soon()

@@ -65,6 +65,8 @@ class Consensus(Group, Protocol):
 
     def voters_alive(self) -> tuple[str, ...]: ...
 
+    def age_s(self) -> float | None: ...
+
 
 @dataclass(frozen=True, slots=True)
 class Around:
@@ -131,6 +133,7 @@ class Node:
             documents=around.documents,
             put_at=self._put_at,
             get_from=self._get_from,
+            age_s=around.consensus.age_s,
             limits=limits,
         )
         self._live_documents = LiveDocuments(
@@ -241,10 +244,8 @@ class Node:
     async def run(self) -> None:
         """Until something in it fails."""
         async with asyncio.TaskGroup() as group:
-            for part in (self._proposer.run(), self.forwarder.run(), self.leader.run()):
-                group.create_task(part)
-            for part in (self.workers.run(), self.agent.run()):
-                group.create_task(part)
+            for part in (self._proposer, self.forwarder, self.leader, self.workers, self.agent):
+                group.create_task(part.run())
             if self._around.changes:
                 group.create_task(self.members.run())
             if self._around.watched:

@@ -3,6 +3,7 @@
 import asyncio
 import hashlib
 import threading
+from typing import Any
 
 import pytest
 
@@ -308,3 +309,46 @@ async def test_what_was_purged_goes_soon_while_room_is_scarce(
         await looked.acquire()
     collecting.cancel()
     assert bool(collected) is is_scarce
+
+
+async def test_a_node_that_was_behind_puts_again_for_those_who_vote_now() -> None:
+    # It came back under its old name, and replays a time in which its namesake voted.
+    voters, ages, holders = ["n1", "n2", "n3"], [None, 0.0, 0.0], set()
+
+    def age_s() -> float | None:
+        if ages[0] is not None:
+            voters[:] = ["n2", "n4", "n5"]
+        return ages.pop(0)
+
+    async def put_at(voter: str, _content: bytes, _execution: str, _token: int) -> None:
+        if voter in ("n3", "n5"):
+            raise Unavailable("away")
+        holders.add(voter)
+
+    await _putting(put_at, lambda: tuple(voters), age_s, Limits()).put(CONTENT)
+
+    assert holders == {"n2", "n4"}
+
+
+@pytest.mark.parametrize("age_s", [None, 60.0])
+async def test_a_node_that_stays_behind_promises_no_majority(age_s: float | None) -> None:
+    async def put_at(_voter: str, _content: bytes, _execution: str, _token: int) -> None:
+        raise AssertionError
+
+    behind = _putting(put_at, lambda: ("n1",), lambda: age_s, Limits(document_put_ms_max=0))
+
+    with pytest.raises(Unavailable, match="cannot tell which voters"):
+        await behind.put(CONTENT)
+
+
+def _putting(put_at: payloads.PutAt, voters: Any, age_s: Any, limits: Limits) -> Payloads:
+    nowhere: Any = None
+    return Payloads(
+        me="n1",
+        voters=voters,
+        documents=Nothing(),
+        put_at=put_at,
+        get_from=nowhere,
+        limits=limits,
+        age_s=age_s,
+    )
