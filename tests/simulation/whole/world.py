@@ -9,6 +9,7 @@ from functools import partial
 from typing import Any
 
 from molecule.config import Limits, Timing
+from molecule.model.errors import DiskFailed
 from molecule.raft.settings import Guards
 from molecule.wire.v1 import worker_pb2 as w
 from tests.simulation.clients import Traffic
@@ -216,6 +217,11 @@ class WholeWorld(World):
         def failed(what: str) -> None:
             self.checker.missed("a process does not fail by itself", f"{host.name}: {what}")
 
+        def ended(error: BaseException | None) -> None:
+            # A store that failed has ended this life already, whoever else met it first.
+            if not isinstance(error, ExceptionGroup) or error.split(DiskFailed)[1] is not None:
+                failed(f"ended: {error!r}")
+
         loop = ProcessLoop(  # type: ignore[abstract]
             host.name, self.queue, host.clock, rng, failed=failed, wall_off_s=wall_off_s
         )
@@ -236,7 +242,7 @@ class WholeWorld(World):
             raise
         assert member.node is not None
         self.machines[host.name].node_started(self._controls[host.name])
-        loop.start(member.node.run(), lambda error: failed(f"ended: {error!r}"))
+        loop.start(member.node.run(), ended)
         return member
 
     def _make_node(self, host: WholeHost, member: NodeMember) -> Node:
