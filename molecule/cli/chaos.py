@@ -76,9 +76,7 @@ def run(
         str, Parameter(name="--input", help="JSON, the input of each submission of --process.")
     ] = "",
     lose_majority: LoseMajority = False,
-    production: Annotated[
-        bool, Parameter(help="To break production all the same, with --cluster.")
-    ] = False,
+    production: Annotated[bool, Parameter(help="Break production, too; with --cluster.")] = False,
     cluster: Annotated[str, Parameter(help="The cluster's name, typed to be sure.")] = "",
     shared: Shared = SHARED,
 ) -> int:
@@ -108,8 +106,7 @@ def run(
         folder = chaos_guard.fresh_folder(out, chosen_seed)
         if not process:
             chaos_play.deploy(there)
-    down = sorted(_down(status))
-    if down:
+    if down := sorted(_down(status)):
         output.talk(f"down already, and left alone: {', '.join(down)}")
     order = Order(chosen_seed, minutes, kinds, work)
     output.talk(f"seed {chosen_seed}; faults {', '.join(kinds)}; the record goes to {folder}")

@@ -37,6 +37,10 @@ _TESTERS = range(8)
 """People are told in the same way: a receiver that does not answer must hold no other one up."""
 
 
+class _LeaderChanged(Exception):
+    """Ends a session whose leader is none any more."""
+
+
 class LeaderSession(Protocol):
     """An open session with one leader."""
 
@@ -205,25 +209,26 @@ class Agent:
                     session = await self._open_session(leader)
                     # What another leader asked for is nothing to tell this one.
                     self._tests = asyncio.Queue()
-                    tasks = [
-                        group.create_task(session.carry()),
-                        group.create_task(self._beat(session)),
-                        group.create_task(self._hear(session)),
-                        *(group.create_task(self._answer_tests(session)) for _ in _TESTERS),
-                    ]
+                    for part in (session.carry(), self._beat(session), self._hear(session)):
+                        group.create_task(part)
+                    for _ in _TESTERS:
+                        group.create_task(self._answer_tests(session))
                     await self._leader_changed.wait()
-                    for task in tasks:
-                        task.cancel()
-                pause_s = _RETRY_S
-                continue
+                    # Not by cancelling them: one that failed while the group waits for their end
+                    # would leave this task marked as cancelled, and its next pause would end it.
+                    raise _LeaderChanged
+            except* _LeaderChanged:
+                pass
             except* MoleculeError as broken:
                 _log.info("session_broken", leader=leader, reason=str(broken.exceptions[0]))
+            if (task := asyncio.current_task()) is not None and task.cancelling():
+                raise asyncio.CancelledError  # a group that is ending by an error swallows it
             # The leader is gone and nobody has said so yet: ask less and less often. Not in the
             # clause above, which would make an error of a cancellation.
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(pause_s):
                     await self._leader_changed.wait()
-            pause_s = min(pause_s * 2, _RETRY_MAX_S)
+            pause_s = _RETRY_S if self._leader_changed.is_set() else min(pause_s * 2, _RETRY_MAX_S)
 
     async def _beat(self, session: LeaderSession) -> None:
         while True:

@@ -138,12 +138,9 @@ class LeaderRounds:
         """
         known = state.nodes.get(node)
         is_current = known is not None and known.life == beat.life and known.is_up
-        is_renewed = (
-            known is not None
-            and is_current
-            and self._is_heard_by(node, beat, at_us=at_us)
-            and self._called_lost.get(node) != known.incarnation
-        )
+        incarnation = known.incarnation if known is not None and is_current else 0
+        is_heard = is_current and self._is_heard_by(node, beat, at_us=at_us)
+        is_renewed = is_heard and self._called_lost.get(node) != incarnation
         self.disks[node] = disk_report(beat)
         admission = headroom.admission(state, self.disks, self._headroom)
         reply = p.HeartbeatReply(
@@ -151,7 +148,7 @@ class LeaderRounds:
             fullest_node=admission.node,
             number=beat.number,
             epoch=self.epoch,
-            incarnation=known.incarnation if known is not None and is_current else 0,
+            incarnation=incarnation,
             superseded=known is not None and beat.life in known.past_lives,
             cluster_time_ms=cluster_time_ms,
             set_forward_ms=max(0, set_forward_ms - state.set_forward_ms),

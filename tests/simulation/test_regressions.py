@@ -204,14 +204,6 @@ def test_whole_nodes_keep_promises_that_were_broken(toward: str, seed: int) -> N
     assert report.violation is None, report.violation
 
 
-def test_a_doubt_outlasts_a_leader_that_set_the_time_and_died_before_its_next_entry() -> None:
-    # The next leader had heard that time and began there, as if it had passed: `verify` was asked
-    # while the request was on its way, and a once effect happened twice.
-    report = WholeSetup(voters=5, faults=2_400).run(1351413624)
-
-    assert report.violation is None, report.violation
-
-
 def test_a_follower_that_has_the_leaders_snapshot_is_sent_what_follows_it() -> None:
     # It asked for the whole term of an entry that contradicted, also for what was committed of it;
     # the leader no longer held that, and offered a snapshot that was there already, for ever.

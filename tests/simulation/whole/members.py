@@ -111,6 +111,10 @@ class Members:
         self._forwarder = forwarder
         self.changed = self._parts.changed
         self.is_gone = self._parts.is_gone
+        self._serve(calls)
+
+    def _serve(self, calls: Calls) -> None:
+        """Answer other nodes."""
         calls.answers |= {
             "join": self._answer_join,
             "members": self._answer_members,
