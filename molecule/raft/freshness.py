@@ -8,6 +8,9 @@ from collections import deque
 from dataclasses import dataclass, field
 
 _KEPT_MAX = 64
+_EXACT_MAX = 8
+_APART_S = 0.05
+"""Beyond the exact ones, words are kept this far apart: so all of them reach back 3 s."""
 
 
 @dataclass(slots=True)
@@ -23,6 +26,9 @@ class Freshness:
         """By `as_of`, no entry behind `commit_index` was committed anywhere."""
         if self._heard and self._heard[-1][0] == commit_index:
             as_of = max(as_of, self._heard.pop()[1])
+        elif len(self._heard) > _EXACT_MAX and self._heard[-1][1] - self._heard[-2][1] < _APART_S:
+            # Else a copy that stays `_KEPT_MAX` words behind, a moment under load, reaches none.
+            self._heard.pop()
         self._heard.append((commit_index, as_of))
 
     def age(self, now: float, applied_index: int) -> float | None:
