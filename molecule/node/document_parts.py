@@ -53,6 +53,7 @@ class DocumentParts:
             limits=config.limits,
             on_full=self._full,
             age_s=driver.age_s,
+            keepalive_ms=config.effective_timing.raft_keepalive_ms,
         )
         self._live = LiveDocuments(
             replica,

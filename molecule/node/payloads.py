@@ -34,6 +34,8 @@ _HASHED_HERE_BYTES: Final = 1024 * 1024
 _COLLECT_SCARCE_S: Final = 30.0
 _CURRENT_S: Final = 2.0
 """A copy of the log of this age tells who votes; an election makes none older."""
+_CURRENT_KEEPALIVES: Final = 4
+"""Or of so many keep-alives, where they are rare: an idle follower's is one to two of them old."""
 _LOOK_S: Final = 0.05
 
 
@@ -88,12 +90,14 @@ class Payloads:
         learners: Callable[[], Sequence[str]] = tuple,
         on_full: Callable[[], None] = lambda: None,
         age_s: Callable[[], float | None] = float,
+        keepalive_ms: int = 0,
     ) -> None:
         """`on_full`: what an execution wants to keep finds no room on this disk.
 
         `age_s`: how old the copy may be that names the `voters`; None: nobody knows.
         """
         self._age_s = age_s
+        self._current_s = max(_CURRENT_S, _CURRENT_KEEPALIVES * keepalive_ms / 1000)
         self._me = me
         self._voters = voters
         self._learners = learners
@@ -140,7 +144,7 @@ class Payloads:
         """A node that is behind counts voters that have left, a newcomer even its own namesake."""
         try:
             async with asyncio.timeout(self._limits.document_put_ms_max / 1000):
-                while (age_s := self._age_s()) is None or age_s > _CURRENT_S:  # noqa: ASYNC110
+                while (age_s := self._age_s()) is None or age_s > self._current_s:  # noqa: ASYNC110
                     await asyncio.sleep(_LOOK_S)
         except TimeoutError:
             raise Unavailable(

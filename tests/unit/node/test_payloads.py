@@ -352,3 +352,23 @@ def _putting(put_at: payloads.PutAt, voters: Any, age_s: Any, limits: Limits) ->
         limits=limits,
         age_s=age_s,
     )
+
+
+@pytest.mark.parametrize(("keepalive_ms", "age_s"), [(100, 2.0), (2_000, 4.0)])
+async def test_a_copy_is_current_that_is_as_young_as_the_timing_lets_it_be(
+    keepalive_ms: int, age_s: float
+) -> None:
+    # A keep-alive tells of the round before it: an idle follower's age is one to two of them.
+    nowhere: Any = None
+    idle = Payloads(
+        me="n1",
+        voters=lambda: ("n1",),
+        documents=Nothing(),
+        put_at=nowhere,
+        get_from=nowhere,
+        limits=Limits(document_put_ms_max=0),
+        age_s=lambda: age_s,
+        keepalive_ms=keepalive_ms,
+    )
+
+    assert (await idle.put(CONTENT)).digest == DIGEST
