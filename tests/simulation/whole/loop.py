@@ -48,6 +48,27 @@ class _Future(asyncio.Future[Any]):
         return self._sim_number
 
 
+class _Call:
+    """What a process is to do, now or at `due_s`: asyncio's handles without their debugging."""
+
+    __slots__ = ("action", "args", "context", "due_s")
+    due_s: float
+
+    def __init__(
+        self,
+        action: Callable[..., object],
+        args: tuple[object, ...],
+        context: contextvars.Context | None,
+    ) -> None:
+        self.action: Callable[..., object] | None = action
+        self.args = args
+        self.context = contextvars.copy_context() if context is None else context
+
+    def cancel(self) -> None:
+        """It stays where it waits and is passed over."""
+        self.action, self.args = None, ()
+
+
 class _Entered:
     """While it is entered its process is the running one; cheap, for it happens at every input."""
 
@@ -87,7 +108,7 @@ class ProcessLoop(asyncio.AbstractEventLoop):
         self.after_turn: Callable[[], None] = lambda: None
         self._queue = queue
         self._failed = failed
-        self._ready: deque[asyncio.Handle] = deque()
+        self._ready: deque[_Call] = deque()
         self._turn_is_due = False
         self._stall: tuple[float, Callable[[], None]] | None = None
         self._number = 0
@@ -143,7 +164,7 @@ class ProcessLoop(asyncio.AbstractEventLoop):
     def post(self, action: Callable[..., object], *args: object) -> None:
         """Have the process do something when it is awake; from outside."""
         if not self.is_dead:
-            self._ready.append(asyncio.Handle(action, args, self))
+            self._ready.append(_Call(action, args, None))
             self._wake()
 
     def start(
@@ -173,34 +194,39 @@ class ProcessLoop(asyncio.AbstractEventLoop):
                 self._turn_is_due = True
                 self._queue.at(until_s, self._turn)
                 return
-        ready = self._ready
-        goes_on = True
-        while goes_on:
-            with self._entered:
-                for _ in range(len(ready)):
-                    handle = ready.popleft()
-                    if not handle._cancelled:
-                        handle._run()
-                    if self._is_held():
-                        break
-            self.after_turn()
+        with self._entered:
             # What that made ready follows at once, or behind what others do meanwhile.
-            goes_on = bool(ready) and not self._is_held() and self.rng.random() < _GOES_ON
+            while self._run_ready() and self.rng.random() < _GOES_ON:
+                pass
         self._wake()
 
-    def _is_held(self) -> bool:
-        return self.is_dead or self.is_stopped
+    def _run_ready(self) -> bool:
+        """Do what is ready now; whether there is more that could be done."""
+        ready = self._ready
+        for _ in range(len(ready)):
+            call = ready.popleft()
+            if call.action is not None:
+                try:
+                    call.context.run(call.action, *call.args)
+                except (SystemExit, KeyboardInterrupt):
+                    raise
+                except BaseException as error:  # noqa: BLE001 - told, as asyncio does
+                    self.call_exception_handler({"message": "a callback", "exception": error})
+            if self.is_dead or self.is_stopped:
+                break
+        self.after_turn()
+        return bool(ready) and not (self.is_dead or self.is_stopped)
 
     def entered(self) -> _Entered:
         """Within it the process runs: its clock is the time, and it is the running loop."""
         return self._entered
 
-    def _due(self, timer: asyncio.TimerHandle) -> None:
-        if self.is_dead or timer._cancelled:
+    def _due(self, timer: _Call) -> None:
+        if self.is_dead or timer.action is None:
             return
-        if self.clock.now_s() < timer.when() - 1e-7:
+        if self.clock.now_s() < timer.due_s - 1e-7:
             # The clock was slowed down since.
-            self._queue.at(self.clock.true_s(timer.when()), self._due, timer)
+            self._queue.at(self.clock.true_s(timer.due_s), self._due, timer)
             return
         self._ready.append(timer)
         self._wake()
@@ -215,8 +241,8 @@ class ProcessLoop(asyncio.AbstractEventLoop):
         callback: Callable[..., object],
         *args: Any,
         context: contextvars.Context | None = None,
-    ) -> asyncio.Handle:
-        handle = asyncio.Handle(callback, args, self, context)
+    ) -> _Call:
+        handle = _Call(callback, args, context)
         if not self.is_dead:
             self._ready.append(handle)
             if not self._turn_is_due:
@@ -231,8 +257,8 @@ class ProcessLoop(asyncio.AbstractEventLoop):
         callback: Callable[..., object],
         *args: Any,
         context: contextvars.Context | None = None,
-    ) -> asyncio.TimerHandle:
-        return self.call_at(self.time() + delay, callback, *args, context=context)
+    ) -> _Call:
+        return self.call_at(self.clock.now_s() + delay, callback, *args, context=context)
 
     def call_at(  # type: ignore[override]
         self,
@@ -240,14 +266,12 @@ class ProcessLoop(asyncio.AbstractEventLoop):
         callback: Callable[..., object],
         *args: Any,
         context: contextvars.Context | None = None,
-    ) -> asyncio.TimerHandle:
-        timer = asyncio.TimerHandle(when, callback, args, self, context)
+    ) -> _Call:
+        timer = _Call(callback, args, context)
+        timer.due_s = when
         if not self.is_dead:
             self._queue.at(self.clock.true_s(when), self._due, timer)
         return timer
-
-    def _timer_handle_cancelled(self, handle: asyncio.TimerHandle) -> None:
-        """It stays in the queue and is passed over."""
 
     def create_future(self) -> asyncio.Future[Any]:
         future = _Future(loop=self)
@@ -293,7 +317,7 @@ class ProcessLoop(asyncio.AbstractEventLoop):
             error = context.get("exception")
             self._failed(f"{context['message']}: {error!r}")
 
-    # Asked for each future and handle that is made; a function of the interpreter's own is faster.
+    # Asked for each future that is made; a function of the interpreter's own is faster.
     get_debug = staticmethod(bool)
 
     def is_running(self) -> bool:

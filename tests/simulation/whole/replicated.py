@@ -4,7 +4,7 @@ Stands where `register.Register` stands in the simulation of consensus alone. Wh
 what a snapshot brings back is all that the product would read from its `state.db`.
 """
 
-import json
+import marshal
 from collections.abc import Mapping, Sequence
 
 from molecule.cluster.apply import StateMachine
@@ -16,6 +16,9 @@ from molecule.storage.rows import Batch, Mark, PayloadRow
 from tests.simulation.register import NOTHING, Outcome, StateCopy
 
 PayloadName = tuple[str, str]
+
+_WITHOUT_REFERENCES = 2
+"""Later formats depend on which objects are shared, and equal states would give other bytes."""
 
 
 class Rows:
@@ -52,6 +55,7 @@ class Replicated(StateCopy):
     def __init__(self, limits: Limits) -> None:
         self._limits = limits
         self.rows = Rows()
+        self._written: dict[tuple[str, str], bytes] = {}
         self._take(StateMachine())
         self.job = 0
         self.minted: dict[int, int] = {}
@@ -76,30 +80,24 @@ class Replicated(StateCopy):
         return Outcome(epoch=self.epoch, leader=self._machine.state.leader)
 
     def dump(self) -> bytes:
-        """The state as bytes, for a snapshot."""
-        machine = self._machine
-        table = [(name, key, (value or b"").hex()) for name, key, value in machine.rows()]
-        kept = [
-            (*name, None if row.inline is None else row.inline.hex(), row.digest, row.size_bytes)
-            for name, row in self.rows.kept.items()
-        ]
-        head = [machine.index, machine.term, self.chain.hex()]
-        return json.dumps([*head, table, kept]).encode()
+        """The state as bytes, for a snapshot.
+
+        As in the product only rows that were marked as changed are written anew: one whose mark was
+        forgotten comes back old, and the copy differs from the others.
+        """
+        dirty = self._machine.take_dirty()
+        for table, key, value in dirty.rows:
+            if value is None:
+                self._written.pop((table, key), None)
+            else:
+                self._written[table, key] = value
+        kept = [(*name, r.inline, r.digest, r.size_bytes) for name, r in self.rows.kept.items()]
+        whole = (dirty.index, dirty.term, dirty.rolling_hash, self._written, kept)
+        return marshal.dumps(whole, _WITHOUT_REFERENCES)
 
     def load(self, content: bytes) -> None:
         """Become the state that `dump` wrote."""
-        index, term, chain, table, kept = json.loads(content)
-        self.rows.kept = {
-            (owner, slot): PayloadRow(
-                owner, slot, None if inline is None else bytes.fromhex(inline), digest, size
-            )
-            for owner, slot, inline, digest, size in kept
-        }
-        self._take(
-            StateMachine.restore(
-                ((name, key, bytes.fromhex(value)) for name, key, value in table),
-                index=index,
-                term=term,
-                rolling_hash=bytes.fromhex(chain),
-            )
-        )
+        index, term, chain, self._written, kept = marshal.loads(content)
+        self.rows.kept = {(row[0], row[1]): PayloadRow(*row) for row in kept}
+        rows = ((table, key, value) for (table, key), value in self._written.items())
+        self._take(StateMachine.restore(rows, index=index, term=term, rolling_hash=chain))
