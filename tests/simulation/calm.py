@@ -72,6 +72,8 @@ class CalmPhases:
         self._steady: tuple[list[str], tuple[str, int] | None] | None = None
         """Who must go on to lead whom while something else is waited for."""
         self.leader_after_s: list[float] = []
+        self.is_undecided = False
+        """Disks of a majority were lost or damaged: nothing is asked of the end of this run."""
 
     def run(self) -> None:
         """Both phases, up to the first violation."""
@@ -109,7 +111,8 @@ class CalmPhases:
         if not done:
             # One disk was lost for good, another lost its tail: then there is no majority to trust.
             views = [host.view for host in stage.hosts.values() if host.view is not None]
-            if operator.emptied is None or not any(view.has_doubts for view in views):
+            self.is_undecided = operator.emptied is not None and any(v.has_doubts for v in views)
+            if not self.is_undecided:
                 self._missed("changes of members end", f"{operator.committed} stayed")
             return False
         operator.retire_others()

@@ -27,7 +27,7 @@ from tests.simulation.world import Report
 _BATCH = 8
 _COUNTS = (
     *("runs", "faults", "rounds", "written", "read", "unknown"),
-    *("leader_changes", "member_changes"),
+    *("leader_changes", "member_changes", "undecided"),
 )
 
 
@@ -62,6 +62,8 @@ class Sum:
     unknown: int = 0
     leader_changes: int = 0
     member_changes: int = 0
+    undecided: int = 0
+    """Runs that were safe, and of which no end could be asked: see `CalmPhases.is_undecided`."""
     virtual_s: float = 0.0
     cpu_s: float = 0.0
     leader_after_s: list[float] = field(default_factory=list)
@@ -76,6 +78,7 @@ class Sum:
         self.unknown += report.tally.unknown
         self.leader_changes += report.leader_changes
         self.member_changes += report.member_changes
+        self.undecided += report.is_undecided
         self.virtual_s += report.virtual_s
         self.leader_after_s += report.leader_after_s
 
@@ -102,7 +105,7 @@ class Sum:
             f"{self.virtual_s / max(self.cpu_s, 0.001):.0f} times real time; "
             f"a leader after {self.leader_after_p99_s():.2f} s (p99), "
             f"{max(self.leader_after_s, default=0.0):.2f} s (longest); "
-            f"{len(self.failures)} failures"
+            f"{self.undecided} runs whose end was not judged; {len(self.failures)} failures"
         )
 
 

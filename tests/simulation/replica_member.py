@@ -50,7 +50,6 @@ class ReplicaMember:
         self._port = port
         self._is_ended = False
         self._is_saving = False
-        self._is_syncing = False
         try:
             self._generation = Generation.open(port.disk, BOUNDS)
             journal = self._generation.open_journal()

@@ -36,7 +36,7 @@ _WHOLE_FAULTS = 2_400
 """Of whole nodes: most of them are small."""
 _VOTERS = 3
 _OF_CONSENSUS = ("member", "guards_off", "aim", "changes")
-_OF_WHOLE_NODES = ("guard_off", "toward")
+_OF_WHOLE_NODES = ("guard_off", "control", "toward")
 _OF_ONE_RUN = ("voters", "trace", *_OF_CONSENSUS, *_OF_WHOLE_NODES)
 _OF_MANY_RUNS = ("processes", "json")
 
@@ -78,6 +78,7 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument("--disks-forget", action="store_true", help="failed syncs lose for good")
     parser.add_argument("--whole", action="store_true", help="whole nodes, not consensus alone")
     parser.add_argument("--guard-off", default="", choices=GUARDS, help="with --whole")
+    parser.add_argument("--control", action="store_true", help="as --guard-off, with the guard on")
     parser.add_argument("--toward", default="", choices=AIMS, help="with --whole")
     parser.add_argument("--trace", action="store_true", help="print the last events of the run")
     parser.add_argument("--no-minimise", action="store_true", help="keep the whole fault list")
@@ -93,6 +94,7 @@ def _refuse_idle(asked: argparse.Namespace, parser: argparse.ArgumentParser) -> 
         (asked.total_faults, _OF_ONE_RUN, "is for one run: leave --total-faults out"),
         (not asked.total_faults, _OF_MANY_RUNS, "is for many runs: add --total-faults"),
         (asked.whole, _OF_CONSENSUS, "is for consensus alone: leave --whole out"),
+        (not asked.guard_off, ("control",), "is for a guard: add --guard-off"),
         (not asked.whole, _OF_WHOLE_NODES, "is for whole nodes: add --whole"),
     )
     for applies, names, remedy in rules:
@@ -135,6 +137,7 @@ def _one(asked: argparse.Namespace) -> int:
             faults=asked.faults,
             guard_off=asked.guard_off,
             toward=asked.toward,
+            is_control=asked.control,
         )
     seed = secrets.randbits(32) if asked.seed is None else asked.seed
     report = setup.run(seed)
@@ -185,6 +188,7 @@ def _write(path: Path, total: Sum, *, first_seed: int, whole_nodes: bool) -> Non
         "faults": total.faults,
         "leader_changes": total.leader_changes,
         "member_changes": total.member_changes,
+        "undecided": total.undecided,
         "cpu_s": round(total.cpu_s),
         "violations": len(total.failures),
     }

@@ -46,6 +46,7 @@ class Report:
     rounds: int
     leader_changes: int
     member_changes: int = 0
+    is_undecided: bool = False
 
 
 @dataclass(slots=True)
@@ -394,4 +395,5 @@ class World:
             rounds=self._rounds,
             leader_changes=len(self._leaders),
             member_changes=self.operator.changes,
+            is_undecided=self._calm.is_undecided,
         )

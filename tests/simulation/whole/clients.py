@@ -292,10 +292,7 @@ class Users:
             client = _Client(1000 + len(self._clients) + number)
             self._clients.append(client)
             if self._deployed:
-                self._queue.after(self._rng.random() * 0.05, self._next_once, client)
-
-    def _next_once(self, client: _Client) -> None:
-        self._next(client)
+                self._queue.after(self._rng.random() * 0.05, self._next, client)
 
     def settled(self, member: str, ticket: int, index: int | None, *, definite: bool) -> None:
         """Nothing is proposed past the nodes here."""

@@ -186,7 +186,8 @@ def _stuck(scene: Whole, fault: Fault, rng: random.Random) -> bool:
 
 
 def _target_slow(scene: Whole, fault: Fault, rng: random.Random) -> bool:
-    return _mood(scene, fault, Mood(slow=rng.choice((0.3, 1.0))))
+    share = rng.choice((0.3, 1.0))
+    return _mood(scene, fault, Mood(slow=share, late=rng.choice((0.0, share))))
 
 
 def _target_busy(scene: Whole, fault: Fault, rng: random.Random) -> bool:
@@ -194,7 +195,8 @@ def _target_busy(scene: Whole, fault: Fault, rng: random.Random) -> bool:
 
 
 def _target_mute(scene: Whole, fault: Fault, rng: random.Random) -> bool:
-    return _mood(scene, fault, Mood(mute=rng.choice((0.3, 1.0))))
+    share = rng.choice((0.3, 1.0))
+    return _mood(scene, fault, rng.choice((Mood(mute=share), Mood(twice=share))))
 
 
 def _mood(scene: Whole, fault: Fault, mood: Mood) -> bool:

@@ -69,11 +69,11 @@ class Guard:
     options: Mapping[str, Any] = field(default_factory=dict)
     whole: Mapping[str, Any] = field(default_factory=dict)
     raft_guards: Mapping[str, bool] = field(default_factory=dict)
-
-
-@contextlib.contextmanager
-def _nothing() -> Iterator[None]:
-    yield
+    """What takes it away where consensus has it."""
+    whole_off: Mapping[str, Any] = field(default_factory=dict)
+    """The same, where the simulated machine has it."""
+    beside: Off = contextlib.nullcontext
+    """A condition that no option makes."""
 
 
 def _put(*places: tuple[object, str, Any]) -> Off:
@@ -238,9 +238,10 @@ GUARDS: Mapping[str, Guard] = {
         Guard(
             "kernel_timer",
             "a paused process wakes up dead",
-            _nothing,
+            contextlib.nullcontext,
             FREEZES,
-            busy("journey", enforces_leases=False, leaving_s=0.5),
+            busy("journey", leaving_s=0.5),
+            whole_off={"enforces_leases": False},
         ),
         Guard(
             "intent_before_once",
@@ -266,7 +267,7 @@ GUARDS: Mapping[str, Guard] = {
         Guard(
             "sync_before_acknowledgement",
             "what is acknowledged is on the disks of a majority",
-            _nothing,
+            contextlib.nullcontext,
             POWER,
             busy("orders", "doubts"),
             {"durable_before_sending": False},
@@ -330,9 +331,10 @@ GUARDS: Mapping[str, Guard] = {
         Guard(
             "majority_round",
             "who renews leases leads",
-            _put((Leader, "_answer_beats", _answer_at_once), (member, "Timing", _stubborn)),
+            _put((Leader, "_answer_beats", _answer_at_once)),
             CUTS,
             busy("journey"),
+            beside=_put((member, "Timing", _stubborn)),
         ),
         Guard(
             "document_majority",

@@ -57,6 +57,8 @@ class Known:
     """The greatest token that a worker was told to run."""
     tries: int = 0
     """Assignments since it was parked or accepted."""
+    node: str = ""
+    """Where it was assigned last."""
 
 
 class Promises:
@@ -89,7 +91,7 @@ class Promises:
         self.late_words: dict[str, int] = {}
         self.failed: dict[str, str] = {}
         self.moved = 0
-        self.parked = 0
+        """How often an execution went on at another node."""
         self.parts: dict[str, str] = {}
         """By the effect that began it."""
         self.effects = 0
@@ -242,7 +244,8 @@ class Promises:
         if target is ExecutionState.ASSIGNED:
             execution = state.executions.get(ExecutionId(name))
             if execution is not None:
-                self.moved += bool(known.tokens)
+                self.moved += known.node not in ("", execution.node)
+                known.node = execution.node or ""
                 known.tokens.append(execution.token)
             if known.tokens:
                 self._held[name] = known.tokens[-1]
@@ -258,7 +261,6 @@ class Promises:
             ExecutionState.PENDING,
             ExecutionState.WAITING,
         ):
-            self.parked += 1
             known.tries = 0
 
     def _in_order(self, name: str, known: Known) -> None:

@@ -112,6 +112,8 @@ class WholeSetup:
     """The name of a guard of the museum."""
     toward: str = ""
     """The name of an aim."""
+    is_control: bool = False
+    """The conditions of `guard_off`, with the guard in its place."""
 
     def command(self, seed: int) -> str:
         """The command that replays a seed of this setup."""
@@ -121,6 +123,8 @@ class WholeSetup:
             words.append(f"--guard-off {self.guard_off}")
         if self.toward:
             words.append(f"--toward {self.toward}")
+        if self.is_control:
+            words.append("--control")
         return " ".join(words)
 
     def run(self, seed: int, faults: tuple[Fault, ...] | None = None) -> Report:
@@ -158,14 +162,18 @@ def run(
     elif not setup.guard_off:
         options, whole = with_changes(seed, options, whole)
     off: AbstractContextManager[None] = contextlib.nullcontext()
+    beside = off
     guards = Guards()
     if setup.guard_off:
         guard = GUARDS[setup.guard_off]
         options = replace(options, **guard.options, forgives=True)
         whole = replace(whole, small_every_s=0.0, **guard.whole)
-        guards = Guards(**guard.raft_guards)
-        off = guard.off()
-    with _quiet(), uncollected(), virtual(), off:
+        beside = guard.beside()
+        if not setup.is_control:
+            whole = replace(whole, **guard.whole_off)
+            guards = Guards(**guard.raft_guards)
+            off = guard.off()
+    with _quiet(), uncollected(), virtual(), beside, off:
         world = WholeWorld(
             seed,
             options,

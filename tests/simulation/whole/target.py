@@ -24,6 +24,8 @@ from tests.simulation.clock import EventQueue
 from tests.simulation.whole.loop import ProcessLoop
 
 _PATIENT_S = 5.0
+_LATE = 1.5
+"""A late answer takes up to so many times what its asker would still wait."""
 _SLOW = 0.5
 """A step that gives its request so long needs it that often."""
 
@@ -46,6 +48,11 @@ class Mood:
 
     refuses: float = 0.0
     slow: float = 0.0
+    """What arrives late."""
+    late: float = 0.0
+    """What is answered late, also behind the deadline."""
+    twice: float = 0.0
+    """What a proxy answers as lost while it is on its way, and the target when it has arrived."""
     mute: float = 0.0
     """What happened and is never answered."""
     was_felt: bool = False
@@ -62,10 +69,9 @@ class Target:
     slow: float = 0.0
     mood: Mood = field(default_factory=Mood)
     arrived: dict[str, int] = field(default_factory=dict)
-    bodies: dict[str, bytes] = field(default_factory=dict)
 
     def send(self, sent: Sent, answer: Callable[[str], None]) -> None:
-        """A request is on its way; `answer` with `taken` or `refused`, or never."""
+        """A request is on its way; `answer` with `taken`, `refused`, first `lost`, or never."""
         rng, mood = self.rng, self.mood
         left_s = max(0.0, sent.deadline_s - self.queue.now_s)
         way_s = min(rng.choice((0.001, 0.01, 0.05)) * (0.5 + rng.random()), left_s)
@@ -77,25 +83,42 @@ class Target:
             mood.was_felt = True
             self.queue.after(way_s, answer, "refused")
             return
+        if self._meets(mood.twice):
+            way_s = left_s * rng.random()
+            self.queue.after(way_s * rng.random(), answer, "lost")
         self.queue.after(way_s, self._arrive, sent, answer)
 
     def _arrive(self, sent: Sent, answer: Callable[[str], None]) -> None:
         self.arrived[sent.key] = self.arrived.get(sent.key, 0) + 1
-        self.bodies.setdefault(sent.key, sent.body)
         self.told(sent)
         if self.rng.random() >= self.mood.mute:
-            self.queue.after(self.rng.random() * 0.01, answer, "taken")
+            self.queue.after(
+                self._back_s(sent.deadline_s, self.rng.random() * 0.01), answer, "taken"
+            )
         else:
             self.mood.was_felt = True
 
-    def ask(self, key: str, answer: Callable[[int], None]) -> None:
-        """How often it arrived; answered as of the moment in which the question came."""
+    def ask(self, key: str, deadline_s: float, answer: Callable[[int | str], None]) -> None:
+        """How often it had arrived when the question came; or `refused`, or no answer."""
         way_s = 0.001 + self.rng.random() * 0.02
 
         def look() -> None:
-            self.queue.after(way_s, answer, self.arrived.get(key, 0))
+            if self._meets(self.mood.refuses):
+                self.queue.after(way_s, answer, "refused")
+            elif not self._meets(self.mood.mute):
+                self.queue.after(self._back_s(deadline_s, way_s), answer, self.arrived.get(key, 0))
 
         self.queue.after(way_s, look)
+
+    def _back_s(self, deadline_s: float, usual_s: float) -> float:
+        if self._meets(self.mood.late):
+            return max(usual_s, (deadline_s - self.queue.now_s) * _LATE * self.rng.random())
+        return usual_s
+
+    def _meets(self, share: float) -> bool:
+        meets = share > 0 and self.rng.random() < share
+        self.mood.was_felt |= meets
+        return meets
 
 
 class WorkerLoop(ProcessLoop):
@@ -141,35 +164,46 @@ class Client:
         """Send and wait for the answer."""
         loop = asyncio.get_running_loop()
         assert isinstance(loop, WorkerLoop)
-        answered: asyncio.Future[str] = loop.create_future()
+        answered, answer = _awaited(loop)
         deadline_s = loop.clock.true_s(call.deadline)
         body = payload.encode_value(request.body)
         sent = Sent(call.effect_key, effect, body, loop.name, deadline_s)
-
-        def answer(said: str) -> None:
-            loop.post(lambda: None if answered.done() else answered.set_result(said))
-
         call.before_send()
         # Between the check and the first byte the kernel may stop the process for any time.
         loop.call_later(loop.rng.random() * loop.leaving_s, loop.send, sent, answer)
-        try:
-            async with asyncio.timeout(call.timeout_s):
-                said = await answered
-        except TimeoutError:
-            raise StepError("no answer", error_class=ErrorClass.TRANSIENT_UNKNOWN) from None
-        if said == "refused":
-            raise StepError("it is busy", error_class=ErrorClass.TRANSIENT_DEFINITE)
+        await _heard(answered, call)
 
     async def count(self, key: str, call: CallContext) -> int:
         """How often an effect arrived."""
         loop = asyncio.get_running_loop()
         assert isinstance(loop, WorkerLoop)
-        answered: asyncio.Future[int] = loop.create_future()
+        answered, answer = _awaited(loop)
         call.before_send()
-        loop.target.ask(
-            key, lambda n: loop.post(lambda: None if answered.done() else answered.set_result(n))
-        )
-        return await answered
+        loop.target.ask(key, loop.clock.true_s(call.deadline), answer)
+        return int(await _heard(answered, call))
+
+
+def _awaited(loop: WorkerLoop) -> tuple[asyncio.Future[int | str], Callable[[int | str], None]]:
+    """The first answer to one request, and how the target gives one."""
+    answered = loop.create_future()
+
+    def answer(said: int | str) -> None:
+        loop.post(lambda: None if answered.done() else answered.set_result(said))
+
+    return answered, answer
+
+
+async def _heard(answered: asyncio.Future[int | str], call: CallContext) -> int | str:
+    try:
+        async with asyncio.timeout(call.timeout_s):
+            said = await answered
+    except TimeoutError:
+        said = "lost"
+    if said == "lost":
+        raise StepError("no answer", error_class=ErrorClass.TRANSIENT_UNKNOWN)
+    if said == "refused":
+        raise StepError("it is busy", error_class=ErrorClass.TRANSIENT_DEFINITE)
+    return said
 
 
 class _Sending(fakes.Sending):
@@ -208,7 +242,7 @@ class Put(_Sending):
         fields={"of": Field.text("The step's path.")},
         effect=None,
         connection=True,
-        errors="None.",
+        errors=_SPEC.errors,
     ),
 )
 class Ask(fakes.Ask):

@@ -1,6 +1,7 @@
 """Each guard of the execution contract is needed: without it a promise breaks, with fresh seeds."""
 
 import secrets
+from dataclasses import replace
 
 import pytest
 
@@ -13,14 +14,11 @@ from tests.simulation.whole.setups import WholeSetup
 @pytest.mark.parametrize("name", GUARDS)
 def test_without_a_guard_a_promise_breaks(name: str) -> None:
     setup = WholeSetup(guard_off=name)
+    reports = (setup.run(secrets.randbits(40)) for _ in range(limits.runs_max(name)))
 
-    broken = next(
-        (
-            report.violation
-            for report in (setup.run(secrets.randbits(40)) for _ in range(limits.runs_max(name)))
-            if report.violation is not None
-        ),
-        None,
-    )
+    broken = next((report for report in reports if report.violation is not None), None)
 
     assert broken is not None, f"nobody noticed that {GUARDS[name].promise} no longer holds"
+    # It was for want of the guard, and not for the conditions under which it is missed.
+    control = replace(setup, is_control=True)
+    assert control.run(broken.seed).violation is None, control.command(broken.seed)

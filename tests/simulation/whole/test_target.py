@@ -1,0 +1,55 @@
+"""The target answers as its mood says: late, twice, or not at all, and questions no better."""
+
+import random
+
+import pytest
+
+from molecule.model.effect import Effect
+from tests.simulation.clock import EventQueue
+from tests.simulation.whole.target import Mood, Sent, Target
+
+DEADLINE_S = 2.0
+SEEDS = range(30)
+
+Heard = list[tuple[float, int | str]]
+
+
+def _heard(mood: Mood, seed: int, *, asks: bool = False) -> Heard:
+    """What came of one request, and when: answers, and `arrived` for its effect."""
+    queue = EventQueue()
+    heard: Heard = []
+
+    def hear(said: int | str) -> None:
+        heard.append((queue.now_s, said))
+
+    target = Target(queue, random.Random(seed), lambda _: hear("arrived"), mood=mood)
+    if asks:
+        target.ask("key", DEADLINE_S, hear)
+    else:
+        target.send(Sent("key", Effect.ONCE, b"", "worker", DEADLINE_S), hear)
+    while queue.run_next(10 * DEADLINE_S):
+        pass
+    return heard
+
+
+def test_what_a_proxy_called_lost_arrives_in_time_and_is_answered_again() -> None:
+    for seed in SEEDS:
+        heard = _heard(Mood(twice=1.0), seed)
+
+        assert [said for _, said in heard] == ["lost", "arrived", "taken"]
+        assert heard[1][0] <= DEADLINE_S
+
+
+@pytest.mark.parametrize("asks", [False, True])
+def test_late_answers_come_before_and_behind_the_deadline(asks: bool) -> None:
+    answered_s = [_heard(Mood(late=1.0), seed, asks=asks)[-1][0] for seed in SEEDS]
+
+    assert min(answered_s) < DEADLINE_S < max(answered_s)
+
+
+@pytest.mark.parametrize(
+    ("mood", "answers"), [(Mood(), [0]), (Mood(refuses=1.0), ["refused"]), (Mood(mute=1.0), [])]
+)
+def test_a_question_meets_the_mood(mood: Mood, answers: list[int | str]) -> None:
+    assert [said for _, said in _heard(mood, 1, asks=True)] == answers
+    assert mood.was_felt == (answers != [0])
