@@ -297,6 +297,7 @@ def _observations(history: History) -> Iterator[Lack]:
     unnamed = sum(not effect.node for effect in effects)
     if history.header.names_senders and unnamed * 2 > len(effects):
         yield Lack("most effects name no sender", f"{unnamed} of {len(effects)}")
+    # Only that measuring works: whether a life lasts long enough to be compared is the seed's.
     lives = i9_leaks.lives(history)
     missing = sorted(nodes - {base.node for base, _ in lives})
     if missing:

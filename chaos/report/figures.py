@@ -9,6 +9,7 @@ from collections import Counter
 from statistics import median
 from typing import Any, Final
 
+from chaos.checks import i9_leaks
 from chaos.history import Fault, History
 from chaos.moving import moved
 from chaos.outages import accepted_ms, alone, outages_ms
@@ -48,6 +49,7 @@ def of(history: History, verdict: Verdict) -> dict[str, Any]:
         "violations": [str(one) for one in verdict.violations],
         "lacks": [str(one) for one in verdict.lacks],
         "trouble": list(verdict.trouble),
+        "leaks": _leaks(history),
         "kinds": _kinds(faults),
         "faults": faults,
         "course": _course(history),
@@ -56,6 +58,17 @@ def of(history: History, verdict: Verdict) -> dict[str, Any]:
 
 def _ms(at_us: int) -> int:
     return at_us // 1000
+
+
+def _leaks(history: History) -> dict[str, Any]:
+    found = i9_leaks.compared(history)
+    return {
+        "measured": found.measured,
+        "compared": len(found.submissions),
+        "submissions_between": list(found.submissions),
+        "nodes_not_judged": list(found.nodes_not_judged),
+        "told": str(found),
+    }
 
 
 def _fault(history: History, fault: Fault, outages: dict[int, int]) -> dict[str, Any]:

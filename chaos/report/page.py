@@ -58,6 +58,7 @@ def page(figures: dict[str, Any]) -> str:
             f'<h1>Chaos run: <span class="{verdict}">{verdict}</span></h1>',
             f'<p class="about">{html.escape(about)}</p>',
             _findings(bad),
+            f'<p class="about">{html.escape(figures["leaks"]["told"])}</p>',
             "<h2>Course</h2>",
             (
                 "<p>Submissions accepted in each second, answers that stayed unknown above them; "

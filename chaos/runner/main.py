@@ -23,6 +23,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from chaos.checks.i8_recovery import missed
+from chaos.checks.i9_leaks import compared
 from chaos.faults.kinds import KINDS, why_not
 from chaos.history import History
 from chaos.report import figures, record
@@ -275,6 +276,7 @@ def tell(history: History, verdict: Verdict) -> None:
             f"accepting again after a fault ended: median {times[len(times) // 2]} ms,"
             f" largest {times[-1]} ms, {len(times)} faults"
         )
+    _say(str(compared(history)))
     _say(", ".join(f"{name} {count}" for name, count in verdict.counts.items()))
     _say(f"{'passed' if verdict.has_passed else 'FAILED'}: seed {history.header.seed}")
 
