@@ -9,6 +9,7 @@ from collections import Counter
 from statistics import median
 from typing import Any, Final
 
+from chaos import goals
 from chaos.checks import i9_leaks
 from chaos.history import Fault, History
 from chaos.moving import moved
@@ -20,6 +21,11 @@ from molecule import __version__
 _SECOND_MS: Final = 1_000
 COSTS: Final = ("outage_ms", "new_leader_ms", "moved_ms", "placed_ms")
 """What a fault is said to have cost, in this order."""
+_GOALS: Final = {
+    "outage_ms": goals.of_outage,
+    "moved_ms": goals.of_work,
+    "placed_ms": goals.of_known_work,
+}
 
 
 def of(history: History, verdict: Verdict) -> dict[str, Any]:
@@ -101,7 +107,7 @@ def _kinds(faults: list[dict[str, Any]]) -> list[dict[str, Any]]:
     groups: dict[tuple[str, str], list[dict[str, Any]]] = {}
     for fault in faults:
         groups.setdefault((fault["kind"], fault["aim"]), []).append(fault)
-    return [
+    rows = [
         {
             "kind": kind,
             "aim": aim,
@@ -114,6 +120,20 @@ def _kinds(faults: list[dict[str, Any]]) -> list[dict[str, Any]]:
         }
         for (kind, aim), group in sorted(groups.items())
     ]
+    return [{**row, "goals": _goals(row)} for row in rows]
+
+
+def _goals(row: dict[str, Any]) -> dict[str, dict[str, Any]]:
+    """By cost, where the contract has a goal. Neither missed nor met where nothing was measured."""
+    return {
+        name: {
+            "median": goal.median_ms,
+            "largest": goal.longest_ms,
+            "is_missed": None if row[name] is None else not goal.is_met(row[name]["all"]),
+        }
+        for name, goal_of in _GOALS.items()
+        if (goal := goal_of(row["kind"], row["aim"])) is not None
+    }
 
 
 def _spread(values: list[int | None]) -> dict[str, Any] | None:

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Sequence
 from typing import Any, Final
 
 from chaos.commit import short
+from chaos.goals import Goal
 
 _WIDTH: Final = 1100
 _HEIGHT: Final = 180
@@ -71,7 +72,8 @@ def page(figures: dict[str, Any]) -> str:
             (
                 "<p>Outage: the longest time around the fault in which nothing was accepted by any "
                 "node. New leader: until another node led, where the leader was a victim. One dot "
-                "for each fault that struck alone.</p>"
+                "for each fault that struck alone. Goals are those of the execution contract, for "
+                "median / largest or for the largest alone; to miss one fails no run by itself.</p>"
             ),
             _kinds(figures["kinds"]),
             "<h2>Faults</h2>",
@@ -171,13 +173,16 @@ def _kinds(kinds: Sequence[dict[str, Any]]) -> str:
             ("faults", True),
             ("outage, median", True),
             ("largest", True),
+            ("goal", True),
             (f"0 to {largest:,} ms", False),
             ("new leader, median", True),
             ("largest", True),
             ("work elsewhere, median", True),
             ("largest", True),
+            ("goal", True),
             ("since it was taken, median", True),
             ("largest", True),
+            ("goal", True),
         ),
         (
             (
@@ -185,10 +190,13 @@ def _kinds(kinds: Sequence[dict[str, Any]]) -> str:
                 html.escape(kind["aim"]),
                 str(kind["count"]),
                 *_middle_and_end(kind["outage_ms"]),
+                _goal(kind["goals"].get("outage_ms")),
                 _dots(kind["outage_ms"], largest),
                 *_middle_and_end(kind["new_leader_ms"]),
                 *_middle_and_end(kind["moved_ms"]),
+                _goal(kind["goals"].get("moved_ms")),
                 *_middle_and_end(kind["placed_ms"]),
+                _goal(kind["goals"].get("placed_ms")),
             )
             for kind in kinds
         ),
@@ -199,6 +207,17 @@ def _middle_and_end(spread: dict[str, Any] | None) -> tuple[str, str]:
     if spread is None:
         return "", ""
     return f"{spread['median']:,} ms", f"{spread['largest']:,} ms"
+
+
+def _goal(goal: dict[str, Any] | None) -> str:
+    if goal is None:
+        return ""
+    limits = Goal(goal["largest"], goal["median"])
+    if goal["is_missed"] is None:
+        return f"{limits}: not measured"
+    return (
+        f'<span class="failed">{limits}: missed</span>' if goal["is_missed"] else f"{limits}: met"
+    )
 
 
 def _dots(spread: dict[str, Any] | None, largest: int) -> str:

@@ -87,6 +87,22 @@ def test_the_cost_of_faults_that_struck_together_is_nobodys() -> None:
     assert costs["kill"]["all"] == [faults[0]["outage_ms"]]
 
 
+def test_each_kind_stands_beside_its_goals_and_whether_it_missed_them(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(figures, "outages_ms", lambda _: {1: 400, 2: 400})
+    found = figures.of(good(3), judge(good(3)))
+    goals = {kind["kind"]: kind["goals"] for kind in found["kinds"]}
+    text = page(found)
+
+    assert goals["kill"]["outage_ms"] == {"median": 300, "largest": 1_000, "is_missed": True}
+    assert goals["isolate"]["outage_ms"] == {"median": None, "largest": 2_000, "is_missed": False}
+    assert goals["freeze"] == {"moved_ms": {"median": None, "largest": 4_000, "is_missed": None}}
+    assert goals["slow_disk"] == {}
+    for cell in ("300 / 1,000 ms: missed", "2,000 ms: met", "4,000 ms: not measured"):
+        assert f">{cell}<" in text
+
+
 def test_the_page_is_whole_and_fetches_nothing() -> None:
     found = told(good(3))
     reader = Reader()
