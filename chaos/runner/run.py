@@ -43,7 +43,7 @@ from chaos.workloads.workload import (
 _LEASE_AND_MARGIN_MS: Final = 2_750
 _RECOVERY_MS_MAX: Final = 4_000
 _GOALS_TIMES: Final = 2
-"""An outage may last for twice the goal of the contract."""
+"""An outage that has a goal (`goals.of_outage`) may last for twice as long."""
 _RELAXED: Final = 8
 """So many times longer everything may take where the nodes share processors with others."""
 _BASE_S: Final = 5.0

@@ -1,0 +1,21 @@
+"""The page on reliability names the faults whose outage has a limit, and no others."""
+
+import re
+
+from chaos import goals
+from chaos.faults.kinds import KINDS
+from chaos.report.record import ROOT
+
+
+def test_the_page_names_the_kinds_whose_outage_is_judged() -> None:
+    page = " ".join((ROOT / "docs" / "reliability.md").read_text(encoding="utf-8").split())
+    named = re.search(r"only where the leader alone is the victim[^.:]*: ([^.]+)\.", page)
+    judged = {
+        (name.replace("_", " "), str(aim))
+        for name, kind in KINDS.items()
+        for aim in kind.aims
+        if goals.of_outage(name, aim) is not None
+    }
+
+    assert named is not None
+    assert {(name, "leader") for name in named[1].split(", ")} == judged
