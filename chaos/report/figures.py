@@ -9,6 +9,8 @@ from collections import Counter
 from statistics import median
 from typing import Any, Final
 
+from chaos import goals
+from chaos.checks import i9_leaks
 from chaos.history import Fault, History
 from chaos.moving import moved
 from chaos.outages import accepted_ms, alone, outages_ms
@@ -19,6 +21,11 @@ from molecule import __version__
 _SECOND_MS: Final = 1_000
 COSTS: Final = ("outage_ms", "new_leader_ms", "moved_ms", "placed_ms")
 """What a fault is said to have cost, in this order."""
+_GOALS: Final = {
+    "outage_ms": goals.of_outage,
+    "moved_ms": goals.of_work,
+    "placed_ms": goals.of_known_work,
+}
 
 
 def of(history: History, verdict: Verdict) -> dict[str, Any]:
@@ -48,6 +55,7 @@ def of(history: History, verdict: Verdict) -> dict[str, Any]:
         "violations": [str(one) for one in verdict.violations],
         "lacks": [str(one) for one in verdict.lacks],
         "trouble": list(verdict.trouble),
+        "leaks": _leaks(history),
         "kinds": _kinds(faults),
         "faults": faults,
         "course": _course(history),
@@ -56,6 +64,17 @@ def of(history: History, verdict: Verdict) -> dict[str, Any]:
 
 def _ms(at_us: int) -> int:
     return at_us // 1000
+
+
+def _leaks(history: History) -> dict[str, Any]:
+    found = i9_leaks.compared(history)
+    return {
+        "measured": found.measured,
+        "compared": len(found.submissions),
+        "submissions_between": list(found.submissions),
+        "nodes_not_judged": list(found.nodes_not_judged),
+        "told": str(found),
+    }
 
 
 def _fault(history: History, fault: Fault, outages: dict[int, int]) -> dict[str, Any]:
@@ -88,7 +107,7 @@ def _kinds(faults: list[dict[str, Any]]) -> list[dict[str, Any]]:
     groups: dict[tuple[str, str], list[dict[str, Any]]] = {}
     for fault in faults:
         groups.setdefault((fault["kind"], fault["aim"]), []).append(fault)
-    return [
+    rows = [
         {
             "kind": kind,
             "aim": aim,
@@ -101,6 +120,20 @@ def _kinds(faults: list[dict[str, Any]]) -> list[dict[str, Any]]:
         }
         for (kind, aim), group in sorted(groups.items())
     ]
+    return [{**row, "goals": _goals(row)} for row in rows]
+
+
+def _goals(row: dict[str, Any]) -> dict[str, dict[str, Any]]:
+    """By cost, where the contract has a goal. Neither missed nor met where nothing was measured."""
+    return {
+        name: {
+            "median": goal.median_ms,
+            "largest": goal.longest_ms,
+            "is_missed": None if row[name] is None else not goal.is_met(row[name]["all"]),
+        }
+        for name, goal_of in _GOALS.items()
+        if (goal := goal_of(row["kind"], row["aim"])) is not None
+    }
 
 
 def _spread(values: list[int | None]) -> dict[str, Any] | None:
