@@ -31,6 +31,9 @@ _ORDER_RULES: Final = 6
 _GIVEN_UP_RULES: Final = 6
 """Since these a request that a person gave up may be under way like one that is in doubt."""
 
+_UNANSWERED_RULES: Final = 6
+"""Since these a request in doubt may be under way also behind the last word of its holder."""
+
 _LEAVES_DOUBT: Final = (ExecutionState.IN_DOUBT, ExecutionState.WAITING)
 
 
@@ -62,10 +65,10 @@ def begin(
 def _given_up_until_ms(state: ClusterState, execution: Execution) -> int:
     """When the last request is over of which a person said that nobody shall ask; 0: there is none.
 
-    That may be said at once, while the request of a lost node still arrives. A holder that had the
-    last word said it behind the end of its requests.
+    That may be said at once, while the request still arrives: that of a lost node, or one that a
+    proxy or a broken connection left without a certain answer.
     """
-    if state.rules_version < _GIVEN_UP_RULES or execution.token_ended == execution.token:
+    if state.rules_version < _GIVEN_UP_RULES:
         return 0
     intents = execution.intents.values()
     deadlines = [one.deadline_at_ms for one in intents if one.resolution == "fail"]
@@ -75,12 +78,12 @@ def _given_up_until_ms(state: ClusterState, execution: Execution) -> int:
 def let_pass(
     state: ClusterState, execution: Execution, changes: Changes, *, in_doubt_until_ms: int
 ) -> None:
-    """It was parked, and others may pass: as soon as nothing of a holder that was lost is left."""
+    """It was parked, and others may pass: as soon as no request in doubt can be under way."""
     is_lost = execution.token_ended != execution.token
     key = queues.key_of(execution)
-    if state.rules_version < RULES or key is None or not is_lost:
+    if state.rules_version < RULES or key is None:
         return
-    if in_doubt_until_ms > state.time_ms:
+    if in_doubt_until_ms > state.time_ms and (is_lost or state.rules_version >= _UNANSWERED_RULES):
         changes.dirty.mark("stragglers", execution.id)
         at_ms, until_ms = state.time_ms, in_doubt_until_ms
         put(state, Straggler(execution.id, key, execution.token, NO_NODE, until_ms, at_ms))
@@ -118,7 +121,7 @@ def hear(state: ClusterState, word: wire.EndAttempt, changes: Changes) -> bool:
     if late is None or not late.node or late.token != word.token:
         return False
     is_handed_back = word.state == ExecutionState.PENDING
-    # Handed back because its node drains, it may have been cut off in the middle of a request.
+    # Handed back for another reason, a request was cut off by a drain, or has no certain answer.
     if word.state in _LEAVES_DOUBT or (is_handed_back and word.reason != reasons.STOPPED):
         _lose(state, late, changes, reason=reasons.STOPPED)
     else:

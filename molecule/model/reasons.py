@@ -10,6 +10,9 @@ from typing import Final
 STOPPED: Final = "stopped"
 """Of a last word: everything that was under way had ended before it was said."""
 
+IN_DOUBT: Final = "in_doubt"
+"""Of a last word: nothing runs, but a `once` request without a certain answer may still arrive."""
+
 OWNER_LOST: Final = frozenset({"lease_expired", "node_dead", "higher_incarnation", "worker_died"})
 """Why an execution was taken from a holder that is gone."""
 

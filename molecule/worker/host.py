@@ -200,7 +200,7 @@ class WorkerHost:
         try:
             await runner.run()
         finally:
-            if runner.progress.step:
+            if runner.progress.step or runner.has_left_doubt:
                 self._token_cut_off = max(self._token_cut_off, runner.token)
             runner.progress.over()
             known = self._executions.get(execution)
@@ -232,6 +232,7 @@ class WorkerHost:
         task.add_done_callback(lambda _: self._last_words.pop(order.token, None))
 
     async def _end(self, order: w.StopExecution, attempt: _Attempt | None) -> None:
+        reason = reasons.STOPPED
         try:
             if attempt is not None:
                 within_s = self._services.limits.worker_late_step_ms_max / 1_000
@@ -241,10 +242,12 @@ class WorkerHost:
                 await asyncio.wait([attempt.task])
                 if attempt.runner.progress.step:
                     return
+                if attempt.runner.has_left_doubt:
+                    reason = reasons.IN_DOUBT
             services = self._services
             speaker = Speaker(services.calls, order.execution, order.token, services.limits)
             with contextlib.suppress(Fenced, MoleculeError):
-                await speaker.hand_back(None, reason=reasons.STOPPED)
+                await speaker.hand_back(None, reason=reason)
         finally:
             if attempt is not None and self._executions.get(order.execution) is attempt:
                 del self._executions[order.execution]

@@ -129,6 +129,11 @@ class ExecutionRunner:
         """The fencing token of this attempt."""
         return self._order.token
 
+    @property
+    def has_left_doubt(self) -> bool:
+        """True when a `once` request may still arrive, although nobody here waits for it."""
+        return self._sending.has_left_doubt
+
     def stop(self) -> None:
         """Send nothing any more; `run` is to be cancelled by its owner."""
         self._is_stopped = True

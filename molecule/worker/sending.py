@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 from typing import Final, Protocol
 
 from molecule.component.contract import CallContext, Reply
-from molecule.engine import failures
+from molecule.engine import failures, retries
 from molecule.engine.events import Event, RequestDelayed, RequestFailed, RequestPerformed
 from molecule.engine.failures import Failure
 from molecule.engine.instructions import PerformRequest, PlannedIntent
@@ -73,6 +73,8 @@ class Sending:
         self._now_ms = now_ms
         self._covered_until_us: dict[EffectKey, int] = {}
         """By announced effect: until when its request may leave, on the clock of leases."""
+        self.has_left_doubt = False
+        """A `once` request ended without a certain answer: it may be on its way all the same."""
 
     def announce(self, intents: Iterable[PlannedIntent], *, said_us: int) -> None:
         """The cluster knows of these, by a word that was not said before `said_us`."""
@@ -178,6 +180,8 @@ class Sending:
         spent_us = (time.perf_counter_ns() - began) // 1_000
         self._progress.end(item.call)
         if isinstance(found, Failure):
+            if item.step.effect is Effect.ONCE and not retries.is_certain(found, sent=leave.sent):
+                self.has_left_doubt = True
             found = opened.credentials.redactor.failure(found)
             return RequestFailed(item.call, self._now_ms(), spent_us, found, leave.sent)
         return RequestPerformed(item.call, self._now_ms(), spent_us, found)

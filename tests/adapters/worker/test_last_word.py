@@ -6,6 +6,7 @@ import pytest
 
 from molecule.component.contract import CallContext, Request
 from molecule.config import Limits
+from molecule.model.effect import ErrorClass
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from tests.adapters.worker.test_host import NodeEnd, Working, is_word, run_order
@@ -115,6 +116,38 @@ async def test_a_step_that_asks_the_cluster_ends_with_its_answer(step: str) -> N
         answer(node, asked, w.WordOutcome(applied=True, value="[]"))
         said = await node.heard(ends)
         assert [command.end_attempt for command in said.word.commands] == [LAST_WORD]
+
+
+async def _left_in_doubt(node: NodeEnd) -> w.FromWorker:
+    """Run until the worker tells of a `once` request without a certain answer; that word."""
+    node.order(lease=w.LeaseRenewal(until_boottime_us=10**15))
+    node.order(run=run_order("v"))
+    answer(node, await node.heard(is_word), w.WordOutcome(applied=True))
+    return await node.heard(is_word)
+
+
+def _loses_an_answer() -> Working:
+    target = Target(failures={"pay": [(ErrorClass.TRANSIENT_UNKNOWN, False)]})
+    return working("steps: [{id: pay, type: target.tell}]", target)
+
+
+async def test_a_request_without_a_certain_answer_is_not_said_to_be_over() -> None:
+    async with asyncio.timeout(60), _loses_an_answer() as node:
+        node.said.remove(await _left_in_doubt(node))
+        node.order(stop=STOP)
+        said = await node.heard(ends)
+        assert said.word.commands[-1].end_attempt.reason == "in_doubt"
+
+
+async def test_nor_when_its_attempt_was_refused_before_the_order_to_stop() -> None:
+    async with asyncio.timeout(60), _loses_an_answer() as node:
+        answer(node, await _left_in_doubt(node), w.WordOutcome(code="stale_token"))
+        node.said.clear()
+        await node.heard(lambda message: message.status.complete and not message.status.running)
+        node.order(stop=STOP)
+        await obeyed(node, 9)
+        await obeyed(node, 10)
+        assert words(node) == []
 
 
 async def test_one_that_runs_no_more_is_said_to_have_stopped_at_once() -> None:

@@ -239,6 +239,25 @@ def test_what_a_person_gives_up_keeps_its_key_while_its_request_may_still_arrive
     assert is_ready(replica)
 
 
+@pytest.mark.parametrize("on_park", ["pass", "block"])
+def test_what_its_holder_left_in_doubt_keeps_its_key_while_the_request_may_arrive(
+    on_park: str,
+) -> None:
+    replica = Replica()
+    replica.deploy("keyed", on_park=on_park, keyed=True)
+    token = replica.start("e1", process="keyed", concurrency_key="k")
+    replica.submit("e2", process="keyed", concurrency_key="k")
+    replica.intend("e1", token, "a", timeout_ms=5_000)
+    replica.end("e1", token, "IN_DOUBT")
+    assert not is_ready(replica)
+    answer = wire.Answer(effect_key="a", answer="fail")
+    replica.say(resolve_effects=wire.ResolveEffects(execution="e1", answers=[answer]))
+    assert not is_ready(replica)
+    replica.at_ms += 5_000 + HOLD_MS
+    assert release(replica, token) == ""
+    assert is_ready(replica)
+
+
 def test_a_node_with_a_straggler_is_not_forgotten() -> None:
     replica, token = two_of_a_key()
     cancel(replica)
