@@ -193,13 +193,28 @@ def test_a_tail_behind_a_large_entry_is_cut_when_another_leader_wrote_over_it() 
 
 @pytest.mark.parametrize(
     ("toward", "seed"),
-    [("paths", 3), ("paths", 5), ("clocks", 1), ("clocks", 3), ("keys", 1), ("", 3), ("", 7)],
+    [("clocks", 1), ("clocks", 7), ("keys", 1), ("", 3), ("", 7)],
 )
 def test_whole_nodes_keep_promises_that_were_broken(toward: str, seed: int) -> None:
-    # A once request left long after its intent, for another path's slow one was waited for; verify
-    # was asked by a clock that caught up; a key was free while its last owner still sent; a leader
-    # that had restarted set the time forward, and with it ended doubts.
+    # Verify was asked by a clock that caught up; a key was free while its last owner still sent; a
+    # leader that had restarted set the time forward, and with it ended doubts.
     report = WholeSetup(toward=toward).run(seed)
+
+    assert report.violation is None, report.violation
+
+
+@pytest.mark.slow
+def test_a_key_waits_for_what_a_proxy_called_lost() -> None:
+    # Its execution was replaced, and said that it had stopped while the request was on its way.
+    report = WholeSetup(faults=2400).run(577423141)
+
+    assert report.violation is None, report.violation
+
+
+@pytest.mark.slow
+def test_nothing_is_collected_by_a_copy_that_has_long_heard_no_leader() -> None:
+    # The simulator's own mistake: its collector was not told the age of its copy.
+    report = WholeSetup(faults=2400).run(3075509218)
 
     assert report.violation is None, report.violation
 
@@ -258,13 +273,6 @@ def test_a_segment_whose_name_was_never_synced_is_made_durable_before_it_is_used
     disk.lose_power(Survival.NOTHING)
 
     assert open_journal(files, bounds=BOUNDS).last_index == 5
-
-
-def test_power_is_lost_behind_a_kill_behind_a_new_segment() -> None:
-    # The same, as a million faults found it.
-    report = Setup(voters=3, faults=150).run(3751438502)
-
-    assert report.violation is None, report.violation
 
 
 def test_a_learner_holds_nothing_that_was_lost_everywhere_else() -> None:

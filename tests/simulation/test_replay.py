@@ -8,9 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.simulation import run
+from tests.simulation import limits, run
 from tests.simulation.campaign import explain
 from tests.simulation.setups import Setup
+from tests.simulation.whole.setups import WholeSetup
 
 ROOT = Path(__file__).parents[2]
 
@@ -32,25 +33,39 @@ def test_different_seeds_give_different_runs() -> None:
     assert Setup(faults=5).run(seed).trace_hash != Setup(faults=5).run(seed + 1).trace_hash
 
 
-@pytest.mark.parametrize("member", ["replica", "library"])
-def test_order_of_sets_does_not_matter(member: str) -> None:
-    seed = secrets.randbits(32)
-    command = f"-m tests.simulation.run --no-minimise --member {member} --faults 30 --voters 5"
+def _told(arguments: str, *, hash_seed: int) -> list[str]:
+    """What another process prints of a run."""
+    return subprocess.run(
+        [sys.executable, "-m", "tests.simulation.run", "--no-minimise", *arguments.split()],
+        cwd=ROOT,
+        env={**os.environ, "PYTHONHASHSEED": str(hash_seed)},
+        capture_output=True,
+        text=True,
+        check=False,
+    ).stdout.splitlines()
 
-    told = [
-        subprocess.run(
-            [sys.executable, *command.split(), "--seed", str(seed)],
-            cwd=ROOT,
-            env={**os.environ, "PYTHONHASHSEED": hash_seed},
-            capture_output=True,
-            text=True,
-            check=False,
-        ).stdout.splitlines()[0]
-        for hash_seed in ("1", "2")
-    ]
+
+@pytest.mark.parametrize("what", ["--member replica", "--member library", "--whole"])
+def test_order_of_sets_does_not_matter(what: str) -> None:
+    arguments = f"{what} --faults 30 --voters 5 --seed {secrets.randbits(32)}"
+
+    told = [_told(arguments, hash_seed=hash_seed)[0] for hash_seed in (1, 2)]
 
     assert told[0] == told[1]
     assert "trace" in told[0]
+
+
+@pytest.mark.slow
+def test_a_failure_of_whole_nodes_replays_ten_of_ten_times() -> None:
+    setup = WholeSetup(guard_off="document_majority")
+    reports = (setup.run(secrets.randbits(32)) for _ in range(limits.runs_max(setup.guard_off)))
+    failed = next(report for report in reports if report.violation is not None)
+
+    told = _told(setup.command(failed.seed).removeprefix("./dev simulate"), hash_seed=1)
+
+    assert f"trace {failed.trace_hash:08x}" in told[0]
+    assert told[1] == str(failed.violation)
+    assert [setup.run(failed.seed) for _ in range(9)] == [failed] * 9
 
 
 def test_failure_tells_how_to_replay_it_and_which_faults_are_enough() -> None:
@@ -83,6 +98,7 @@ def test_a_run_that_held_says_so(
         ("--total-faults 9 --voters 5", "--voters is for one run: leave --total-faults out"),
         ("--seed 7 --json x.json", "--json is for many runs: add --total-faults"),
         ("--total-faults 9 --faults 0", "runs without faults never come to a total"),
+        ("--whole --control", "--control is for a guard: add --guard-off"),
         ("--faults -1", "--faults has to be 0 or more"),
         ("--total-faults 9 --processes 0", "--processes has to be 1 or more"),
         ("--total-faults 9 --json nowhere/x.json", "in a folder that is there"),

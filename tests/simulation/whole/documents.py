@@ -11,6 +11,7 @@ import itertools
 from collections.abc import Callable, Iterable
 from typing import NoReturn
 
+from molecule.config import Limits
 from molecule.model.document import DocumentRef
 from molecule.model.errors import DiskFailed, StorageFull
 from molecule.model.ids import Digest
@@ -32,6 +33,10 @@ class Documents:
         for path in disk.paths(FOLDER):
             if path.endswith(".new"):
                 disk.remove(path)
+
+    def to_scale(self, age_s: float | None, limits: Limits) -> float | None:
+        """An age as the collector is to see it: what the product keeps for an hour goes sooner."""
+        return None if age_s is None else age_s * limits.document_pin_ms / 1000 / self._kept_s
 
     async def put(self, content: bytes) -> DocumentRef:
         """On disk when this returns."""

@@ -141,6 +141,7 @@ class Node:
             cast("Any", around.documents),
             until_applied=around.consensus.until_applied,
             on_lacking=self._payloads.hurry,
+            age_s=lambda: around.documents.to_scale(around.consensus.age_s(), limits),
         )
         self._build_members(places)
         self._build_agent(rows)
@@ -187,8 +188,7 @@ class Node:
         around.calls.is_gone = self.members.is_gone
 
     def _build_agent(self, rows: Any) -> None:
-        around = self._around
-        limits, timing = around.limits, around.timing
+        around, limits, timing = self._around, self._around.limits, self._around.timing
         stored = StoredPackages(
             state=lambda: self.replica.state, store=rows, payloads=self._payloads
         )

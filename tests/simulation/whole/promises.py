@@ -12,7 +12,7 @@ from molecule.cluster import invariants
 from molecule.cluster.changes import EntryResult
 from molecule.cluster.outcome import Applied, Outcome
 from molecule.cluster.state import ClusterState
-from molecule.model import part_ids
+from molecule.model import part_ids, reasons
 from molecule.model.effect import Effect
 from molecule.model.execution import TERMINAL, ExecutionState
 from molecule.model.ids import ExecutionId
@@ -25,6 +25,7 @@ _RECOUNT_EVERY = 40
 _TRIES_MAX = 40
 """Three deaths of a worker of its own are allowed, and whatever faults add to them."""
 _WORDS = ("record_checkpoint", "record_intents", "confirm_effects", "end_attempt")
+_MOVES = (*reasons.OWNER_LOST, "drained")
 Missed = Callable[[str, str], None]
 
 
@@ -57,8 +58,6 @@ class Known:
     """The greatest token that a worker was told to run."""
     tries: int = 0
     """Assignments since it was parked or accepted."""
-    node: str = ""
-    """Where it was assigned last."""
 
 
 class Promises:
@@ -89,9 +88,10 @@ class Promises:
         self._bodies: dict[str, bytes] = {}
         self.firings = Firings(missed, latest_ms, drift)
         self.late_words: dict[str, int] = {}
+        """By kind: how many were refused for their token."""
         self.failed: dict[str, str] = {}
         self.moved = 0
-        """How often an execution went on at another node."""
+        """How often an execution was taken from a holder that was lost, or whose node drained."""
         self.parts: dict[str, str] = {}
         """By the effect that began it."""
         self.effects = 0
@@ -128,6 +128,8 @@ class Promises:
                     self._expired(command.expire_node.node)
         for transition in result.changes.transitions:
             self._moves(transition.execution, transition.source, transition.target, state)
+            if transition.source is ExecutionState.ASSIGNED:
+                self.moved += transition.facts.get("reason") in _MOVES
             if transition.target is ExecutionState.ASSIGNED:
                 # None where the same entry also took it away again.
                 for token in self.executions[transition.execution].tokens[-1:]:
@@ -244,8 +246,6 @@ class Promises:
         if target is ExecutionState.ASSIGNED:
             execution = state.executions.get(ExecutionId(name))
             if execution is not None:
-                self.moved += known.node not in ("", execution.node)
-                known.node = execution.node or ""
                 known.tokens.append(execution.token)
             if known.tokens:
                 self._held[name] = known.tokens[-1]

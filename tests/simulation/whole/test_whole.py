@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from tests.simulation import limits
 from tests.simulation.campaign import explain
 from tests.simulation.faults import Fault
 from tests.simulation.whole.faults import BRIEF, WholeKind
@@ -108,6 +109,26 @@ def test_a_node_that_is_alive_and_gets_nowhere_keeps_no_work() -> None:
 
     assert report.violation is None, explain(report, setup)
     assert len(emptied) == report.struck == 1
+
+
+@pytest.mark.slow
+def test_late_words_are_said_and_refused() -> None:
+    setup = WholeSetup(guard_off="checkpoint_token", is_control=True)
+    for _ in range(limits.runs_max(setup.guard_off)):
+        report, late = run(secrets.randbits(40), setup, look=lambda w: w.promises.late_words)
+        assert report.violation is None, explain(report, setup)
+        if late:
+            break
+    assert late
+
+
+@pytest.mark.slow
+def test_whole_nodes_keep_the_contract_beside_slow_requests() -> None:
+    setup = WholeSetup(toward="paths")
+    report = setup.run(secrets.randbits(40))
+
+    assert report.violation is None, explain(report, setup)
+    assert report.struck > 0
 
 
 def test_without_faults_everything_ends() -> None:
