@@ -32,7 +32,7 @@ from tests.simulation.whole.setups import WholeSetup
 
 _FAULTS = 1_200
 """Many: the calm end of a run takes as long whatever their number."""
-_WHOLE_FAULTS = 2_400
+_WHOLE_FAULTS = 4_800
 """Of whole nodes: most of them are small."""
 _VOTERS = 3
 _OF_CONSENSUS = ("member", "guards_off", "aim", "changes")

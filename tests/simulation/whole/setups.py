@@ -34,6 +34,8 @@ from tests.simulation.world import Report
 
 _ELECTION_S = 0.6
 _SAFETY_MAX_S = 40.0
+_DENSER_FROM = 2_400
+"""More faults than these make the small ones of a run follow closer, and the run no longer."""
 _SCHEDULED = 0.5
 """So many of the runs have a schedule."""
 _CHANGED = 0.25
@@ -45,7 +47,7 @@ def draw(seed: int, voters: int, faults: int) -> tuple[Options, WholeOptions]:
     rng = random.Random(f"whole options {seed}")
     kinds: Any = tuple(kind for kind in KINDS if rng.random() < 0.4) or KINDS[:1]
     every_s = rng.choice((0.2, 0.4, 0.1, 1.0))
-    small_every_s = rng.choice((0.025, 0.05))
+    small_every_s = rng.choice((0.025, 0.05)) / max(1.0, faults / _DENSER_FROM)
     sync_max_s = rng.choice((0.001, 0.002, 0.02))
     options = Options(
         voters=voters,
