@@ -4,8 +4,9 @@ Stands where `register.Register` stands in the simulation of consensus alone. Wh
 what a snapshot brings back is all that the product would read from its `state.db`.
 """
 
-import marshal
 from collections.abc import Mapping, Sequence
+
+import orjson
 
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.changes import EntryResult
@@ -16,9 +17,6 @@ from molecule.storage.rows import Batch, Mark, PayloadRow
 from tests.simulation.register import NOTHING, Outcome, StateCopy
 
 PayloadName = tuple[str, str]
-
-_WITHOUT_REFERENCES = 2
-"""Later formats depend on which objects are shared, and equal states would give other bytes."""
 
 
 class Rows:
@@ -55,7 +53,7 @@ class Replicated(StateCopy):
     def __init__(self, limits: Limits) -> None:
         self._limits = limits
         self.rows = Rows()
-        self._written: dict[tuple[str, str], bytes] = {}
+        self._written: dict[tuple[str, str], tuple[str, str, str]] = {}
         self._take(StateMachine())
         self.job = 0
         self.minted: dict[int, int] = {}
@@ -90,14 +88,29 @@ class Replicated(StateCopy):
             if value is None:
                 self._written.pop((table, key), None)
             else:
-                self._written[table, key] = value
-        kept = [(*name, r.inline, r.digest, r.size_bytes) for name, r in self.rows.kept.items()]
-        whole = (dirty.index, dirty.term, dirty.rolling_hash, self._written, kept)
-        return marshal.dumps(whole, _WITHOUT_REFERENCES)
+                self._written[table, key] = (table, key, value.hex())
+        kept = [
+            (*name, None if row.inline is None else row.inline.hex(), row.digest, row.size_bytes)
+            for name, row in self.rows.kept.items()
+        ]
+        head = [dirty.index, dirty.term, dirty.rolling_hash.hex()]
+        return orjson.dumps([*head, list(self._written.values()), kept])
 
     def load(self, content: bytes) -> None:
         """Become the state that `dump` wrote."""
-        index, term, chain, self._written, kept = marshal.loads(content)
-        self.rows.kept = {(row[0], row[1]): PayloadRow(*row) for row in kept}
-        rows = ((table, key, value) for (table, key), value in self._written.items())
-        self._take(StateMachine.restore(rows, index=index, term=term, rolling_hash=chain))
+        index, term, chain, table, kept = orjson.loads(content)
+        self._written = {(name, key): (name, key, value) for name, key, value in table}
+        self.rows.kept = {
+            (owner, slot): PayloadRow(
+                owner, slot, None if inline is None else bytes.fromhex(inline), digest, size
+            )
+            for owner, slot, inline, digest, size in kept
+        }
+        self._take(
+            StateMachine.restore(
+                ((name, key, bytes.fromhex(value)) for name, key, value in table),
+                index=index,
+                term=term,
+                rolling_hash=bytes.fromhex(chain),
+            )
+        )
