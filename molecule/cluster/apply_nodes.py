@@ -92,6 +92,10 @@ def register_node(state: ClusterState, command: wire.RegisterNode, changes: Chan
             return Applied(known.incarnation, {"repeated": True})
         if command.life in known.past_lives:
             return Rejected("ended_life", {"incarnation": known.incarnation})
+        is_stale = command.HasField("follows") and command.follows != known.incarnation
+        if is_stale and known.life != command.life:
+            # It may be of a life that is over, and late; one that lives asks again.
+            return Rejected("stale_incarnation", {"current": known.incarnation})
 
     if known is not None and known.is_up:
         lose_node(state, known, changes, Evidence("higher_incarnation", f"life {command.life}"))

@@ -63,6 +63,7 @@ FIELDS: Final[dict[str, int]] = {
     "UndrainNode.reason": 6,
     "Deadline.notify": 6,
     "Awaited.notify": 6,
+    "RegisterNode.follows": 6,
 }
 """Rules by `Message.field`, of fields in messages that were there before; a test finds a lack."""
 

@@ -21,6 +21,7 @@ from molecule.node.connection_tests import TestHere
 from molecule.node.control import Control, WorkerDied
 from molecule.node.forwarder import Forwarder
 from molecule.node.holdings import AgentOutbox
+from molecule.node.registering import register
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
@@ -276,16 +277,16 @@ class Agent:
         while True:
             await self._register_now.wait()
             self._register_now.clear()
-            command = c.Command(version=1, register_node=self._registration)
             try:
-                result = await self._forwarder.insist([command], within_s=self._report_s)
+                outcome = await register(
+                    self._forwarder, self._registration, within_s=self._report_s
+                )
             except MoleculeError as error:
                 _log.info("registration_delayed", reason=error.message)
                 # Whoever refuses at once, a leader of another version say, is not to be stormed.
                 await asyncio.sleep(_RETRY_MAX_S)
                 self._register_now.set()
                 continue
-            (outcome,) = result.outcomes
             value = getattr(outcome, "value", 0)
             if value:
                 self.rounds.registered(value)

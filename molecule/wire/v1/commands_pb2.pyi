@@ -685,6 +685,7 @@ class RegisterNode(_message.Message):
     SOFTWARE_FIELD_NUMBER: _builtins.int
     VOTER_FIELD_NUMBER: _builtins.int
     SIGNS_FIELD_NUMBER: _builtins.int
+    FOLLOWS_FIELD_NUMBER: _builtins.int
     node: _builtins.str
     life: _builtins.str
     """made by the supervisor for each start of the node process"""
@@ -697,6 +698,8 @@ class RegisterNode(_message.Message):
     voter: _builtins.bool
     signs: _builtins.bool
     """it has the key of the cluster's authority"""
+    follows: _builtins.int
+    """the incarnation of the node that it knows of; 0: none"""
     @_builtins.property
     def labels(self) -> _containers.ScalarMap[_builtins.str, _builtins.str]: ...
     def __init__(
@@ -712,12 +715,15 @@ class RegisterNode(_message.Message):
         software: _builtins.str = ...,
         voter: _builtins.bool = ...,
         signs: _builtins.bool = ...,
+        follows: _builtins.int | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["_follows", b"_follows", "follows", b"follows"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["http_address", b"http_address", "labels", b"labels", "life", b"life", "node", b"node", "rpc_address", b"rpc_address", "signs", b"signs", "slots", b"slots", "software", b"software", "voter", b"voter", "zone", b"zone"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_follows", b"_follows", "follows", b"follows", "http_address", b"http_address", "labels", b"labels", "life", b"life", "node", b"node", "rpc_address", b"rpc_address", "signs", b"signs", "slots", b"slots", "software", b"software", "voter", b"voter", "zone", b"zone"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    def WhichOneof(self, oneof_group: _Never) -> None: ...
+    _WhichOneofReturnType__follows: _TypeAlias = _typing.Literal["follows"]  # noqa: Y015
+    _WhichOneofArgType__follows: _TypeAlias = _typing.Literal["_follows", b"_follows"]  # noqa: Y015
+    def WhichOneof(self, oneof_group: _WhichOneofArgType__follows) -> _WhichOneofReturnType__follows | None: ...
 
 Global___RegisterNode: _TypeAlias = RegisterNode  # noqa: Y015
 

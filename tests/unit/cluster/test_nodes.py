@@ -1,5 +1,7 @@
 """Registrations, deaths and verdicts: what is refused and what comes again."""
 
+import pytest
+
 from molecule.cluster import views
 from molecule.cluster.outcome import Applied, Rejected
 from molecule.model.ids import NodeId
@@ -52,6 +54,33 @@ def test_life_that_ended_before_it_registered_does_not_end_the_next_one() -> Non
     replica.register("n1", life="3")
     assert reason(replica.register("n1", life="2")) == "ended_life"
     assert replica.state.nodes[NodeId("n1")].life == "3"
+
+
+def _register(replica: Replica, life: str, follows: int) -> str:
+    said = wire.RegisterNode(node="n1", life=life, follows=follows)
+    return reason(replica.say(register_node=said))
+
+
+@pytest.mark.parametrize("first", ["living", "dead"])
+def test_the_life_that_can_ask_again_stays_whichever_registration_comes_first(first: str) -> None:
+    replica = Replica()
+    known = replica.state.nodes[NodeId("n1")].incarnation
+    second = "dead" if first == "living" else "living"
+
+    assert _register(replica, first, known) == ""
+    assert _register(replica, second, known) == "stale_incarnation"
+    assert _register(replica, "living", replica.state.nodes[NodeId("n1")].incarnation) == ""
+    assert replica.state.nodes[NodeId("n1")].life == "living"
+
+
+def test_a_life_that_was_given_up_comes_back_whatever_it_follows() -> None:
+    replica = Replica()
+    replica.say(expire_node=wire.ExpireNode(epoch=1, node="n1", incarnation=1))
+    assert _register(replica, "1", 0) == ""
+
+
+def test_what_a_registration_follows_counts_for_nobody_under_earlier_rules() -> None:
+    assert _register(Replica(rules=5), "2", 0) == ""
 
 
 def test_report_after_the_verdict_changes_nothing_more() -> None:
