@@ -35,6 +35,8 @@ class AgentRounds:
         self._number = 0
         self._heard = 0
         self.incarnation = 0
+        self._incarnation_told = 0
+        """As the last answer to a heartbeat named it: what is held was given to that one."""
         self.epoch = 0
         self.lease_until_us = 0
         self._said = p.HeartbeatReply()
@@ -116,7 +118,8 @@ class AgentRounds:
             return False
         if reply.incarnation != self.incarnation:
             out.register = True
-        if reply.incarnation == 0:
+        before, self._incarnation_told = self._incarnation_told, reply.incarnation
+        if reply.incarnation == 0 or before not in (0, reply.incarnation):
             # It was given up while it was frozen, say. With its next lease a worker would begin
             # what another node does by now, until a word to stop it comes.
             self.triggers.lose(out)

@@ -305,9 +305,9 @@ class Leader:
                 self._answer(rounds, arrived)
 
     def _answer(self, rounds: LeaderRounds, arrived: _Arrived) -> None:
-        if self._rounds is not rounds:
-            return
         session, beat = arrived.session, arrived.beat
+        if self._rounds is not rounds or self._sessions.get(session.node) is not session:
+            return
         self._clock.hear(session.node, wall_clock_ms=beat.wall_clock_ms, at_us=arrived.at_us)
         answer = rounds.hear(
             self._replica.state,
@@ -378,7 +378,7 @@ class Leader:
                 # It may have been taken away, or moved, while its rows were read.
                 execution = leader_rounds.deliverable(state, delivery)
                 session = self._sessions.get(execution.node) if execution is not None else None
-                if execution is None or session is None:
+                if execution is None or session is None or not rounds.reaches(state, session.node):
                     continue
                 if not read.issuperset(deliveries.needed(execution)):
                     # It was told something meanwhile: without its row that would arrive empty.

@@ -250,6 +250,14 @@ class LeaderRounds:
             )
             yield node, p.ToAgent(stop=stop)
 
+    def reaches(self, state: ClusterState, node: NodeId) -> bool:
+        """Whether its session is known to be of the life that is registered.
+
+        Else it may be of the next one, which must not get what the last was given. What is left
+        out for that is delivered with the answer to a heartbeat.
+        """
+        return self._leased.get(node) == state.nodes[node].incarnation
+
     def delivered(self, node: NodeId, delivery: Delivery, *, now_us: int) -> None:
         """The delivery is on its way to its node."""
         self._delivered.setdefault(node, {})[delivery.execution] = (delivery.token, now_us)
