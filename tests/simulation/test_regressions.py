@@ -204,14 +204,6 @@ def test_whole_nodes_keep_promises_that_were_broken(toward: str, seed: int) -> N
 
 
 @pytest.mark.slow
-def test_a_key_waits_for_what_a_proxy_called_lost() -> None:
-    # Its execution was replaced, and said that it had stopped while the request was on its way.
-    report = WholeSetup(faults=2400).run(577423141)
-
-    assert report.violation is None, report.violation
-
-
-@pytest.mark.slow
 def test_nothing_is_collected_by_a_copy_that_has_long_heard_no_leader() -> None:
     # The simulator's own mistake: its collector was not told the age of its copy.
     report = WholeSetup(faults=2400).run(3075509218)

@@ -323,6 +323,25 @@ async def test_assignment_is_delivered_to_the_session_of_its_node(node: OneNode)
     assert (run.execution, run.token) == ("e1", token)
 
 
+async def test_the_next_life_is_not_given_what_was_assigned_to_the_last(node: OneNode) -> None:
+    leader, agent = a_leader(node), Agent(a_beat(life="2"))
+    async with asyncio.TaskGroup() as group:
+        running = group.create_task(leader.run())
+        leader.role_changed(1)
+        session = group.create_task(leader.serve("n1", agent.words(), agent.hear))
+        assert (await agent.heard.get()).heartbeat.incarnation == 0
+        await node.start("e1")
+        # Rows are read in turn: behind these, those of a delivery have been.
+        for _ in range(3):
+            await node.store.payloads([("e1", "input")])
+        for _ in range(100):
+            await asyncio.sleep(0)
+        assert agent.heard.empty()
+        leader.role_changed(None)
+        await session
+        running.cancel()
+
+
 class ToldMeanwhile:
     """The rows of a node whose execution is told something while they are read."""
 

@@ -49,3 +49,14 @@ def test_a_node_that_was_given_up_meanwhile_begins_no_execution_of_the_time_befo
 
     assert [m.WhichOneof("kind") for _, m in renewed.to_workers] == ["lease"]
     assert agent.is_empty
+
+
+def test_nor_does_one_that_was_registered_anew_before_it_heard_of_that() -> None:
+    # By a registration of its own that came a second time.
+    agent = an_agent()
+    agent.heard_leader(a_run("e1"), now_us=0)
+    now_us = after_a_lapse(agent)
+
+    agent.heard_leader(a_reply(beat(agent, now_us), incarnation=8), now_us=now_us)
+
+    assert agent.is_empty
