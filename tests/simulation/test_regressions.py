@@ -211,6 +211,14 @@ def test_nothing_is_collected_by_a_copy_that_has_long_heard_no_leader() -> None:
     assert report.violation is None, report.violation
 
 
+@pytest.mark.slow
+def test_a_newcomer_whose_peers_have_all_left_gets_in_with_new_ones() -> None:
+    # The simulated person waited for ever instead of giving it others.
+    report = WholeSetup(faults=4800).run(977830995)
+
+    assert report.violation is None, report.violation
+
+
 def test_a_follower_that_has_the_leaders_snapshot_is_sent_what_follows_it() -> None:
     # It asked for the whole term of an entry that contradicted, also for what was committed of it;
     # the leader no longer held that, and offered a snapshot that was there already, for ever.

@@ -56,6 +56,8 @@ class Changes(Operator):
         self._leaving: str | None = None
         self._letting_in: Host | None = None
         self._tokens = 0
+        self._peers: dict[str, tuple[str, ...]] = {}
+        """By newcomer: who voted when it was let in."""
 
     def saw(self, host: Host) -> None:
         before = self.changes
@@ -86,6 +88,7 @@ class Changes(Operator):
             for host in self._site.hosts.values():
                 # Without one now and then a leader refuses further changes for lack of room.
                 host.call(lambda member: member.snapshot())
+            self._give_new_peers()
         if self._site.queue.now_s < self._waits_until_s:
             return
         # That it left may be seen later than it is told.
@@ -96,6 +99,19 @@ class Changes(Operator):
             self._let_in(self._letting_in)
         elif not self.is_finishing:
             self._begin()
+
+    def _give_new_peers(self) -> None:
+        """A newcomer whose peers have all left finds nobody: a person starts it with others."""
+        for name, peers in list(self._peers.items()):
+            host = self._site.hosts[name]
+            is_outside = host.is_enrolled and not self._belongs(host)
+            if is_outside and not any(map(self.committed.is_voter, peers)):
+                del self._peers[name]
+                self._site.note("gets new peers", name)
+                self._switch_off(host)
+                host.kill()
+                host.start()
+                self._site.reach_changed()
 
     def _begin(self) -> None:
         """Something new, by what is known to be committed."""
@@ -140,6 +156,7 @@ class Changes(Operator):
             self._letting_in = None
             host.empty_disk()
             host.is_enrolled = True
+            self._peers[host.name] = self.committed.voter_ids
             self._site.note("joins", host.name, host.birth)
             host.start()
             self._site.reach_changed()
