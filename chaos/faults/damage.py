@@ -60,8 +60,9 @@ class Damage:
         place = site.local.node(node)
         await asyncio.to_thread(copied, place.data, place.folder / _KEPT)
         try:
-            self._doubts = wounds.doubts(place.data)
-            self._done = self._wound(self.rng, place.data)
+            # Clients share this loop: while it stands nobody asks, which reads as an outage.
+            self._doubts = await asyncio.to_thread(wounds.doubts, place.data)
+            self._done = await asyncio.to_thread(self._wound, self.rng, place.data)
             await asyncio.to_thread(make_durable, place.data)
         except NothingToDamage as reason:
             self._why_not = str(reason)
@@ -76,7 +77,7 @@ class Damage:
         look = self._mended if self.what in MENDED else self._refused
 
         async def found() -> str | None:
-            return look(site)
+            return await asyncio.to_thread(look, site)
 
         try:
             told = await until(found, what=f"a word of {self.what}", within_s=self.seen_within_s)

@@ -129,14 +129,16 @@ def flipped_in_snapshot(rng: random.Random, data: Path) -> str:
         rows = database.execute("SELECT table_name, value FROM snapshot").fetchall()
     content = state.read_bytes()
     # Large values lie in several pages, and of some there are copies in pages that are free.
-    found = [
+    # Each look goes through the whole file, so only as many rows are tried as it takes.
+    telling = (
         (table, value)
-        for table, value in rows
+        for table, value in rng.sample(rows, len(rows))
         if len(value) >= _TELLING_BYTES and content.count(value) == 1
-    ]
-    if not found:
+    )
+    found = next(telling, None)
+    if found is None:
         raise NothingToDamage("the state has no row yet that can be found in its file")
-    table, value = rng.choice(found)
+    table, value = found
     offset = content.index(value) + rng.randrange(len(value))
     _overwrite(state, offset, bytes([content[offset] ^ 1 << rng.randrange(8)]))
     return f"{state.name}: one bit of a row of {table} at offset {offset}"

@@ -1,9 +1,11 @@
 """Each wound of a real voter's folder is noticed by it, and what was refused can be put back."""
 
+import asyncio
 import json
 import random
 import shutil
 import signal
+import threading
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, cast
@@ -157,6 +159,24 @@ async def test_what_was_refused_is_told_and_gets_its_files_back(folder: Path, wh
     assert node.starts == 1
     assert node.signals == [signal.SIGKILL]
     assert not list(folder.glob("*.kept"))
+
+
+async def test_clients_go_on_while_a_wound_is_made(
+    folder: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Seconds in which nobody asked were told as outages of the cluster."""
+    loop, went_on = asyncio.get_running_loop(), threading.Event()
+
+    def slow(_rng: random.Random, _data: Path) -> str:
+        loop.call_soon_threadsafe(went_on.set)
+        assert went_on.wait(timeout=30), "the loop stood still"
+        return "a wound"
+
+    monkeypatch.setitem(REFUSED, "slow", slow)
+
+    await a_damage("slow").begin(cast("Site", Started(folder)))
+
+    assert went_on.is_set()
 
 
 async def test_what_was_mended_is_not_put_back(folder: Path) -> None:
