@@ -4,10 +4,20 @@ The fence belongs to `tokens.py`. What stays true: an effect of class `once` tha
 begun again, and nobody may call it not done before its last possible request is over.
 """
 
+from collections.abc import Collection, Mapping
 from dataclasses import replace
 from typing import Final
 
-from molecule.cluster import apply_tables, documents, losing, parts, records, tokens, transitions
+from molecule.cluster import (
+    apply_tables,
+    documents,
+    losing,
+    parts,
+    records,
+    stragglers,
+    tokens,
+    transitions,
+)
 from molecule.cluster.apply_deployments import actor_text
 from molecule.cluster.bounds import duration, instant
 from molecule.cluster.changes import Changes
@@ -169,6 +179,9 @@ def resolve_effects(state: ClusterState, command: wire.ResolveEffects, changes: 
         if answer.answer == "ask" and losing.only_ends(state, execution):
             return Rejected("nobody_asks", {"effect": known.effect_key})
         answers[known.effect_key] = answer.answer
+    early = _too_early_to_go_on(state, execution, answers)
+    if early is not None:
+        return early
 
     changes.touch(execution)
     intents = progress_of(execution).intents
@@ -182,18 +195,53 @@ def resolve_effects(state: ClusterState, command: wire.ResolveEffects, changes: 
     return Applied(0, {"state": execution.state.value})
 
 
+def _too_early_to_go_on(
+    state: ClusterState, execution: Execution, answers: Mapping[EffectKey, str]
+) -> Rejected | None:
+    """Why it must not run again behind these answers yet; None when it may, or stays, or ends.
+
+    A request that is given up may still arrive: behind its undoing, and behind the next of its
+    key, for the next checkpoint forgets it.
+    """
+    if state.rules_version < stragglers.GIVEN_UP_RULES or losing.only_ends(state, execution):
+        return None
+    intents = [
+        replace(intent, resolution=answers.get(key, intent.resolution))
+        for key, intent in execution.intents.items()
+    ]
+    if _lacks_answers(intents) or _is_given_up(execution, intents):
+        return None
+    given_up = [intent for intent in intents if intent.resolution == "fail"]
+    last = max(given_up, key=lambda one: (one.deadline_at_ms, one.effect_key), default=None)
+    if last is None:
+        return None
+    not_before_ms = instant(last.deadline_at_ms + state.lease_hold_ms)
+    if state.time_ms >= not_before_ms:
+        return None
+    return Rejected("too_early", {"effect": last.effect_key, "not_before_ms": not_before_ms})
+
+
+def _lacks_answers(intents: Collection[Intent]) -> bool:
+    return any(intent.is_in_doubt and intent.resolution != "ask" for intent in intents)
+
+
+def _is_given_up(execution: Execution, intents: Collection[Intent]) -> bool:
+    """A document that a person gave up stops only itself: all must be, to end it at once."""
+    if execution.undo or parts.are_open(execution):
+        return False
+    return all(one.resolution == "fail" for one in intents if one.effect is Effect.ONCE)
+
+
 def _go_on(state: ClusterState, execution: Execution, changes: Changes) -> None:
     """Leave IN_DOUBT when every doubt has its answer."""
     intents = execution.intents.values()
-    if any(intent.is_in_doubt and intent.resolution != "ask" for intent in intents):
+    if _lacks_answers(intents):
         return
     if losing.only_ends(state, execution):
         losing.end(state, execution, changes, reason=execution.reason)
         return
-    # A document that a person gave up stops only itself: all must be given up to end it here.
-    once = [intent for intent in intents if intent.effect is Effect.ONCE]
-    is_left = bool(execution.undo) or parts.are_open(execution)
-    if all(intent.resolution == "fail" for intent in once) and not is_left:
+    if _is_given_up(execution, intents):
+        once = [intent for intent in intents if intent.effect is Effect.ONCE]
         transitions.end(
             state,
             execution,

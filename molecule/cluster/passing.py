@@ -31,12 +31,14 @@ def _put_off_doubts(state: ClusterState, late_ms: int, changes: Changes, *, befo
 
     What was over before stays so, as it was told.
     """
+    counts_given_up = state.rules_version >= stragglers.GIVEN_UP_RULES
     for execution in state.executions.values():
         intents = execution.progress.intents if execution.progress is not None else {}
         open_ = [
             intent
             for intent in intents.values()
-            if intent.is_in_doubt and intent.deadline_at_ms + state.lease_hold_ms > before_ms
+            if (intent.is_in_doubt or (counts_given_up and intent.resolution == "fail"))
+            and intent.deadline_at_ms + state.lease_hold_ms > before_ms
         ]
         if open_:
             changes.touch(execution)

@@ -28,7 +28,7 @@ RULES: Final = 2
 _ORDER_RULES: Final = 6
 """Since these keys of a lost node are free in the order that their rows tell."""
 
-_GIVEN_UP_RULES: Final = 6
+GIVEN_UP_RULES: Final = 6
 """Since these a request that a person gave up may be under way like one that is in doubt."""
 
 _UNANSWERED_RULES: Final = 6
@@ -68,7 +68,7 @@ def _given_up_until_ms(state: ClusterState, execution: Execution) -> int:
     That may be said at once, while the request still arrives: that of a lost node, or one that a
     proxy or a broken connection left without a certain answer.
     """
-    if state.rules_version < _GIVEN_UP_RULES:
+    if state.rules_version < GIVEN_UP_RULES:
         return 0
     intents = execution.intents.values()
     deadlines = [one.deadline_at_ms for one in intents if one.resolution == "fail"]

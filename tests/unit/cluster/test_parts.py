@@ -257,6 +257,7 @@ def test_who_gives_an_effect_up_ends_no_part() -> None:
     begin(replica, "e1", token, "k")
     replica.intend("e1", token, "effect")
     replica.end("e1", token, "IN_DOUBT")
+    replica.at_ms += 60_000
     said = wire.Answer(effect_key="effect", answer="fail")
     replica.say(resolve_effects=wire.ResolveEffects(execution="e1", answers=[said]))
     assert [one.state for one in replica.state.executions.values()] == [PENDING, PENDING]

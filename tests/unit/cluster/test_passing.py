@@ -93,3 +93,21 @@ def test_how_far_it_was_set_is_part_of_the_saved_state() -> None:
         machine.rows(), index=machine.index, term=1, rolling_hash=machine.rolling_hash
     )
     assert again.state.set_forward_ms == DAY_MS
+
+
+def test_a_request_that_was_given_up_is_not_over_because_the_time_was_set() -> None:
+    replica = Replica()
+    token = replica.start("e1")
+    replica.intend("e1", token, "a", "b")
+    replica.end("e1", token, "IN_DOUBT")
+
+    def says(effect: str, answer: str) -> str:
+        answers = [wire.Answer(effect_key=effect, answer=answer)]
+        said = wire.ResolveEffects(execution="e1", answers=answers)
+        return reason(replica.say(resolve_effects=said))
+
+    assert says("a", "fail") == ""
+    set_forward(replica, DAY_MS)
+    assert says("b", "done") == "too_early"
+    replica.at_ms += DOUBT_MS
+    assert says("b", "done") == ""

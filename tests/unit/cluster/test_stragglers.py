@@ -258,6 +258,47 @@ def test_what_its_holder_left_in_doubt_keeps_its_key_while_the_request_may_arriv
     assert is_ready(replica)
 
 
+def answer(replica: Replica, **said: str) -> str:
+    answers = [wire.Answer(effect_key=key, answer=word) for key, word in said.items()]
+    return reason(replica.say(resolve_effects=wire.ResolveEffects(execution="e1", answers=answers)))
+
+
+def left_in_doubt(on_park: str, *effects: str, undo: str = "") -> Replica:
+    replica = Replica()
+    replica.deploy("keyed", on_park=on_park, keyed=True)
+    token = replica.start("e1", process="keyed", concurrency_key="k")
+    replica.submit("e2", process="keyed", concurrency_key="k")
+    position = wire.Payload(inline=b"p")
+    replica.say(
+        record_checkpoint=wire.RecordCheckpoint(
+            execution="e1", token=token, sequence=1, position=position, undo=undo
+        )
+    )
+    replica.intend("e1", token, *effects, timeout_ms=5_000)
+    replica.end("e1", token, "IN_DOUBT")
+    return replica
+
+
+@pytest.mark.parametrize("on_park", ["pass", "block"])
+def test_nothing_is_undone_while_a_request_that_is_given_up_may_arrive(on_park: str) -> None:
+    replica = left_in_doubt(on_park, "a", undo="registered")
+    assert answer(replica, a="fail") == "too_early"
+    assert not is_ready(replica)
+    replica.at_ms += 5_000 + HOLD_MS
+    assert answer(replica, a="fail") == ""
+
+
+@pytest.mark.parametrize("on_park", ["pass", "block"])
+def test_the_last_answer_waits_for_a_request_that_an_earlier_one_gave_up(on_park: str) -> None:
+    replica = left_in_doubt(on_park, "a", "b")
+    assert answer(replica, a="fail", b="done") == "too_early"
+    assert answer(replica, a="fail") == ""
+    assert answer(replica, b="done") == "too_early"
+    assert not is_ready(replica)
+    replica.at_ms += 5_000 + HOLD_MS
+    assert answer(replica, b="done") == ""
+
+
 def test_a_node_with_a_straggler_is_not_forgotten() -> None:
     replica, token = two_of_a_key()
     cancel(replica)

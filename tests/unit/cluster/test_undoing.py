@@ -84,6 +84,7 @@ def test_a_person_who_gives_a_doubt_up_still_has_the_rest_undone() -> None:
     token = registered(replica)
     replica.intend("e1", token, "k1")
     replica.end("e1", token, "IN_DOUBT")
+    replica.at_ms += 60_000
     answer = wire.Answer(effect_key="k1", answer="fail")
     replica.say(resolve_effects=wire.ResolveEffects(execution="e1", answers=[answer]))
     assert replica.execution("e1").state is S.PENDING
