@@ -7,17 +7,17 @@ must stay true: the age is never told too small, but for the time that the word 
 from collections import deque
 from dataclasses import dataclass, field
 
-_KEPT_MAX = 64
+_KEPT_MAX = 128
 _EXACT_MAX = 8
 _APART_S = 0.05
-"""Beyond the exact ones, words are kept this far apart: so all of them reach back 3 s."""
+"""Beyond the exact ones, words are kept this far apart: so half of all reach back 3 s."""
 
 
 @dataclass(slots=True)
 class Freshness:
     """Of one replica; only its dispatch and the replica itself call it."""
 
-    _heard: deque[tuple[int, float]] = field(default_factory=lambda: deque(maxlen=_KEPT_MAX))
+    _heard: deque[tuple[int, float]] = field(default_factory=deque)
     """Commit indexes, and by when each was all that was committed; those not known as applied."""
     _as_of: float | None = None
     """Everything that was committed by then is applied here."""
@@ -29,6 +29,10 @@ class Freshness:
         elif len(self._heard) > _EXACT_MAX and self._heard[-1][1] - self._heard[-2][1] < _APART_S:
             # Else a copy that stays `_KEPT_MAX` words behind, a moment under load, reaches none.
             self._heard.pop()
+        elif len(self._heard) >= _KEPT_MAX:
+            # The older half is thinned, not let go: a copy that far behind would reach none.
+            older = [self._heard.popleft() for _ in range(_KEPT_MAX // 2)]
+            self._heard.extendleft(reversed(older[::2]))
         self._heard.append((commit_index, as_of))
 
     def age(self, now: float, applied_index: int) -> float | None:
