@@ -72,4 +72,4 @@ class MemberParts:
 
     def role(self) -> str:
         """What this node is now: voter, learner or newcomer."""
-        return self.membership.role(wants_in=self._config.join)
+        return self.membership.role(wants_in=self._config.join, birth=self.joining.birth)

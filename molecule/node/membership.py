@@ -183,11 +183,15 @@ class Membership:
             self.lacking.pop(node, None)
             _log.info("learner_promoted", node=node)
 
-    def role(self, *, wants_in: bool) -> str:
-        """What this node is now: voter, learner or newcomer."""
+    def role(self, *, wants_in: bool, birth: str) -> str:
+        """What this node is now, with the data folder of that birth: voter, learner or newcomer."""
         if wants_in and not self._group.is_formed:
             return "newcomer"
-        # A copy from before this node was let in names it nowhere: it votes when it is said to.
+        # A copy from before this node was let in names it nowhere, or names the voter that it
+        # replaces: it votes when it is said to.
+        known = self._group.configuration.member(self._me)
+        if wants_in and (known is None or known.birth not in ("", birth)):
+            return "learner"
         return "voter" if self._me in self._addresses.voters else "learner"
 
     def view(self) -> Mapping[str, Any]:

@@ -1,6 +1,7 @@
 """Who is let in as a learner, and when a learner becomes a voter."""
 
 import asyncio
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -258,8 +259,9 @@ def test_members_are_found_again_by_a_process_that_reads_no_log(tmp_path: Path) 
 
 
 async def test_a_node_votes_only_when_its_own_copy_says_so(parts: Parts) -> None:
-    role = parts.membership.role
+    role = partial(parts.membership.role, birth="b1")
     assert role(wants_in=True) == "voter"
+    assert role(wants_in=True, birth="later") == "learner", "an old copy names whom it replaces"
     parts.addresses.follow(Configuration((Member("n2", "a:2", "b2"),)))
     assert role(wants_in=True) == "learner", "an old copy knows nothing of this node"
     parts.group.is_formed = False
