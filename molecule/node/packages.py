@@ -1,5 +1,6 @@
 """Which packages a worker needs before it can do what it is told, wherever they are read from."""
 
+import asyncio
 import hashlib
 from collections.abc import Awaitable, Callable
 from typing import Final
@@ -20,6 +21,9 @@ _SETTINGS: Final = "settings"
 _SEALED: Final = "sealed"
 
 _CREDENTIALS: Final = "credentials:"
+
+_BEHIND_S: Final = 0.5
+"""So long others are asked for what the log brings anyway: later orders wait behind this one."""
 
 _Asked = (
     w.RunExecution | w.RunTrigger | w.RunVolatile | w.DryRun | w.EvaluateDoor | w.TestConnection
@@ -60,20 +64,24 @@ class StoredPackages:
 
 
 def or_elsewhere(here: ReadPackage, elsewhere: ReadPackage) -> ReadPackage:
-    """Reads here, and asks the other voters for what is damaged on this disk.
+    """Reads here, and asks the other voters for what is damaged on this disk, or not on it yet.
 
-    Without it whatever needs it would be delivered to this node again and again, and never begin.
+    Without it whatever needs it would be delivered to this node again and again, and not begin:
+    never, or until a newcomer has the whole log.
     Raises what is wrong here when nobody else has it.
     """
 
     async def read(owner: str, slot: str) -> bytes:
         try:
             return await here(owner, slot)
-        except DamagedData as error:
-            _log.error("package_damaged", owner=owner, reason=error.message)
+        except (DamagedData, NotFound) as error:
+            is_damaged = isinstance(error, DamagedData)
+            if is_damaged:
+                _log.error("package_damaged", owner=owner, reason=error.message)
             try:
-                return await elsewhere(owner, slot)
-            except MoleculeError:
+                async with asyncio.timeout(None if is_damaged else _BEHIND_S):
+                    return await elsewhere(owner, slot)
+            except (MoleculeError, TimeoutError):
                 raise error from None
 
     return read

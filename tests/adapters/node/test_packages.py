@@ -1,5 +1,6 @@
 """Which packages travel before an order: the version's and its environment's, from this node."""
 
+import asyncio
 import hashlib
 
 import pytest
@@ -125,3 +126,27 @@ async def test_who_has_nobody_else_to_ask_is_told_what_is_damaged() -> None:
 
     with pytest.raises(DamagedData, match="version/orders/v1"):
         await or_elsewhere(damaged, elsewhere)("version/orders/v1", "package")
+
+
+async def test_a_copy_that_is_behind_gets_a_version_from_the_others(node: OneNode) -> None:
+    async def elsewhere(owner: str, _slot: str) -> bytes:
+        return {"version/orders/v2": OTHERS}[owner]
+
+    stored = StoredPackages(state=lambda: node.state, store=node.store, payloads=node.payloads)
+    order = w.ToWorker(run=RUN)
+    order.run.version = "v2"
+
+    needed = await Packages.of(stored, node.limits, elsewhere).needed_by(order)
+
+    assert needed == [w.PutPackage(version="v2", content=OTHERS), NEEDED[1]]
+
+
+async def test_a_voter_that_is_silent_does_not_hold_up_a_copy_that_is_behind() -> None:
+    async def behind(owner: str, _slot: str) -> bytes:
+        raise NotFound(f"{owner} is not here yet")
+
+    async def silent(_owner: str, _slot: str) -> bytes:
+        return await asyncio.Future[bytes]()
+
+    with pytest.raises(NotFound, match="not here yet"):
+        await or_elsewhere(behind, silent)("version/orders/v1", "package")
