@@ -71,6 +71,7 @@ class CalmPhases:
         self._blocked: list[tuple[str, str]] = []
         self._steady: tuple[list[str], tuple[str, int] | None] | None = None
         """Who must go on to lead whom while something else is waited for."""
+        self._steady_from_s = 0.0
         self.leader_after_s: list[float] = []
         self.is_undecided = False
         """Disks of a majority were lost or damaged: nothing is asked of the end of this run."""
@@ -98,7 +99,14 @@ class CalmPhases:
         if self._keeps_a_leader(names):
             if stage.stops_early:
                 self._steady = names, self._leader_of(names)
+                self._steady_from_s = stage.now_s
             self._drain(names)
+
+    def well_for_s(self, member: str) -> float:
+        """For how long it has been one of members that all talk, under one leader."""
+        if self._steady is None or member not in self._steady[0]:
+            return 0.0
+        return self._stage.now_s - self._steady_from_s
 
     def _members_settle(self) -> bool:
         """What was begun with members comes to an end, and the rest is switched off."""

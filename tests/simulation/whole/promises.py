@@ -35,6 +35,9 @@ class Machines(Protocol):
     def leased(self, node: str) -> str:
         """A worker of this node that the kernel lets run on, or nothing."""
 
+    def is_alive_beyond_doubt(self, node: str) -> bool:
+        """Nothing was wrong with it, nor with anybody, for a whole lease."""
+
     def holders(self, digest: str) -> int:
         """Voters whose disk keeps this document whatever happens."""
 
@@ -190,6 +193,8 @@ class Promises:
                 )
 
     def _expired(self, node: str) -> None:
+        if self._machines.is_alive_beyond_doubt(node):
+            self._missed("nobody is called lost while all is well", f"{node} is")
         worker = self._machines.leased(node)
         if worker:
             self._missed(

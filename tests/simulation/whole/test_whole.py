@@ -6,6 +6,7 @@ from typing import Any
 import pytest
 
 from tests.simulation import limits
+from tests.simulation.calm import CalmPhases
 from tests.simulation.campaign import explain
 from tests.simulation.faults import Fault
 from tests.simulation.whole.faults import BRIEF, WholeKind
@@ -177,3 +178,17 @@ def test_a_seed_replays_event_for_event() -> None:
     hashes = {setup.run(seed).trace_hash for _ in range(2)}
 
     assert len(hashes) == 1, setup.command(seed)
+
+
+def test_a_verdict_of_death_while_all_is_well_is_noticed(monkeypatch: pytest.MonkeyPatch) -> None:
+    def stop_a_follower(calm: Any, members: list[str]) -> None:
+        stage, (leader, _) = calm._stage, calm._leader_of(members)
+        stage.advance(stage.now_s + 1)
+        stage.hosts[next(name for name in members if name != leader)].stop()
+        stage.advance(stage.now_s + 10)
+
+    monkeypatch.setattr(CalmPhases, "_drain", stop_a_follower)
+
+    report = WholeSetup(faults=0).run(1, ())
+
+    assert "nobody is called lost while all is well" in str(report.violation)

@@ -365,6 +365,10 @@ class WholeWorld(World):
         """A worker of this node that the kernel lets run on, or nothing."""
         return self.machines[node].leased()
 
+    def is_alive_beyond_doubt(self, node: str) -> bool:
+        """Nothing was wrong with it, nor with anybody, for a whole lease."""
+        return 1000 * self._calm.well_for_s(node) > self.timing.lease_ms
+
     def holders(self, digest: str) -> int:
         """Voters whose disk keeps this document whatever happens."""
         voters = self.operator.committed.voter_ids
