@@ -6,6 +6,7 @@ from typing import Final
 from chaos.faults import (
     at_servers,
     at_target,
+    certificates,
     clock,
     damage,
     disk,
@@ -28,11 +29,14 @@ _GROUPS: Final = (
     clock.KINDS,
     damage.KINDS,
     membership.KINDS,
+    certificates.KINDS,
     at_target.KINDS,
     at_servers.KINDS,
 )
 KINDS: Final[Kinds] = {kind.name: kind for group in _GROUPS for kind in group}
-_CUT_LINKS: Final = frozenset(kind.name for kind in (*network.KINDS, *shaping.KINDS))
+_CUT_LINKS: Final = frozenset(
+    {certificates.EXPIRES, *(kind.name for kind in (*network.KINDS, *shaping.KINDS))}
+)
 _MOVE_LINKS: Final = frozenset({damage.JOINS_AGAIN, membership.LEAVES})
 
 

@@ -9,6 +9,7 @@ import enum
 import json
 import os
 import signal
+import ssl
 from collections.abc import AsyncIterator, Collection, Mapping
 from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass, field
@@ -65,6 +66,8 @@ class Site:
     """Those that processes of the run use, by the name of their connection."""
     down: set[str] = field(default_factory=set)
     """Nodes that a fault ended; who asks the cluster asks the others."""
+    trust: ssl.SSLContext = field(default_factory=lambda: ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
+    """The authorities that `http` believes; who makes a new one adds it."""
 
     @property
     def nodes(self) -> tuple[str, ...]:
@@ -216,7 +219,11 @@ async def open_site(
         place = local_files.make(folder, Layout(nodes=voters, peers=peers))
         links.lead_to({node.id: node.rpc for node in place.nodes})
         local = LocalCluster(place)
-        site = Site(local, links, target, local.client(timeout_s=20.0))
+        trust = ssl.create_default_context(cafile=place.ca)
+        trust.verify_flags &= ~ssl.VERIFY_X509_STRICT  # as `LocalCluster.client`
+        headers = {"authorization": f"Bearer {place.token}"}
+        http = httpx2.AsyncClient(verify=trust, timeout=20.0, trust_env=False, headers=headers)
+        site = Site(local, links, target, http, trust=trust)
     except BaseException:
         # Their thread would keep this process for ever.
         await links.close()
