@@ -16,6 +16,7 @@ from chaos.faults import (
     resources,
     room,
     shaping,
+    upgrades,
 )
 from chaos.faults.fault import Kinds
 
@@ -30,6 +31,7 @@ _GROUPS: Final = (
     damage.KINDS,
     membership.KINDS,
     certificates.KINDS,
+    upgrades.KINDS,
     at_target.KINDS,
     at_servers.KINDS,
 )
@@ -38,6 +40,19 @@ _CUT_LINKS: Final = frozenset(
     {certificates.EXPIRES, *(kind.name for kind in (*network.KINDS, *shaping.KINDS))}
 )
 _MOVE_LINKS: Final = frozenset({damage.JOINS_AGAIN, membership.LEAVES})
+WITH_RELEASE: Final = frozenset(
+    kind.name
+    for kind in (
+        *(*processes.KINDS, *network.KINDS, *shaping.KINDS, *disk.KINDS, *room.KINDS),
+        *(*resources.KINDS, *clock.KINDS, *damage.KINDS, *at_target.KINDS, *at_servers.KINDS),
+        *upgrades.KINDS,
+    )
+    if kind.name not in _MOVE_LINKS
+)
+"""Those that need nothing of a node that the last release lacks.
+
+It takes no new certificates while it runs, and a newcomer is given today's configuration.
+"""
 
 
 def why_not(name: str, among: Collection[str]) -> str:

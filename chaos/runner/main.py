@@ -2,6 +2,7 @@
 
     ./dev chaos smoke
     ./dev chaos run --minutes 10 --seed 7 --workload orders,lanes --faults kill,isolate --voters 5
+    ./dev chaos run --begin-with-last-release --faults other_version,rolling_version,kill,isolate
     ./dev chaos rare --record
 
 What must stay true: the exit code is 1 when a promise broke or a node did not come back, 3 when the
@@ -24,11 +25,11 @@ from typing import Any, Final
 
 from chaos.checks.i8_recovery import missed
 from chaos.checks.i9_leaks import compared
-from chaos.faults.kinds import KINDS, why_not
+from chaos.faults.kinds import KINDS, WITH_RELEASE, why_not
 from chaos.history import History
 from chaos.report import figures, record
 from chaos.report.page import page
-from chaos.runner import leftovers
+from chaos.runner import leftovers, release
 from chaos.runner.recording import write
 from chaos.runner.run import Order, Run, fresh_seed
 from chaos.runner.site import Need
@@ -98,6 +99,11 @@ def run(argv: Sequence[str]) -> int:
         help=f"some of {', '.join(KINDS)}; default: all that can be made here",
     )
     parser.add_argument("--voters", type=int, choices=(3, 5), default=3)
+    parser.add_argument(
+        release.OPTION,
+        action="store_true",
+        help=f"nodes begin with {release.LAST}; the run ends with a finished upgrade",
+    )
     parser.add_argument("--out", type=Path, help="keep history and logs in this folder")
     given = parser.parse_args(argv)
     order = _order(
@@ -107,7 +113,11 @@ def run(argv: Sequence[str]) -> int:
         workloads=given.workload,
         faults=given.faults,
         voters=given.voters,
+        begins_with_release=given.begin_with_last_release,
     )
+    if order.begins_with_release and (why := release.why_not()):
+        _say(f"no run can begin with the last release: {why}")
+        return PROVES_NOTHING
     return _run(order, given.out)
 
 
@@ -235,6 +245,7 @@ def _why_not_in(out: Path) -> str:
 def _possible(order: Order) -> Order:
     """Without what cannot be done on this machine or among these workloads; that is told."""
     left_out = {name: why for name in order.workloads if (why := workloads.why_not(name))}
+    left_out |= _not_with_its_version(order)
     names = tuple(name for name in order.workloads if name not in left_out)
     has_servers = bool(workloads.servers_of(workloads.made(names)))
     for name in order.faults:
@@ -247,6 +258,17 @@ def _possible(order: Order) -> Order:
         _say(f"left out: {name}: {why}")
     faults = tuple(name for name in order.faults if name not in left_out)
     return replace(order, workloads=names, faults=faults)
+
+
+def _not_with_its_version(order: Order) -> dict[str, str]:
+    """Workloads and kinds that do not fit the version with which the nodes begin, and why."""
+    if not order.begins_with_release:
+        why = f"it needs {Need.RELEASE}: {release.OPTION}"
+        return {name: why for name in order.faults if Need.RELEASE in KINDS[name].needs}
+    unfit = [name for name in order.workloads if name not in release.WORKLOADS]
+    unfit += [name for name in order.faults if name not in WITH_RELEASE]
+    why = f"{release.LAST} is not known to have what it needs: run it without {release.OPTION}"
+    return dict.fromkeys(unfit, why)
 
 
 def _has_room(voters: int) -> bool:

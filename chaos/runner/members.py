@@ -42,6 +42,11 @@ async def undrain(site: Site, node: str) -> None:
     await _said(site, node, f"/api/v1/nodes/{node}/undrain", {})
 
 
+async def finalize(site: Site) -> None:
+    """Make an upgrade final, as soon as no node is old."""
+    await _said(site, "", "/api/v1/upgrade/finalize", {"reason": "the run ends"})
+
+
 async def voters(site: Site) -> list[str]:
     """Who votes, as a node tells that runs; waits until one does."""
 

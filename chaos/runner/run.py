@@ -18,7 +18,8 @@ from typing import Final
 from chaos import records as r
 from chaos.commit import commit
 from chaos.declared import Bounds, DeclaredProcess, Demands, Header
-from chaos.faults.fault import Fault, NotConfirmed, may_strike_together, victims
+from chaos.faults import upgrades
+from chaos.faults.fault import Aim, Fault, NotConfirmed, may_strike_together, victims
 from chaos.faults.kinds import KINDS
 from chaos.history import History
 from chaos.outside import Trouble
@@ -27,7 +28,7 @@ from chaos.runner import disks, final, senders, servers, usage
 from chaos.runner.client import ENVIRONMENT
 from chaos.runner.plan import Plan, Strike
 from chaos.runner.recording import Recording
-from chaos.runner.site import Site, deploy, log_lines, open_site
+from chaos.runner.site import Need, Site, deploy, log_lines, open_site
 from chaos.runner.target import Target
 from chaos.workloads import ticks
 from chaos.workloads.all import made, servers_of
@@ -75,6 +76,8 @@ class Order:
     minutes allow."""
     is_fair: bool = False
     """The machine has room for all nodes, so that what is slow is theirs."""
+    begins_with_release: bool = False
+    """Its nodes begin with the last release; the last fault finishes their upgrade."""
 
 
 @dataclass(slots=True)
@@ -102,6 +105,8 @@ class Run:
         await target.start()
         try:
             needs = {need for name in order.faults for need in KINDS[name].needs}
+            if order.begins_with_release:
+                needs.add(Need.RELEASE)
             async with (
                 servers.running(servers_of(workloads)) as used,
                 open_site(order.folder, target, voters=order.voters, needs=needs) as site,
@@ -160,6 +165,10 @@ class Run:
             usage.store(site, self.recording, "base")
             self.recording.add(r.PhaseBegan, phase=Phase.FAULTS)
             await self._strike_all(site, rng)
+            if self.order.begins_with_release:
+                last = Strike(upgrades.FINISH, Aim.ALL)
+                await self._one(site, last, await self._aimed(site, last, rng))
+                await self._accepts_again()
             self.recording.add(r.PhaseBegan, phase=Phase.CALM)
             await asyncio.sleep(_CALM_S)
         finally:

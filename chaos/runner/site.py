@@ -18,7 +18,7 @@ from typing import Any, Final
 
 import httpx2
 
-from chaos.runner import clocks, volumes
+from chaos.runner import clocks, release, volumes
 from chaos.runner.clocks import Clock
 from chaos.runner.links import Links
 from chaos.runner.senders import Senders
@@ -48,6 +48,7 @@ class Need(enum.StrEnum):
     VOLUMES = "disks of their own"
     CLOCKS = "clocks of their own"
     SERVERS = "a process that uses a real server"
+    RELEASE = "nodes that begin with the last release"
 
 
 @dataclass(slots=True)
@@ -218,7 +219,7 @@ async def open_site(
         peers = await links.listen()
         place = local_files.make(folder, Layout(nodes=voters, peers=peers))
         links.lead_to({node.id: node.rpc for node in place.nodes})
-        local = LocalCluster(place)
+        local = release.cluster(place) if Need.RELEASE in needs else LocalCluster(place)
         trust = ssl.create_default_context(cafile=place.ca)
         trust.verify_flags &= ~ssl.VERIFY_X509_STRICT  # as `LocalCluster.client`
         headers = {"authorization": f"Bearer {place.token}"}
