@@ -13,6 +13,7 @@ from chaos.runner import members, release
 from chaos.runner.site import Need, Site
 from molecule import __version__
 from molecule.cli.waiting import NotInTime, until
+from molecule.cluster import since
 from molecule.cluster.state import RULES_VERSION
 from tests.cluster.versions import Versions
 
@@ -129,7 +130,8 @@ async def _rules(site: Site, node: str, *, at_least: int) -> int:
 async def _versions(site: Site) -> dict[str, str]:
     """With which each node has registered last, also one that another fault has ended."""
     told = (await site.status()).get("nodes", ())
-    return {node["id"]: node["software"] for node in told}
+    # The release tells the text of a newer node whole, with the rules in it.
+    return {node["id"]: since.version_of(node["software"]) for node in told}
 
 
 _NEEDS: Final = frozenset({Need.RELEASE})
