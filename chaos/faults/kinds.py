@@ -6,6 +6,7 @@ from typing import Final
 from chaos.faults import (
     at_servers,
     at_target,
+    certificates,
     clock,
     damage,
     disk,
@@ -15,6 +16,7 @@ from chaos.faults import (
     resources,
     room,
     shaping,
+    upgrades,
 )
 from chaos.faults.fault import Kinds
 
@@ -28,12 +30,29 @@ _GROUPS: Final = (
     clock.KINDS,
     damage.KINDS,
     membership.KINDS,
+    certificates.KINDS,
+    upgrades.KINDS,
     at_target.KINDS,
     at_servers.KINDS,
 )
 KINDS: Final[Kinds] = {kind.name: kind for group in _GROUPS for kind in group}
-_CUT_LINKS: Final = frozenset(kind.name for kind in (*network.KINDS, *shaping.KINDS))
+_CUT_LINKS: Final = frozenset(
+    {certificates.EXPIRES, *(kind.name for kind in (*network.KINDS, *shaping.KINDS))}
+)
 _MOVE_LINKS: Final = frozenset({damage.JOINS_AGAIN, membership.LEAVES})
+WITH_RELEASE: Final = frozenset(
+    kind.name
+    for kind in (
+        *(*processes.KINDS, *network.KINDS, *shaping.KINDS, *disk.KINDS, *room.KINDS),
+        *(*resources.KINDS, *clock.KINDS, *damage.KINDS, *at_target.KINDS, *at_servers.KINDS),
+        *upgrades.KINDS,
+    )
+    if kind.name not in _MOVE_LINKS
+)
+"""Those that need nothing of a node that the last release lacks.
+
+It takes no new certificates while it runs, and a newcomer is given today's configuration.
+"""
 
 
 def why_not(name: str, among: Collection[str]) -> str:

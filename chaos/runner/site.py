@@ -9,6 +9,7 @@ import enum
 import json
 import os
 import signal
+import ssl
 from collections.abc import AsyncIterator, Collection, Mapping
 from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass, field
@@ -17,7 +18,7 @@ from typing import Any, Final
 
 import httpx2
 
-from chaos.runner import clocks, volumes
+from chaos.runner import clocks, release, volumes
 from chaos.runner.clocks import Clock
 from chaos.runner.links import Links
 from chaos.runner.senders import Senders
@@ -47,6 +48,7 @@ class Need(enum.StrEnum):
     VOLUMES = "disks of their own"
     CLOCKS = "clocks of their own"
     SERVERS = "a process that uses a real server"
+    RELEASE = "nodes that begin with the last release"
 
 
 @dataclass(slots=True)
@@ -65,6 +67,8 @@ class Site:
     """Those that processes of the run use, by the name of their connection."""
     down: set[str] = field(default_factory=set)
     """Nodes that a fault ended; who asks the cluster asks the others."""
+    trust: ssl.SSLContext = field(default_factory=lambda: ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
+    """The authorities that `http` believes; who makes a new one adds it."""
 
     @property
     def nodes(self) -> tuple[str, ...]:
@@ -215,8 +219,12 @@ async def open_site(
         peers = await links.listen()
         place = local_files.make(folder, Layout(nodes=voters, peers=peers))
         links.lead_to({node.id: node.rpc for node in place.nodes})
-        local = LocalCluster(place)
-        site = Site(local, links, target, local.client(timeout_s=20.0))
+        local = release.cluster(place) if Need.RELEASE in needs else LocalCluster(place)
+        trust = ssl.create_default_context(cafile=place.ca)
+        trust.verify_flags &= ~ssl.VERIFY_X509_STRICT  # as `LocalCluster.client`
+        headers = {"authorization": f"Bearer {place.token}"}
+        http = httpx2.AsyncClient(verify=trust, timeout=20.0, trust_env=False, headers=headers)
+        site = Site(local, links, target, http, trust=trust)
     except BaseException:
         # Their thread would keep this process for ever.
         await links.close()
