@@ -215,6 +215,7 @@ class CertificateKeeper:
             return
         self._taken, self._trusted, self._held = found, found.ca, held
         self._doubted = ""
+        self._next_try_s = 0.0  # what failed was tried with other files
         for about in ("files", "writing"):  # where a file is mounted, somebody else wrote it
             self._problems.pop(about, None)
         due = {one.kind for one in self._due()}

@@ -307,3 +307,19 @@ async def test_what_a_voter_signs_for_somebody_else_replaces_no_file(
     assert files[0].read_bytes() == before
     assert "no certificate for this node and its key" in n2.keeper.view()["problem"]
     await n2.channels.close()
+
+
+async def test_new_files_that_are_due_do_not_wait_for_what_failed_with_the_old_ones(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(certificate_keeper, "_RETRY_S", float("inf"))
+    n1, n2 = site.node("n1", FRESH, has_key=True), site.node("n2", DUE)
+    await n2.keeper.look()
+    async with answering(n1) as address:
+        n2.addresses |= {"n1": address}
+        await n2.keeper.look()
+        assert n2.held().expires_at - datetime.now(UTC) < timedelta(days=30)
+        site.issue("n2", DUE)
+        await n2.keeper.look()
+    await n2.channels.close()
+    assert n2.held().expires_at - datetime.now(UTC) > timedelta(days=89)
