@@ -3,7 +3,10 @@
 Computed from the history alone, so that anybody can do it again.
 """
 
+from bisect import bisect_right
 from collections import Counter
+from collections.abc import Iterable
+from statistics import median
 from typing import Any, Final
 
 from molecule.chaos import judge
@@ -11,6 +14,9 @@ from molecule.chaos.history import History, Struck
 from molecule.chaos.records import Ending, Outcome, Phase
 
 _SECOND_US: Final = 1_000_000
+BINS_FROM_MS: Final = (0, 100, 200, 300, 500, 1_000, 2_000, 4_000, 8_000, 16_000)
+"""Each bin of a histogram reaches up to the next one; the last has no end. The same in every
+report, so that runs can be compared."""
 
 
 def figures(history: History) -> dict[str, Any]:
@@ -19,6 +25,7 @@ def figures(history: History) -> dict[str, Any]:
     judgement = judge.judge(history)
     outcomes = Counter(one.outcome.value for one in history.operations)
     states = {one.execution: one.state for one in history.each(Ending) if one.state}
+    faults = [_fault(history, fault) for fault in history.faults]
     return {
         "verdict": judgement.verdict.value,
         "violations": list(judgement.violations),
@@ -37,9 +44,37 @@ def figures(history: History) -> dict[str, Any]:
         "acknowledged": len(history.acknowledged),
         "answers": {outcome.value: outcomes[outcome.value] for outcome in Outcome},
         "ended": dict(sorted(Counter(state.value for state in states.values()).items())),
-        "faults": [_fault(history, fault) for fault in history.faults],
+        "faults": faults,
+        "bins_from_ms": list(BINS_FROM_MS),
+        "recovery": _recovery(faults),
         **_course(history),
     }
+
+
+def spread(values_ms: Iterable[int | None]) -> dict[str, Any] | None:
+    """Median, largest, all in order, and how many are in each bin; None where none is known."""
+    known = sorted(value for value in values_ms if value is not None)
+    if not known:
+        return None
+    bins = Counter(bisect_right(BINS_FROM_MS, max(value, 0)) - 1 for value in known)
+    return {
+        "median": round(median(known)),
+        "largest": known[-1],
+        "all": known,
+        "histogram": [bins[place] for place in range(len(BINS_FROM_MS))],
+    }
+
+
+def _recovery(faults: list[dict[str, Any]]) -> list[dict[str, Any]]:
+    """By kind and victim, the outages of the faults that were seen to work."""
+    outages: dict[tuple[str, str], list[int]] = {}
+    for fault in faults:
+        if fault["confirmed"]:
+            outages.setdefault((fault["kind"], fault["aim"]), []).append(fault["outage_ms"])
+    return [
+        {"kind": kind, "aim": aim, "outage_ms": spread(values)}
+        for (kind, aim), values in sorted(outages.items())
+    ]
 
 
 def _fault(history: History, fault: Struck) -> dict[str, Any]:

@@ -6,7 +6,7 @@ Draws figures and computes none of them. What must stay true: every text of a hi
 import html
 import json
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Any, Final
 
 _WIDTH: Final = 1100
@@ -31,6 +31,17 @@ svg { width: 100%; height: auto; display: block; } svg text { fill: var(--soft);
 .fault { fill: var(--fault); opacity: .28; } .axis { stroke: var(--line); }
 ul.bad li { color: var(--bad); overflow-wrap: anywhere; }
 """
+HISTOGRAM_STYLE: Final = """
+.histograms { display: grid; grid-template-columns: repeat(auto-fill, minmax(260px, 1fr));
+  gap: 1.2rem 1.5rem; align-items: end; }
+figure { margin: 0; } figcaption { font-size: .9rem; font-weight: 600; }
+figcaption small { display: block; color: var(--soft); font-weight: 400; }
+"""
+_BIN_WIDTH: Final = 28
+_BIN_HEIGHT: Final = 56
+_LABEL_HEIGHT: Final = 15
+_RECOVERY: Final = """<p>How many faults of each kind and victim had an outage of how many
+seconds.</p>"""
 _CLASSES: Final = {"kept": "kept", "broken": "broken", "proves nothing": "nothing"}
 _COURSE: Final = """<p>Submissions accepted in each second, answers that stayed unknown above them;
 faults as bands.</p>"""
@@ -59,7 +70,7 @@ def page(figures: dict[str, Any]) -> str:
             '<html lang="en"><head><meta charset="utf-8">',
             '<meta name="viewport" content="width=device-width, initial-scale=1">',
             f"<title>Chaos run {figures['seed']}: {verdict}</title>",
-            f"<style>{_STYLE}</style></head><body>",
+            f"<style>{_STYLE}{HISTOGRAM_STYLE}</style></head><body>",
             f'<h1>Chaos run: <span class="{_CLASSES[verdict]}">{verdict}</span></h1>',
             f'<p class="about">{html.escape(about)}</p>',
             f"<p>{_SENTENCES[verdict]}</p>",
@@ -70,13 +81,56 @@ def page(figures: dict[str, Any]) -> str:
             _course(figures),
             "<h2>What was seen</h2>",
             _shown(figures),
-            "<h2>Faults</h2>",
+            "<h2>Recovery</h2>",
             _OUTAGE,
+            _RECOVERY,
+            histograms(figures["recovery"], "outage_ms", bins_from_ms=figures["bins_from_ms"]),
+            "<h2>Faults</h2>",
             _faults(figures["faults"]),
             "</body></html>",
             "",
         )
     )
+
+
+def histograms(rows: Iterable[dict[str, Any]], cost: str, *, bins_from_ms: Sequence[int]) -> str:
+    """One for each kind and victim of which this cost is known; they need `HISTOGRAM_STYLE`."""
+    drawn = "".join(
+        _histogram(f"{row['kind'].replace('_', ' ')}: {row['aim']}", row[cost], bins_from_ms)
+        for row in rows
+        if row[cost] is not None
+    )
+    return f'<div class="histograms">{drawn}</div>' if drawn else "<p>Nothing was measured.</p>"
+
+
+def _histogram(title: str, spread: dict[str, Any], bins_from_ms: Sequence[int]) -> str:
+    """Each bar stands between the numbers of its seconds, and has its count above it."""
+    counts = spread["histogram"]
+    base, margin = _LABEL_HEIGHT + _BIN_HEIGHT, _BIN_WIDTH // 4
+    width = margin + _BIN_WIDTH * len(counts)
+    parts, told = [], []
+    for place, (from_ms, count) in enumerate(zip(bins_from_ms, counts, strict=True)):
+        left, high = margin + place * _BIN_WIDTH, _BIN_HEIGHT * count / max(counts)
+        parts.append(_label(left, base + _LABEL_HEIGHT - 2, f"{from_ms / 1000:g}"))
+        if count:
+            told.append(f"{count} from {_ms(from_ms)}")
+            parts.append(
+                f'<rect class="bar" x="{left + 1}" y="{base - high:.1f}" '
+                f'width="{_BIN_WIDTH - 2}" height="{high:.1f}"/>'
+            )
+            parts.append(_label(left + _BIN_WIDTH / 2, base - high - 3, str(count)))
+    parts.append(_label(width - margin, base + _LABEL_HEIGHT - 2, "s"))
+    return (
+        f"<figure><figcaption>{html.escape(title)}<small>median {_ms(spread['median'])}, "
+        f"largest {_ms(spread['largest'])}</small></figcaption>"
+        f'<svg viewBox="0 0 {width} {base + _LABEL_HEIGHT}" role="img" '
+        f'aria-label="{"; ".join(told)}">{"".join(parts)}'
+        f'<line class="axis" x1="{margin}" x2="{width}" y1="{base}" y2="{base}"/></svg></figure>'
+    )
+
+
+def _label(middle: float, base: float, text: str) -> str:
+    return f'<text x="{middle:.1f}" y="{base:.1f}" text-anchor="middle">{text}</text>'
 
 
 def _list(heading: str, texts: list[str]) -> str:

@@ -4,7 +4,7 @@ import json
 import re
 
 from molecule.chaos import records as r
-from molecule.chaos.figures import figures
+from molecule.chaos.figures import figures, spread
 from molecule.chaos.history import History
 from molecule.chaos.page import page
 from molecule.chaos.records import Outcome
@@ -36,6 +36,24 @@ def test_the_figures_tell_what_happened() -> None:
         }
     ]
     assert json.loads(json.dumps(told)) == told
+
+
+def test_a_bin_begins_with_its_number_and_the_last_has_no_end() -> None:
+    assert spread([None]) is None
+    assert spread([100, 99, None, 199, 60_000]) == {
+        "median": 150,
+        "largest": 60_000,
+        "all": [99, 100, 199, 60_000],
+        "histogram": [1, 2, 0, 0, 0, 0, 0, 0, 0, 1],
+    }
+
+
+def test_recovery_is_told_and_drawn_by_kind_and_victim() -> None:
+    told = figures(changed(lambda record: record))
+
+    assert told["recovery"] == [{"kind": "kill", "aim": "leader", "outage_ms": spread([800])}]
+    assert "<figcaption>kill: leader" in page(told)
+    assert 'aria-label="1 from 500 ms"' in page(told)
 
 
 def test_the_page_names_verdict_seed_version_and_faults() -> None:
