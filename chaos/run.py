@@ -2,8 +2,8 @@
 
     ./dev chaos crashpoints     every write, sync and rename, each as the last one before a crash
     ./dev chaos simulate        seeds of the simulator; the same as ./dev simulate
-    ./dev chaos smoke           real processes, all workloads, each kind of fault, up to 10 minutes
-    ./dev chaos run             the same, as long as asked for
+    ./dev chaos smoke           real processes, all workloads, the short kinds, up to 10 minutes
+    ./dev chaos run             the same with all kinds of faults, as long as asked for
     ./dev chaos rare            only the kinds that take long, on three and on five voters
     ./dev chaos report FOLDER   judge the history of a run again, and draw it
     ./dev chaos record          keep the figures of full runs for docs/reliability.md
