@@ -70,6 +70,8 @@ class Demands(Value):
     """Those that a broker has acknowledged."""
     held: int = Field(default=0, ge=0)
     """Effects that real servers hold at the end."""
+    deployments: int = Field(default=0, ge=0)
+    """Those that were accepted while work went on."""
 
 
 class Bounds(Value):
@@ -81,7 +83,8 @@ class Bounds(Value):
     recovery_ms_max: int | None = None
     """From the end of a fault to the next accepted submission; no bound when it is None."""
     goals_times: int | None = None
-    """So many times the goals of the contract an outage may last; no bound when it is None."""
+    """So many times the goals of the contract an outage may last. None on a machine without room
+    for all nodes: there is no bound then, and a false verdict of death is only told."""
     timed_out_ms: int | None = None
     """On a machine that is too busy a step may time out without a fault, and is repeated then."""
     memory_growth_bytes_max: int = 128 * 2**20
@@ -102,6 +105,10 @@ class Header(Record):
     processes: dict[str, DeclaredProcess]
     bounds: Bounds
     demands: Demands = Demands()
+    kinds: tuple[str, ...] = ()
+    """Of faults: those that were to strike, as far as the time goes."""
+    kinds_demanded: tuple[str, ...] = ()
+    """Those that were asked for by name; each has to have a turn."""
     names_senders: bool = True
     """The kernel tells whose worker sends an effect; on some machines it does not."""
     parked_may_remain: bool = False

@@ -10,7 +10,10 @@ from statistics import median
 from typing import Final
 
 _KILLS: Final = frozenset(("kill", "kill_node_process"))
-_SILENCES: Final = frozenset(("freeze", "freeze_node_process", "isolate", "long_freeze"))
+_FROZEN: Final = frozenset(("freeze", "freeze_node_process", "long_freeze"))
+_CUT_OFF: Final = frozenset(("isolate", "deaf", "mute", "halves"))
+"""From the majority, in one direction or in both."""
+_SILENCES: Final = _FROZEN | _CUT_OFF
 _LEADER: Final = "leader"
 _FOLLOWERS: Final = frozenset(("busy follower", "idle follower"))
 

@@ -1,5 +1,7 @@
 """Records of what is outside of the API: schedules, messages, what servers hold, a run's trouble.
 
+Deployments and lost lives of nodes stand here, too.
+
 What must stay true: as in `records.py`, each says what its writer saw by itself.
 """
 
@@ -49,3 +51,22 @@ class Held(Record):
     place: str
     idempotency_key: str
     """Of the execution that it names as its own."""
+
+
+class Deployed(Record):
+    """A node said that it has deployed new versions, while work went on."""
+
+    kind: Literal["deployed"] = "deployed"
+    node: str
+
+
+class Lost(Record):
+    """A life of a node was called lost at an entry of the log, as a saved state remembers it."""
+
+    kind: Literal["lost"] = "lost"
+    node: str
+    index: int
+    reason: str
+
+
+Outside = Due | Trouble | Held | Deployed | Lost

@@ -11,7 +11,7 @@ from typing import Annotated, Any, Final, Literal, Self
 from pydantic import Field, JsonValue, TypeAdapter, model_validator
 
 from chaos.declared import Header
-from chaos.outside import Due, Held, Publish, Trouble
+from chaos.outside import Outside, Publish
 from chaos.record import Record, Value
 from molecule.model.execution import TERMINAL, ExecutionState
 
@@ -385,9 +385,7 @@ AnyRecord = Annotated[
     | Word
     | Ending
     | Timeline
-    | Due
-    | Held
-    | Trouble
+    | Outside
     | Books
     | Probed
     | Measured

@@ -28,7 +28,7 @@ from chaos.checks.i8_recovery import Recovery
 from chaos.checks.violation import Violation
 from chaos.history import History
 from chaos.moving import moved
-from chaos.outside import Due, Held, Trouble
+from chaos.outside import Deployed, Due, Held, Trouble
 from chaos.records import (
     Applied,
     EffectSeen,
@@ -132,7 +132,14 @@ def counts(history: History) -> dict[str, int]:
         "messages": len({ask.idempotency_key for ask, one in history.messages if one.is_ok}),
         "held": len(history.each(Held)),
         "firings": sum(len(due.nominal_at_ms) for due in history.each(Due)),
+        "deployments": len(history.each(Deployed)),
     }
+
+
+def without_turn(history: History) -> list[str]:
+    """The kinds of faults that were to strike and never did."""
+    struck = {fault.began.fault_kind for fault in history.faults}
+    return sorted({*history.header.kinds, *history.header.kinds_demanded} - struck)
 
 
 def lacks(history: History) -> tuple[Lack, ...]:
@@ -167,6 +174,7 @@ _WORDS: Final = {
     "firings": "too few nominal times fell due",
     "messages": "too few messages were given to a broker",
     "held": "real servers hold too few effects",
+    "deployments": "too few deployments were accepted",
 }
 
 
@@ -218,6 +226,9 @@ def _effective(history: History) -> int:
 
 def _faults(history: History) -> Iterator[Lack]:
     calm = history.phase(Phase.CALM)
+    for kind in without_turn(history):
+        if kind in history.header.kinds_demanded:
+            yield Lack("a kind of fault that was asked for never had a turn", kind)
     seen = {fault.began.fault_kind for fault in history.faults if fault.confirmed is not None}
     missed = [fault.began for fault in history.faults if fault.confirmed is None]
     for kind in sorted({began.fault_kind for began in missed} - seen):

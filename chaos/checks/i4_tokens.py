@@ -108,7 +108,11 @@ def _shared(history: History) -> Iterator[Violation]:
 
 def _words(history: History) -> Iterator[Violation]:
     """A word that counted was said by who held the execution at that entry."""
-    held = {execution: _held(timeline) for execution, timeline in history.timelines.items()}
+    held = {
+        execution: _held(timeline)
+        for execution, timeline in history.timelines.items()
+        if all(row.kind != "truncated" for row in timeline.rows)
+    }
     for word in history.each(Word):
         if not word.accepted or word.execution not in held:
             continue

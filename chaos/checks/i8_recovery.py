@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from itertools import accumulate, chain
 
 from chaos import goals
+from chaos.checks import i8_deaths
 from chaos.checks.violation import Violation, sorted_lines
 from chaos.history import Fault, History
 from chaos.outages import alone, outages_ms
@@ -31,7 +32,8 @@ class Recovery:
 
 def violations(history: History) -> tuple[Violation, ...]:
     """Everything that breaks I8."""
-    return tuple(chain(_nodes(history), _recovered(history), _outages(history)))
+    deaths = i8_deaths.violations(history)
+    return tuple(chain(_nodes(history), _recovered(history), _outages(history), deaths))
 
 
 def recoveries(history: History) -> tuple[Recovery, ...]:

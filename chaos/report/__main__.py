@@ -9,12 +9,12 @@ from pathlib import Path
 from chaos.history import BrokenHistory, History
 from chaos.report import figures
 from chaos.report.page import page
-from chaos.runner.main import tell
+from chaos.runner.main import exit_code, tell
 from chaos.verdict import judge
 
 
 def main(argv: Sequence[str]) -> int:
-    """1 when the run failed, 2 when the file is no history or the report cannot be written."""
+    """Ends as the run did; with 2 when the file is no history or no report can be written."""
     parser = argparse.ArgumentParser(
         prog="./dev chaos report",
         description=__doc__,
@@ -48,7 +48,7 @@ def main(argv: Sequence[str]) -> int:
     except OSError as error:
         sys.stderr.write(f"chaos report: the report cannot be written: {error}\n")
         return 2
-    return 0 if found["passed"] else 1
+    return exit_code(verdict)
 
 
 if __name__ == "__main__":

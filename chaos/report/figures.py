@@ -6,26 +6,27 @@ milliseconds since the run began.
 
 import platform
 from collections import Counter
-from statistics import median
 from typing import Any, Final
 
 from chaos import goals
-from chaos.checks import i9_leaks
+from chaos.checks import i8_deaths, i9_leaks
 from chaos.history import Fault, History
 from chaos.moving import moved
 from chaos.outages import accepted_ms, alone, outages_ms
-from chaos.records import Led, Outcome, Phase
-from chaos.verdict import Verdict, successor
+from chaos.records import Led, Outcome, Phase, Word
+from chaos.verdict import Verdict, successor, without_turn
 from molecule import __version__
+from molecule.chaos.figures import BINS_FROM_MS, spread
 
 _SECOND_MS: Final = 1_000
 COSTS: Final = ("outage_ms", "new_leader_ms", "moved_ms", "placed_ms")
 """What a fault is said to have cost, in this order."""
-_GOALS: Final = {
+GOALS: Final = {
     "outage_ms": goals.of_outage,
     "moved_ms": goals.of_work,
     "placed_ms": goals.of_known_work,
 }
+"""Where the goal for a cost is asked for."""
 
 
 def of(history: History, verdict: Verdict) -> dict[str, Any]:
@@ -56,6 +57,14 @@ def of(history: History, verdict: Verdict) -> dict[str, Any]:
         "lacks": [str(one) for one in verdict.lacks],
         "trouble": list(verdict.trouble),
         "leaks": _leaks(history),
+        "deaths": {
+            "verdicts": len(i8_deaths.verdicts(history)),
+            "false": [str(death) for death in i8_deaths.false(history)],
+            "is_judged": header.bounds.goals_times is not None,
+        },
+        "words": len(history.each(Word)),
+        "without_turn": without_turn(history),
+        "bins_from_ms": list(BINS_FROM_MS),
         "kinds": _kinds(faults),
         "faults": faults,
         "course": _course(history),
@@ -103,7 +112,7 @@ def _new_leader(history: History, fault: Fault) -> int | None:
 
 
 def _kinds(faults: list[dict[str, Any]]) -> list[dict[str, Any]]:
-    """By kind and aim: how many, and the median and the largest of what they cost alone."""
+    """By kind and aim: how many, and how what they cost alone is spread."""
     groups: dict[tuple[str, str], list[dict[str, Any]]] = {}
     for fault in faults:
         groups.setdefault((fault["kind"], fault["aim"]), []).append(fault)
@@ -114,7 +123,7 @@ def _kinds(faults: list[dict[str, Any]]) -> list[dict[str, Any]]:
             "count": len(group),
             "confirmed": sum(fault["is_confirmed"] for fault in group),
             **{
-                name: _spread([fault[name] for fault in group if fault["is_alone"]])
+                name: spread([fault[name] for fault in group if fault["is_alone"]])
                 for name in COSTS
             },
         }
@@ -131,16 +140,9 @@ def _goals(row: dict[str, Any]) -> dict[str, dict[str, Any]]:
             "largest": goal.longest_ms,
             "is_missed": None if row[name] is None else not goal.is_met(row[name]["all"]),
         }
-        for name, goal_of in _GOALS.items()
+        for name, goal_of in GOALS.items()
         if (goal := goal_of(row["kind"], row["aim"])) is not None
     }
-
-
-def _spread(values: list[int | None]) -> dict[str, Any] | None:
-    known = sorted(value for value in values if value is not None)
-    if not known:
-        return None
-    return {"median": round(median(known)), "largest": known[-1], "all": known}
 
 
 def _course(history: History) -> dict[str, Any]:

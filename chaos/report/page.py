@@ -6,11 +6,12 @@ Draws figures and computes none of them.
 import html
 import json
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Final
 
 from chaos.commit import short
 from chaos.goals import Goal
+from molecule.chaos.page import HISTOGRAM_STYLE, histograms
 
 _WIDTH: Final = 1100
 _HEIGHT: Final = 180
@@ -23,6 +24,7 @@ _STYLE: Final = """
 body { font: 15px/1.5 system-ui, sans-serif; color: var(--ink); background: var(--paper);
   max-width: 1140px; margin: 2rem auto; padding: 0 1rem; }
 h1 { font-size: 1.5rem; margin: 0; } h2 { font-size: 1.1rem; margin: 2rem 0 .5rem; }
+h3 { font-size: 1rem; margin: 1.5rem 0 .5rem; }
 p.about { color: var(--soft); margin: .2rem 0 0; }
 .passed { color: var(--good); } .failed { color: var(--bad); }
 .scroll { overflow-x: auto; }
@@ -30,10 +32,11 @@ table { border-collapse: collapse; width: 100%; font-variant-numeric: tabular-nu
 th, td { text-align: left; padding: .25rem .6rem; border-bottom: 1px solid var(--line);
   vertical-align: top; }
 th { color: var(--soft); font-weight: 600; } td.n, th.n { text-align: right; }
+td.n { white-space: nowrap; }
 svg { width: 100%; height: auto; display: block; } svg text { fill: var(--soft); font-size: 11px; }
 .bar { fill: var(--bar); } .unknown { fill: var(--bad); }
 .fault { fill: var(--fault); opacity: .28; } .leader { stroke: var(--good); stroke-width: 1.5; }
-.dot { fill: var(--bar); opacity: .75; } .axis { stroke: var(--line); }
+.axis { stroke: var(--line); }
 ul.bad li { color: var(--bad); overflow-wrap: anywhere; }
 """
 
@@ -55,11 +58,11 @@ def page(figures: dict[str, Any]) -> str:
             '<html lang="en"><head><meta charset="utf-8">',
             '<meta name="viewport" content="width=device-width, initial-scale=1">',
             f"<title>Chaos run {figures['seed']}: {verdict}</title>",
-            f"<style>{_STYLE}</style></head><body>",
+            f"<style>{_STYLE}{HISTOGRAM_STYLE}</style></head><body>",
             f'<h1>Chaos run: <span class="{verdict}">{verdict}</span></h1>',
             f'<p class="about">{html.escape(about)}</p>',
             _findings(bad),
-            f'<p class="about">{html.escape(figures["leaks"]["told"])}</p>',
+            *(f'<p class="about">{html.escape(text)}</p>' for text in _remarks(figures)),
             "<h2>Course</h2>",
             (
                 "<p>Submissions accepted in each second, answers that stayed unknown above them; "
@@ -71,11 +74,17 @@ def page(figures: dict[str, Any]) -> str:
             "<h2>What each kind of fault cost</h2>",
             (
                 "<p>Outage: the longest time around the fault in which nothing was accepted by any "
-                "node. New leader: until another node led, where the leader was a victim. One dot "
-                "for each fault that struck alone. Goals are those of the execution contract, for "
+                "node. New leader: until another node led, where the leader was a victim. All of "
+                "faults that struck alone. Goals are those of the execution contract, for "
                 "median / largest or for the largest alone; to miss one fails no run by itself.</p>"
             ),
             _kinds(figures["kinds"]),
+            "<h2>Recovery</h2>",
+            "<p>How many faults of each kind and victim took how many seconds.</p>",
+            "<h3>Outage</h3>",
+            histograms(figures["kinds"], "outage_ms", bins_from_ms=figures["bins_from_ms"]),
+            "<h3>Until the work of the victim ran elsewhere</h3>",
+            histograms(figures["kinds"], "moved_ms", bins_from_ms=figures["bins_from_ms"]),
             "<h2>Faults</h2>",
             _faults(figures["faults"]),
             "</body></html>",
@@ -88,6 +97,18 @@ def _findings(bad: Sequence[str]) -> str:
     if not bad:
         return "<p>Nothing broke, in a run that could have shown it.</p>"
     return f'<ul class="bad">{"".join(f"<li>{html.escape(text)}</li>" for text in bad)}</ul>'
+
+
+def _remarks(figures: dict[str, Any]) -> Iterator[str]:
+    """What was judged and what was not, whatever the verdict."""
+    yield figures["leaks"]["told"]
+    deaths = figures["deaths"]
+    yield f"verdicts of death: {deaths['verdicts']}, false ones: {len(deaths['false'])}"
+    if not deaths["is_judged"]:
+        yield from (f"not judged on this machine: {told}" for told in deaths["false"])
+    yield f"words under a token that were read from the log: {figures['words']:,}"
+    if figures["without_turn"]:
+        yield f"had no turn: {', '.join(figures['without_turn'])}"
 
 
 def _table(heads: Sequence[tuple[str, bool]], rows: Iterable[Sequence[str]]) -> str:
@@ -163,9 +184,6 @@ def _shown(figures: dict[str, Any]) -> str:
 
 
 def _kinds(kinds: Sequence[dict[str, Any]]) -> str:
-    largest = max(
-        [1, *(kind["outage_ms"]["largest"] for kind in kinds if kind["outage_ms"])],
-    )
     return _table(
         (
             ("kind", False),
@@ -174,7 +192,6 @@ def _kinds(kinds: Sequence[dict[str, Any]]) -> str:
             ("outage, median", True),
             ("largest", True),
             ("goal", True),
-            (f"0 to {largest:,} ms", False),
             ("new leader, median", True),
             ("largest", True),
             ("work elsewhere, median", True),
@@ -191,7 +208,6 @@ def _kinds(kinds: Sequence[dict[str, Any]]) -> str:
                 str(kind["count"]),
                 *_middle_and_end(kind["outage_ms"]),
                 _goal(kind["goals"].get("outage_ms")),
-                _dots(kind["outage_ms"], largest),
                 *_middle_and_end(kind["new_leader_ms"]),
                 *_middle_and_end(kind["moved_ms"]),
                 _goal(kind["goals"].get("moved_ms")),
@@ -217,17 +233,6 @@ def _goal(goal: dict[str, Any] | None) -> str:
         return f"{limits}: not measured"
     return (
         f'<span class="failed">{limits}: missed</span>' if goal["is_missed"] else f"{limits}: met"
-    )
-
-
-def _dots(spread: dict[str, Any] | None, largest: int) -> str:
-    dots = "".join(
-        f'<circle class="dot" cx="{4 + value / largest * 172:.1f}" cy="8" r="3.5"/>'
-        for value in (spread or {"all": ()})["all"]
-    )
-    return (
-        '<svg viewBox="0 0 180 16" style="width: 180px" aria-hidden="true">'
-        f'<line class="axis" x1="4" x2="176" y1="8" y2="8"/>{dots}</svg>'
     )
 
 

@@ -16,11 +16,13 @@ from typing import Any, Final
 from chaos import goals
 from chaos.commit import short
 from chaos.report import newest
-from chaos.report.figures import COSTS
+from chaos.report.figures import COSTS, GOALS
 
 ROOT: Final = Path(__file__).parents[2]
 RECORD: Final = ROOT / "docs" / "reference" / "reliability.json"
 _OF_A_RUN: Final = ("passed", "seed", "commit", "voters", "workload", "lasted_ms", "counts")
+_COUNTED: Final = ("faults", "submissions", "moved_executions", "late_words")
+_VICTIMS: Final = ("leader", "follower", "others")
 
 
 def main(argv: Sequence[str]) -> int:
@@ -63,10 +65,18 @@ def _add_runs(
     fresh = []
     for report in reports:
         run = {name: report[name] for name in _OF_A_RUN}
-        if run not in runs:
-            runs = [*runs, run]
+        if not any(run.items() <= known.items() for known in runs):
+            runs = [*runs, {**run, **_judged(report)}]
             fresh.append(report)
     record["runs"], record["kinds"] = runs, joined([*kinds, *_kinds(fresh)])
+
+
+def _judged(report: Mapping[str, Any]) -> dict[str, Any]:
+    """What a run may pass without: leaks, verdicts of death, words. Older reports tell less."""
+    found = {name: report[name] for name in ("words", "deaths") if name in report}
+    if "leaks" in report:
+        found["leaks"] = {name: report["leaks"][name] for name in ("measured", "compared")}
+    return found
 
 
 def _given(text: str) -> Any:
@@ -85,40 +95,43 @@ def _read(path: Path) -> Any:
 
 def _kinds(reports: Iterable[Mapping[str, Any]]) -> list[dict[str, Any]]:
     """All faults of all runs by kind and victim; what they cost where they were alone."""
-    counts: Counter[tuple[str, str]] = Counter()
-    groups: dict[tuple[str, str], dict[str, list[int]]] = {}
-    for report in reports:
-        for fault in report["faults"]:
-            if not fault["is_confirmed"]:
-                continue
-            counts[fault["kind"], fault["aim"]] += 1
-            group = groups.setdefault((fault["kind"], fault["aim"]), {name: [] for name in COSTS})
-            for name, values in group.items():
-                if fault[name] is not None and fault["is_alone"]:
-                    values.append(fault[name])
-    return [
+    return joined(
         {
-            "kind": kind,
-            "aim": aim,
-            "count": counts[kind, aim],
-            **{name: sorted(values) for name, values in group.items()},
+            "kind": fault["kind"],
+            "aim": fault["aim"],
+            "count": 1,
+            "on_voters": {str(report["voters"]): 1},
+            "in_pairs": int(not fault["is_alone"]),
+            **{
+                name: [fault[name]] if fault[name] is not None and fault["is_alone"] else []
+                for name in COSTS
+            },
         }
-        for (kind, aim), group in sorted(groups.items())
-    ]
+        for report in reports
+        for fault in report["faults"]
+        if fault["is_confirmed"]
+    )
 
 
 def joined(kinds: Iterable[Mapping[str, Any]]) -> list[dict[str, Any]]:
     """Rows of the same kind and victim as one."""
-    rows: dict[tuple[str, str], dict[str, Any]] = {}
+    groups: dict[tuple[str, str], list[Mapping[str, Any]]] = {}
     for kind in kinds:
-        row = rows.setdefault(
-            (kind["kind"], kind["aim"]),
-            {"kind": kind["kind"], "aim": kind["aim"], "count": 0, **{name: [] for name in COSTS}},
-        )
-        row["count"] += kind["count"]
-        for name in COSTS:
-            row[name] = sorted([*row[name], *kind[name]])
-    return [rows[key] for key in sorted(rows)]
+        groups.setdefault((kind["kind"], kind["aim"]), []).append(kind)
+    return [{"kind": kind, "aim": aim, **_sum(groups[kind, aim])} for kind, aim in sorted(groups)]
+
+
+def _sum(rows: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
+    """Older rows tell neither voters nor pairs: their faults count in `count` alone."""
+    on_voters: Counter[str] = Counter()
+    for row in rows:
+        on_voters.update(row.get("on_voters", {}))
+    return {
+        "count": sum(row["count"] for row in rows),
+        "on_voters": dict(on_voters),
+        "in_pairs": sum(row.get("in_pairs", 0) for row in rows),
+        **{name: sorted(value for row in rows for value in row[name]) for name in COSTS},
+    }
 
 
 def reliability() -> str:
@@ -131,6 +144,8 @@ def reliability() -> str:
         *_museum(record),
         *_crash_points(record),
         *_runs(record),
+        *_each_kind(record.get("kinds", ())),
+        *_beside_goals(record.get("kinds", ())),
     ]
     return "\n".join(parts)
 
@@ -159,11 +174,19 @@ def _simulations(record: Mapping[str, Any]) -> list[str]:
     rows = [
         f"| {short(one['commit'])} | {'whole nodes' if one.get('whole_nodes') else 'consensus'} "
         f"| {one['first_seed']} | {one['runs']:,} | {one['faults']:,} "
-        f"| {one['leader_changes']:,} | {one['violations']} |"
+        f"| {one['leader_changes']:,} | {one.get('undecided', '')} | {one['violations']} |"
         for one in record.get("simulations", ())
     ]
-    head = "| simulated at commit | of | first seed | runs | faults | leader changes | violations |"
-    return [head, "|---|---|---|---|---|---|---|", *rows, ""]
+    heads = ("simulated at commit", "of", "first seed", "runs", "faults", "leader changes")
+    return [*_head(*heads, "ends not judged", "violations"), *rows, ""]
+
+
+def _head(*names: str) -> list[str]:
+    return [_row(*names), "|" + "---|" * len(names)]
+
+
+def _row(*cells: object) -> str:
+    return f"| {' | '.join(str(cell) for cell in cells)} |"
 
 
 def _museum(record: Mapping[str, Any]) -> list[str]:
@@ -187,29 +210,73 @@ def _crash_points(record: Mapping[str, Any]) -> list[str]:
 
 
 def _runs(record: Mapping[str, Any]) -> list[str]:
-    runs = [
-        f"| {short(one['commit'])} | {one['seed']} | {one['voters']} | {one['counts']['faults']} "
-        f"| {one['counts']['submissions']:,} | {one['counts']['moved_executions']} "
-        f"| {one['counts']['late_words']} | {'passed' if one['passed'] else 'failed'} |"
+    rows = [
+        _row(
+            short(one["commit"]),
+            one["seed"],
+            one["voters"],
+            *(f"{one['counts'][name]:,}" for name in _COUNTED),
+            f"{one['words']:,}" if "words" in one else "",
+            _deaths(one["deaths"]) if "deaths" in one else "",
+            "{compared} of {measured}".format(**one["leaks"]) if "leaks" in one else "",
+            "passed" if one["passed"] else "failed",
+        )
         for one in record.get("runs", ())
     ]
-    kinds = [
-        f"| {one['kind'].replace('_', ' ')} | {one['aim']} | {one['count']} "
-        f"| {_beside(one['outage_ms'], goals.of_outage(one['kind'], one['aim']))} "
-        f"| {_spread(one['new_leader_ms'])} "
-        f"| {_beside(one['moved_ms'], goals.of_work(one['kind'], one['aim']))} "
-        f"| {_beside(one['placed_ms'], goals.of_known_work(one['kind'], one['aim']))} |"
-        for one in record.get("kinds", ())
-    ]
-    return [
-        ("| run at commit | seed | voters | faults | submissions | moved | late words | verdict |"),
-        "|---|---|---|---|---|---|---|---|",
-        *runs,
-        "",
-        "| fault | victim | faults | outage | new leader | work elsewhere | since it was taken |",
-        "|---|---|---|---|---|---|---|",
-        *kinds,
-    ]
+    heads = ("run at commit", "seed", "voters", "faults", "submissions", "moved", "late words")
+    judged = ("words read", "false verdicts of death", "processes judged for leaks")
+    return [*_head(*heads, *judged, "verdict"), *rows, ""]
+
+
+def _deaths(told: Mapping[str, Any]) -> str:
+    counted = f"{len(told['false'])} of {told['verdicts']}"
+    return counted if told["is_judged"] or not told["false"] else f"{counted}, on a busy machine"
+
+
+def _each_kind(kinds: Sequence[Mapping[str, Any]]) -> list[str]:
+    """One line for a kind, whoever its victims were."""
+    lines = _head(
+        *("fault", "faults", "on 3 / 5 voters", "in pairs"),
+        *(f"outage: {victim}" for victim in _VICTIMS),
+        *("new leader", "work elsewhere"),
+    )
+    for kind in sorted({one["kind"] for one in kinds}):
+        rows = [one for one in kinds if one["kind"] == kind]
+        whole = _sum(rows)
+        on_voters = whole["on_voters"]
+        outages = (
+            _sum([one for one in rows if _victim(one["aim"]) == victim])["outage_ms"]
+            for victim in _VICTIMS
+        )
+        lines.append(
+            _row(
+                kind.replace("_", " "),
+                whole["count"],
+                f"{on_voters.get('3', 0)} / {on_voters.get('5', 0)}" if on_voters else "",
+                whole["in_pairs"] if on_voters else "",
+                *(_spread(values) for values in outages),
+                _spread(whole["new_leader_ms"]),
+                _spread(whole["moved_ms"]),
+            )
+        )
+    return [*lines, ""]
+
+
+def _victim(aim: str) -> str:
+    return next((victim for victim in _VICTIMS if aim.endswith(victim)), _VICTIMS[-1])
+
+
+def _beside_goals(kinds: Sequence[Mapping[str, Any]]) -> list[str]:
+    """Victim by victim, where the contract has a goal."""
+    lines = _head(
+        "fault with a goal", "victim", "faults", "outage", "work elsewhere", "since it was taken"
+    )
+    for one in kinds:
+        wanted = {name: of(one["kind"], one["aim"]) for name, of in GOALS.items()}
+        if any(wanted.values()):
+            cells = (_beside(one[name], goal) for name, goal in wanted.items())
+            lines.append(_row(one["kind"].replace("_", " "), one["aim"], one["count"], *cells))
+    return lines
 
 
 def _beside(values: Sequence[int], goal: goals.Goal | None) -> str:

@@ -10,6 +10,7 @@ run shows too little to prove anything, and 128 and the signal's number when it 
 
 import argparse
 import asyncio
+import itertools
 import json
 import os
 import shutil
@@ -22,17 +23,19 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
+from chaos.checks import i8_deaths
 from chaos.checks.i8_recovery import missed
 from chaos.checks.i9_leaks import compared
 from chaos.faults.kinds import KINDS, why_not
 from chaos.history import History
+from chaos.records import Word
 from chaos.report import figures, record
 from chaos.report.page import page
 from chaos.runner import leftovers
 from chaos.runner.recording import write
 from chaos.runner.run import Order, Run, fresh_seed
 from chaos.runner.site import Need
-from chaos.verdict import Verdict, judge
+from chaos.verdict import Verdict, judge, without_turn
 from chaos.workloads import all as workloads
 from molecule.demo.interrupts import Interrupts
 
@@ -46,12 +49,11 @@ SMOKE_STRIKES: Final = 39
 """Each kind once, and a few more in place of those that nothing shows to have worked."""
 SMOKE_FAULTS_MIN: Final = 25
 """So many have to take effect while there is work, however slow the machine is."""
-RARE: Final = ("long_freeze", "rolling_restart", "leave_and_join", "damage_and_rejoin")
+RARE: Final = tuple(name for name, kind in KINDS.items() if kind.is_long)
 _RARE_VOTERS: Final = (3, 5)
 _RARE_EACH: Final = 3
 _RARE_SPARE: Final = 2
-"""In place of those that nothing shows to have worked."""
-_RARE_MINUTES_MAX: Final = 60.0
+"""For each kind, in place of those that nothing shows to have worked."""
 _MINUTES_MIN: Final = 0.1
 _MINUTES_MAX: Final = 10_000.0
 _SMOKE_MINUTES_MAX: Final = 6.0
@@ -60,7 +62,7 @@ _SMOKE_SHOWS_MINUTES: Final = 2.0
 
 
 def smoke(argv: Sequence[str]) -> int:
-    """All workloads and every kind of fault."""
+    """All workloads, and every kind of fault that does not take long."""
     parser = argparse.ArgumentParser(prog="./dev chaos smoke", description="a short run of all")
     parser.add_argument("--seed", type=int, help="default: a fresh one")
     parser.add_argument("--out", type=Path, help="keep history and logs in this folder")
@@ -94,8 +96,9 @@ def run(argv: Sequence[str]) -> int:
     parser.add_argument(
         "--faults",
         type=_names(tuple(KINDS)),
-        default=tuple(KINDS),
-        help=f"some of {', '.join(KINDS)}; default: all that can be made here",
+        default=(),
+        help=f"some of {', '.join(KINDS)}; the run goes on until each had its turn; "
+        "default: all that can be made here, as far as the time goes",
     )
     parser.add_argument("--voters", type=int, choices=(3, 5), default=3)
     parser.add_argument("--out", type=Path, help="keep history and logs in this folder")
@@ -105,7 +108,8 @@ def run(argv: Sequence[str]) -> int:
         minutes=given.minutes,
         shows_minutes=given.minutes,
         workloads=given.workload,
-        faults=given.faults,
+        faults=given.faults or tuple(KINDS),
+        named=given.faults,
         voters=given.voters,
     )
     return _run(order, given.out)
@@ -119,18 +123,21 @@ def rare(argv: Sequence[str]) -> int:
     parser.add_argument("--record", action="store_true", help="add the figures to the record")
     given = parser.parse_args(argv)
     folder = given.out or Path(tempfile.mkdtemp(prefix="molecule-chaos-rare-"))
-    count = given.each * len(RARE)
     codes, reports = [], []
-    for voters in _RARE_VOTERS:
-        out = folder / f"{voters}-voters"
+    for name in RARE:
+        if why := why_not(name, ()):
+            _say(f"left out: {name}: {why}")
+    for voters, (suffix, kinds) in itertools.product(_RARE_VOTERS, _rare_groups().items()):
+        out = folder / f"{voters}-voters{suffix}"
         order = _order(
             None,
-            minutes=_RARE_MINUTES_MAX,
+            minutes=0.0,
             shows_minutes=_SMOKE_SHOWS_MINUTES,
-            faults=RARE,
+            faults=kinds,
+            named=kinds,
             voters=voters,
-            strikes_max=count + _RARE_SPARE,
-            faults_min=count,
+            strikes_max=(given.each + _RARE_SPARE) * len(kinds),
+            faults_min=given.each * len(kinds),
         )
         codes.append(_run(order, out))
         if codes[-1] >= _BY_SIGNAL or codes[-1] == WRONG_USAGE:
@@ -139,6 +146,14 @@ def rare(argv: Sequence[str]) -> int:
     if given.record:
         record.main(["--add", "--runs", *reports])
     return next((code for code in codes if code), 0)
+
+
+def _rare_groups() -> dict[str, tuple[str, ...]]:
+    """Kinds that can share a cluster, by what the name of their folder ends with."""
+    possible = [name for name in RARE if not why_not(name, ())]
+    apart = tuple(name for name in possible if why_not(name, possible))
+    groups = {"": tuple(name for name in possible if name not in apart), "-apart": apart}
+    return {suffix: kinds for suffix, kinds in groups.items() if kinds}
 
 
 def _order(seed: int | None, **wanted: Any) -> Order:
@@ -216,9 +231,14 @@ def _run(order: Order, out: Path | None) -> int:
             (out / "report.json").write_text(json.dumps(found, indent=1) + "\n", encoding="utf-8")
             (out / "report.html").write_text(page(found), encoding="utf-8")
             _say(f"history and report are in {out}")
-        if passed:
-            return 0
-        return BROKEN if verdict.violations or verdict.trouble else PROVES_NOTHING
+        return exit_code(verdict)
+
+
+def exit_code(verdict: Verdict) -> int:
+    """What a command ends with that has judged a run."""
+    if verdict.has_passed:
+        return 0
+    return BROKEN if verdict.violations or verdict.trouble else PROVES_NOTHING
 
 
 def _why_not_in(out: Path) -> str:
@@ -270,6 +290,14 @@ def tell(history: History, verdict: Verdict) -> None:
         _say(f"trouble: {text}")
     for _, told in missed(history, 2):
         _say(f"slow: {told}")
+    false = i8_deaths.false(history)
+    if history.header.bounds.goals_times is None:
+        for death in false:
+            _say(f"not judged on this machine: {death}")
+    _say(f"verdicts of death: {len(i8_deaths.verdicts(history))}, false ones: {len(false)}")
+    _say(f"words under a token that were read from the log: {len(history.each(Word))}")
+    if kinds := without_turn(history):
+        _say(f"had no turn: {', '.join(kinds)}")
     times = sorted(one.after_ms for one in verdict.recoveries if one.after_ms is not None)
     if times:
         _say(

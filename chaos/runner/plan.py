@@ -30,19 +30,22 @@ class Plan:
     What was made and not seen to work is struck again at once, a few times for each kind.
     """
 
-    def __init__(self, rng: random.Random, names: Sequence[str]) -> None:
+    def __init__(self, rng: random.Random, names: Sequence[str], named: Sequence[str] = ()) -> None:
+        self._without_turn = set(named) & set(names)
         self._planned = _rounds(rng, names)
         self._again: list[Strike] = []
         self._misses: Counter[str] = Counter()
 
     @property
     def owes(self) -> bool:
-        """Something was missed and has its next turn now."""
-        return bool(self._again)
+        """Something was missed and has its next turn now, or was named and has had none."""
+        return bool(self._again or self._without_turn)
 
     def next(self) -> Strike:
         """The next one."""
-        return self._again.pop(0) if self._again else next(self._planned)
+        strike = self._again.pop(0) if self._again else next(self._planned)
+        self._without_turn.discard(strike.kind.name)
+        return strike
 
     def missed(self, strike: Strike) -> None:
         """Nothing showed that it worked."""

@@ -69,6 +69,8 @@ class Order:
     voters: int
     folder: Path = Path()
     """Where its cluster lives; empty and whole for each run."""
+    named: tuple[str, ...] = ()
+    """Kinds that were asked for by name: it goes on until each had its turn."""
     strikes_max: int | None = None
     faults_min: int | None = None
     """So many of them have to take effect, however long it takes; by default as many as the
@@ -91,7 +93,7 @@ class Run:
     """Faults that were seen to work until now."""
 
     def __post_init__(self) -> None:
-        self.plan = Plan(random.Random(self.order.seed), self.order.faults)
+        self.plan = Plan(random.Random(self.order.seed), self.order.faults, self.order.named)
 
     async def play(self) -> History:
         """The whole run."""
@@ -138,6 +140,8 @@ class Run:
                 # Half of it: on a busy machine the target notes the first arrival late.
                 timed_out_ms=None if self.order.is_fair else STEP_TIMEOUT_S * 500,
             ),
+            kinds=self.order.faults,
+            kinds_demanded=self.order.named,
             names_senders=senders.can_tell(),
             demands=Demands(**{"moved_executions": 1, **demands}),
         )

@@ -7,10 +7,14 @@ from typing import Final
 import httpx2
 
 from chaos.declared import DeclaredProcess
+from chaos.outside import Deployed
 from chaos.runner.client import ENVIRONMENT
 from chaos.workloads.workload import Scene, Workload, repository
 
 _PAUSE_S: Final = (5.0, 15.0)
+_FIRST_PAUSE_S: Final = (5.0, 8.0)
+"""Over before the shortest run is."""
+_AGAIN_S: Final = (0.5, 1.5)
 
 
 class Deploys:
@@ -31,14 +35,18 @@ class Deploys:
         return {}
 
     def demands(self, minutes: float) -> Mapping[str, int]:
-        """None."""
+        """One at least, however many of them meet a fault."""
         del minutes
-        return {}
+        return {"deployments": 1}
 
     async def run(self, scene: Scene) -> None:
         """One deployment after the other, at any node."""
-        while not scene.stopping.is_set():
-            await scene.pause(scene.rng.uniform(*_PAUSE_S))
+        pause_s = _FIRST_PAUSE_S
+        while True:
+            await scene.pause(scene.rng.uniform(*pause_s))
+            if scene.stopping.is_set():
+                return
+            pause_s = _AGAIN_S
             files = repository(
                 self._workloads,
                 target=scene.site.target.url,
@@ -54,6 +62,10 @@ class Deploys:
                 )
             except httpx2.TransportError:
                 continue  # a fault; the next one comes soon
-            if answer.is_success or answer.json().get("retryable"):
+            if answer.is_success:
+                scene.recording.add(Deployed, node=node)
+            elif answer.json().get("retryable"):
                 continue
-            scene.trouble.append(f"a deployment was refused: {answer.text[:500]}")
+            else:
+                scene.trouble.append(f"a deployment was refused: {answer.text[:500]}")
+            pause_s = _PAUSE_S

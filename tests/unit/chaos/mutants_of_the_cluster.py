@@ -1,12 +1,14 @@
 """Mutants of I6 to I9: copies, registers, recovery and leaks."""
 
 from chaos import records as r
+from chaos.outside import Lost
 from chaos.record import Record
 from chaos.records import Outcome
 from molecule.model.execution import ExecutionState
 from tests.unit.chaos.edits import Edit, first, fits
 from tests.unit.chaos.good_runs import FINAL_US
 from tests.unit.chaos.mutants import Mutants
+from tests.unit.chaos.stories import log_index
 
 MUTANTS = Mutants()
 COMPLETED, FAILED, CANCELLED = (
@@ -187,6 +189,31 @@ def leader_missed_for_long(edit: Edit) -> str:
 
 def _later(record: Record) -> Record:
     return record.model_copy(update={"at_us": record.at_us + 2_100_000})
+
+
+@MUTANTS.of("I8", "a false verdict of death")
+def idle_node_called_lost_before_any_fault(edit: Edit) -> str:
+    edit.add(Lost, at_us=FINAL_US, node="n2", index=log_index(10_000), reason="lease_expired")
+    return "n2"
+
+
+@MUTANTS.of("I8", "a false verdict of death")
+def node_called_lost_because_another_was_killed(edit: Edit) -> str:
+    edit.add(Lost, at_us=FINAL_US, node="n3", index=log_index(130_000), reason="lease_expired")
+    return "n3"
+
+
+@MUTANTS.of("I8", "a false verdict of death")
+def work_taken_from_a_healthy_node(edit: Edit) -> str:
+    execution, taken = first(
+        (timeline.execution, row)
+        for timeline in edit.good.timelines.values()
+        for row in timeline.rows
+        if row.kind == "pending" and row.index < log_index(20_000)
+    )
+    expired = taken.model_copy(update={"facts": {"reason": "lease_expired"}})
+    edit.rows(execution, lambda row: [expired if row == taken else row])
+    return taken.node
 
 
 # --- I9 -------------------------------------------------------------------

@@ -8,7 +8,7 @@ import pytest
 
 from chaos.crashpoints import campaign
 from chaos.crashpoints import main as crashpoints
-from chaos.faults.kinds import KINDS
+from chaos.faults.kinds import KINDS, why_not
 from chaos.report import record
 from chaos.runner import main, servers
 from chaos.runner.run import Order, broken_off
@@ -116,12 +116,23 @@ def test_rare_kinds_strike_both_clusters_and_their_figures_are_added(
     monkeypatch.setattr(record, "main", recorded.append)
 
     assert main.rare(["--each", "3", "--record", "--out", str(tmp_path)]) == main.PROVES_NOTHING
-    assert [(one.voters, one.faults, one.faults_min) for one, _ in played] == [
-        (3, main.RARE, 12),
-        (5, main.RARE, 12),
-    ]
-    reports = [str(tmp_path / f"{voters}-voters" / "report.json") for voters in (3, 5)]
+    long = [name for name, kind in KINDS.items() if kind.is_long and not kind.why_not()]
+    for voters in (3, 5):
+        named = [name for one, _ in played if one.voters == voters for name in one.named]
+        assert sorted(named) == sorted(long)
+    assert all(one.faults_min == 3 * len(one.faults) for one, _ in played)
+    reports = [f"{out}/report.json" for _, out in played]
     assert recorded == [["--add", "--runs", *reports]]
+
+
+def test_rare_kinds_that_cannot_share_a_cluster_get_one_each(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(main, "RARE", ("isolate", "leave_and_join", "long_freeze"))
+    groups = list(main._rare_groups().values())
+
+    assert groups == [("isolate", "long_freeze"), ("leave_and_join",)]
+    assert not any(why_not(name, group) for group in groups for name in group)
 
 
 @pytest.mark.parametrize("code", [130, main.WRONG_USAGE])

@@ -54,6 +54,15 @@ def test_what_was_not_seen_to_work_is_struck_again_but_not_for_ever() -> None:
     assert plan.next() != missed
 
 
+def test_a_plan_owes_a_turn_to_each_kind_that_was_named_and_can_be_made() -> None:
+    plan = Plan(random.Random(1), ("kill", "deaf", "stop"), ("kill", "deaf", "stop", "clock"))
+    for _ in range(3):
+        assert plan.owes
+        plan.next()
+
+    assert not plan.owes
+
+
 def test_faults_that_would_confirm_or_heal_each_other_do_not_strike_together() -> None:
     one = Cut("isolate", ("n1",), False, (), 1.0)
     other = Cut("isolate", ("n2",), False, (), 1.0)

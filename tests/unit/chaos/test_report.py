@@ -9,6 +9,7 @@ import pytest
 
 from chaos.commit import short
 from chaos.history import History
+from chaos.records import Probed, Searched
 from chaos.report import figures, record
 from chaos.report.__main__ import main
 from chaos.report.page import page
@@ -103,6 +104,22 @@ def test_each_kind_stands_beside_its_goals_and_whether_it_missed_them(
         assert f">{cell}<" in text
 
 
+def test_each_kind_that_struck_alone_has_a_histogram(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(figures, "outages_ms", lambda _: {1: 400, 2: 2_500})
+    found = figures.of(good(3), judge(good(3)))
+    outages = {kind["kind"]: kind["outage_ms"] for kind in found["kinds"]}
+
+    assert found["bins_from_ms"][outages["kill"]["histogram"].index(1)] == 300
+    assert 'aria-label="1 from 2,000 ms"' in page(found)
+
+
+@pytest.mark.parametrize("kind", ["deaf", "mute", "halves"])
+def test_who_is_cut_off_in_any_way_has_the_goals_of_who_is_isolated(kind: str) -> None:
+    for goal_of in figures.GOALS.values():
+        for aim in ("leader", "busy follower"):
+            assert goal_of(kind, aim) == goal_of("isolate", aim)
+
+
 def test_the_page_is_whole_and_fetches_nothing() -> None:
     found = told(good(3))
     reader = Reader()
@@ -141,10 +158,11 @@ def test_runs_that_are_added_count_beside_those_before() -> None:
     before = {"kind": "kill", "aim": "leader", "count": 2, "outage_ms": [300], **costs}
     more = {"kind": "kill", "aim": "leader", "count": 3, "outage_ms": [100, 400], **costs}
     other = {"kind": "deaf", "aim": "leader", "count": 1, "outage_ms": [], **costs}
+    untold = {"on_voters": {}, "in_pairs": 0}
 
     assert joined([before, more, other]) == [
-        other,
-        {**before, "count": 5, "outage_ms": [100, 300, 400]},
+        {**other, **untold},
+        {**before, **untold, "count": 5, "outage_ms": [100, 300, 400]},
     ]
 
 
@@ -175,6 +193,17 @@ def test_a_history_that_is_judged_again_is_told_as_after_its_run(
     told = capsys.readouterr().out.splitlines()
     assert told[-1] == "passed: seed 3"
     assert f"submissions {judge(history).counts['submissions']}, " in told[-2]
+
+
+@pytest.mark.parametrize(("gone", "code"), [(Searched, 3), (Probed, 1)])
+def test_a_history_that_is_judged_again_ends_as_its_run(
+    tmp_path: Path, gone: type[Searched | Probed], code: int
+) -> None:
+    edit = Edit(good(3))
+    edit.drop(gone)
+    write(edit.made(), tmp_path / "history.jsonl")
+
+    assert main([str(tmp_path)]) == code
 
 
 def test_what_is_no_text_is_no_history(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

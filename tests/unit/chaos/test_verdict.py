@@ -82,6 +82,15 @@ def test_a_run_that_shows_less_than_demanded_proves_nothing(name: str) -> None:
     assert [lack.detail for lack in found.lacks] == [f"{shown}, and {shown + 1} are demanded"]
 
 
+def test_a_kind_without_a_turn_is_told_and_lacks_only_when_it_was_named() -> None:
+    kinds = ("kill", "deaf")
+    planned = changed(lambda edit: edit.change(GOOD.header, kinds=kinds))
+    named = changed(lambda edit: edit.change(GOOD.header, kinds_demanded=kinds))
+
+    assert (verdict.without_turn(planned), rules(planned)) == (["deaf"], set())
+    assert [lack.detail for lack in verdict.lacks(named)] == ["deaf"]
+
+
 def test_a_run_in_which_nothing_happened_proves_nothing() -> None:
     header = GOOD.header.model_copy(update={"demands": Demands()})
     nothing = History.of([header, r.Closed(at_us=1, wall_ms=1, records=1)])
