@@ -50,7 +50,9 @@ SMOKE_STRIKES: Final = 39
 """Each kind once, and a few more in place of those that nothing shows to have worked."""
 SMOKE_FAULTS_MIN: Final = 25
 """So many have to take effect while there is work, however slow the machine is."""
-RARE: Final = tuple(name for name, kind in KINDS.items() if kind.is_long)
+RARE: Final = tuple(
+    name for name, kind in KINDS.items() if kind.is_long and Need.RELEASE not in kind.needs
+)
 _RARE_VOTERS: Final = (3, 5)
 _RARE_EACH: Final = 3
 _RARE_SPARE: Final = 2
