@@ -10,7 +10,7 @@ import asyncio
 import hashlib
 import itertools
 import random
-from collections.abc import Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from dataclasses import dataclass, field
 from weakref import WeakKeyDictionary
 
@@ -43,6 +43,10 @@ class Mood:
     """Waited between effect and answer."""
 
 
+Holder = Callable[[web.Request], Awaitable[None]]
+"""Is shown a call that has had its effect; the answer waits until it returns."""
+
+
 @dataclass(slots=True)
 class Target:
     """Made, started, used by one run, closed."""
@@ -55,6 +59,8 @@ class Target:
     url: str = ""
     sender: Callable[[Address, Address], str] = lambda _near, _far: ""
     """Who holds the near end of a connection, whose far end is here; empty: nobody knows."""
+    holders: list[Holder] = field(default_factory=list)
+    """Changed by faults alone."""
     _senders: WeakKeyDictionary[asyncio.BaseTransport, str] = field(
         default_factory=WeakKeyDictionary
     )
@@ -111,6 +117,8 @@ class Target:
             self.hits += 1
             await asyncio.sleep(mood.delay_s)
         self.recording.add(EffectOver, arrival=arrival)
+        for holder in tuple(self.holders):
+            await holder(request)
         if self.rng.random() < mood.loses_answer:
             self.hits += 1
             if request.transport is not None:
