@@ -115,12 +115,10 @@ class Damage:
         return {**MENDED, **REFUSED}[self.what]
 
     def _refused(self, site: Site) -> str | None:
-        with site.local.node(self.nodes[0]).log.open(encoding="utf-8", errors="replace") as log:
-            log.seek(self._log_bytes)
-            told = [line.strip() for line in log if _REFUSAL in line]
+        told = refusal(site.local.node(self.nodes[0]).log, self._log_bytes)
         if told:
             self._is_refused = True
-        return told[0] if told else None
+        return told
 
     def _mended(self, site: Site) -> str | None:
         try:
@@ -188,6 +186,13 @@ class OlderCopy:
         site.down.add(node)
         site.signal(node, signal.SIGKILL)
         await site.gone(node)
+
+
+def refusal(log: Path, offset: int) -> str | None:
+    """Why a node does not start, if its log says so from an offset on."""
+    with log.open(encoding="utf-8", errors="replace") as lines:
+        lines.seek(offset)
+        return next((line.strip() for line in lines if _REFUSAL in line), None)
 
 
 def copied(data: Path, kept: Path) -> None:

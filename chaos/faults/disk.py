@@ -45,6 +45,9 @@ class Syncs:
     for_good: bool = False
     """Of every life of the node process until the end; the first one has to end of it."""
     hits_within_s: float = _HIT_WITHIN_S
+    calls: str = _CALLS
+    paths: tuple[Path, ...] = ()
+    """Only calls on these files; none: on any."""
     _pid: int = 0
     _record: Path | None = None
     _tracer: asyncio.subprocess.Process | None = None
@@ -57,9 +60,10 @@ class Syncs:
         descriptor, name = tempfile.mkstemp(prefix="molecule-syncs-")
         os.close(descriptor)
         self._record = Path(name)
-        arguments = ["-f", "-qq", "-o", name, "-e", f"trace={_CALLS}"]
+        arguments = ["-f", "-qq", "-o", name, "-e", f"trace={self.calls}"]
+        arguments += [f"--trace-path={path}" for path in self.paths]
         self._pid = found[0].pid
-        arguments += ["-e", f"inject={_CALLS}:{self.change}", "-p", str(self._pid)]
+        arguments += ["-e", f"inject={self.calls}:{self.change}", "-p", str(self._pid)]
         if self.for_good:
             # The next life is forked by the one or, where there is none, started by the other.
             for role in ("fork server", "supervisor"):
@@ -106,10 +110,14 @@ class Syncs:
         if self._record is not None:
             self._record.unlink(missing_ok=True)
 
-    def _changed(self) -> int:
+    def recorded(self) -> str:
+        """A line for each call until now; that of a call under way has no result yet."""
         if self._record is None:
-            return 0
-        return self._record.read_text(encoding="utf-8", errors="replace").count(self.mark)
+            return ""
+        return self._record.read_text(encoding="utf-8", errors="replace")
+
+    def _changed(self) -> int:
+        return self.recorded().count(self.mark)
 
 
 async def _let_go(tracer: asyncio.subprocess.Process) -> None:

@@ -7,8 +7,10 @@ run left is swept by the next one.
 
 import asyncio
 import contextlib
+import fcntl
 import os
 import shutil
+import struct
 import subprocess
 import tempfile
 from dataclasses import dataclass
@@ -27,6 +29,9 @@ _TRIED_BYTES: Final = 2**22
 _SUFFIX: Final = ".molecule-chaos-volume"
 _GONE_WITHIN_S: Final = 60.0
 _LOOPS: Final = Path("/sys/block")
+_SHUT_DOWN: Final = 0x8004587D
+_WITHOUT_FLUSH: Final = struct.pack("=I", 2)
+"""`EXT4_IOC_SHUTDOWN` with `EXT4_GOING_FLAGS_NOLOGFLUSH`."""
 
 
 class VolumeFailed(Exception):
@@ -72,11 +77,19 @@ class Volume:
         """What ext4 does when it met an error: no byte is written any more, whoever has it open."""
         _run("mount", "-o", "remount,abort", str(self.root))
 
+    def lose_power(self) -> None:
+        """Nothing that is only in memory reaches the disk any more, neither data nor names."""
+        descriptor = os.open(self.root, os.O_RDONLY | os.O_DIRECTORY)
+        try:
+            fcntl.ioctl(descriptor, _SHUT_DOWN, _WITHOUT_FLUSH)
+        finally:
+            os.close(descriptor)
+
     async def mend(self) -> None:
         """Check and mount it again; nobody uses it. What was not synced before is gone."""
         await self.unmount()
         # 1: errors were corrected.
-        _run("e2fsck", "-p", str(self.image), allowed=(0, 1))
+        await asyncio.to_thread(_run, "e2fsck", "-p", str(self.image), allowed=(0, 1))
         self.mount()
 
     def mount(self) -> None:

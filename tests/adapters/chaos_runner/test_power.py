@@ -1,0 +1,47 @@
+"""A disk that loses its power keeps what was synced, and nothing else."""
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from chaos.faults import power
+from chaos.faults.fault import NotConfirmed
+from chaos.runner import volumes
+from chaos.runner.volumes import Volume
+from molecule.raft.files import replace_file
+
+_REFUSAL = volumes.why_not()
+pytestmark = pytest.mark.skipif(bool(_REFUSAL), reason=_REFUSAL or "-")
+
+
+@pytest.fixture
+def volume(tmp_path: Path) -> Iterator[Volume]:
+    made = volumes.make(tmp_path / "n1")
+    yield made
+    if made.root.is_mount():
+        volumes.take_away(made.root)
+
+
+async def test_what_was_written_over_and_not_synced_is_as_it_was(volume: Volume) -> None:
+    journal = volume.root / "data" / "journal"
+    replace_file(journal, b"synced")
+    with journal.open("r+b") as file:
+        file.write(b"forgot")
+
+    power.cut(volume)
+    await power.power_on(volume)
+
+    assert journal.read_bytes() == b"synced"
+    assert power.lost_bytes(volume) > 0
+
+
+def test_a_disk_that_forgot_nothing_confirms_nothing(
+    volume: Volume, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(Volume, "lose_power", lambda _: None)
+
+    power.cut(volume)
+
+    with pytest.raises(NotConfirmed, match="still there"):
+        power.lost_bytes(volume)
