@@ -4,17 +4,22 @@ from collections.abc import Collection
 from typing import Final
 
 from chaos.faults import (
+    at_once,
     at_servers,
+    at_snapshots,
     at_target,
     clock,
     damage,
     disk,
     membership,
     network,
+    power,
     processes,
     resources,
     room,
     shaping,
+    stale,
+    swapped,
 )
 from chaos.faults.fault import Kinds
 
@@ -27,12 +32,19 @@ _GROUPS: Final = (
     resources.KINDS,
     clock.KINDS,
     damage.KINDS,
+    power.KINDS,
+    stale.KINDS,
+    swapped.KINDS,
+    at_snapshots.KINDS,
+    at_once.KINDS,
     membership.KINDS,
     at_target.KINDS,
     at_servers.KINDS,
 )
 KINDS: Final[Kinds] = {kind.name: kind for group in _GROUPS for kind in group}
-_CUT_LINKS: Final = frozenset(kind.name for kind in (*network.KINDS, *shaping.KINDS))
+_CUT_LINKS: Final = frozenset(
+    kind.name for kind in (*network.KINDS, *shaping.KINDS, *at_snapshots.CUT_LINKS)
+)
 _MOVE_LINKS: Final = frozenset({damage.JOINS_AGAIN, membership.LEAVES})
 
 
