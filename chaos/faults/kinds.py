@@ -4,7 +4,9 @@ from collections.abc import Collection
 from typing import Final
 
 from chaos.faults import (
+    at_once,
     at_servers,
+    at_snapshots,
     at_target,
     certificates,
     clock,
@@ -12,11 +14,14 @@ from chaos.faults import (
     disk,
     membership,
     network,
+    power,
     processes,
     resources,
     room,
     shaping,
     upgrades,
+    stale,
+    swapped,
 )
 from chaos.faults.fault import Kinds
 
@@ -29,6 +34,11 @@ _GROUPS: Final = (
     resources.KINDS,
     clock.KINDS,
     damage.KINDS,
+    power.KINDS,
+    stale.KINDS,
+    swapped.KINDS,
+    at_snapshots.KINDS,
+    at_once.KINDS,
     membership.KINDS,
     certificates.KINDS,
     upgrades.KINDS,
@@ -38,6 +48,7 @@ _GROUPS: Final = (
 KINDS: Final[Kinds] = {kind.name: kind for group in _GROUPS for kind in group}
 _CUT_LINKS: Final = frozenset(
     {certificates.EXPIRES, *(kind.name for kind in (*network.KINDS, *shaping.KINDS))}
+    kind.name for kind in (*network.KINDS, *shaping.KINDS, *at_snapshots.CUT_LINKS)
 )
 _MOVE_LINKS: Final = frozenset({damage.JOINS_AGAIN, membership.LEAVES})
 WITH_RELEASE: Final = frozenset(
