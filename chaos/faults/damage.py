@@ -2,7 +2,7 @@
 
 What confirms it is what the node says then: a refusal in its log, or a doubt in its journal; of an
 older copy the others tell it. What was refused is healed as the message advises, by a copy of the
-same moment or, in runs that cut no links, by letting the node join again with an empty folder.
+same moment or by letting the node join again with an empty folder.
 """
 
 import asyncio
@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from chaos.faults import wounds
-from chaos.faults.fault import Aim, Fault, FaultKind, NotConfirmed
+from chaos.faults.fault import Aim, Fault, FaultKind, NotConfirmed, OnData
 from chaos.faults.wounds import MENDED, REFUSED, NothingToDamage, Wound
 from chaos.runner import members
 from chaos.runner.site import Site, log_lines
@@ -33,7 +33,7 @@ JOINS_AGAIN: Final = "damage_and_rejoin"
 
 
 @dataclass(slots=True)
-class Damage:
+class Damage(OnData):
     """One file of one node is not what it was when the node comes back."""
 
     kind: str
@@ -230,6 +230,6 @@ def _older(rng: random.Random, nodes: tuple[str, ...], aim: Aim) -> Fault:
 _AIMS: Final = (Aim.LEADER, Aim.BUSY, Aim.IDLE)
 KINDS: Final = (
     FaultKind("damage", _AIMS, _damage, is_long=True),
-    FaultKind(JOINS_AGAIN, _AIMS, _rejoin, is_long=True),
+    FaultKind(JOINS_AGAIN, _AIMS, _rejoin, members.why_not, is_long=True),
     FaultKind("older_copy", _AIMS, _older, is_alone=True, is_long=True),
 )

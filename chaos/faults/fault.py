@@ -54,6 +54,12 @@ class OnLinks:
     __slots__ = ()
 
 
+class OnData:
+    """A fault that takes from a voter what it holds. Two of these can leave no majority, ever."""
+
+    __slots__ = ()
+
+
 @dataclass(frozen=True, slots=True)
 class FaultKind:
     """A kind of fault: whom it can be aimed at, and how one is made."""
@@ -80,7 +86,7 @@ def may_strike_together(one: Fault, other: Fault) -> bool:
     """Not at the same node, and not by the same means: one would confirm or heal the other."""
     if set(one.nodes) & set(other.nodes) or type(one) is type(other):
         return False
-    return not (isinstance(one, OnLinks) and isinstance(other, OnLinks))
+    return not any(isinstance(one, on) and isinstance(other, on) for on in (OnLinks, OnData))
 
 
 async def victims(site: Site, aim: Aim, rng: random.Random) -> tuple[str, ...]:

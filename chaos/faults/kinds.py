@@ -1,6 +1,5 @@
 """All kinds of faults by name."""
 
-from collections.abc import Collection
 from typing import Final
 
 from chaos.faults import (
@@ -32,15 +31,8 @@ _GROUPS: Final = (
     at_servers.KINDS,
 )
 KINDS: Final[Kinds] = {kind.name: kind for group in _GROUPS for kind in group}
-_CUT_LINKS: Final = frozenset(kind.name for kind in (*network.KINDS, *shaping.KINDS))
-_MOVE_LINKS: Final = frozenset({damage.JOINS_AGAIN, membership.LEAVES})
 
 
-def why_not(name: str, among: Collection[str]) -> str:
-    """Why a kind cannot be made on this machine, in a run of these kinds; empty: it can.
-
-    Who joined is dialled where it says that it is, so past the relays that others cut.
-    """
-    if name in _MOVE_LINKS and (cut := sorted(_CUT_LINKS & set(among))):
-        return f"it changes the members, and {cut[0]} needs the links of those who were first"
+def why_not(name: str) -> str:
+    """Why a kind cannot be made on this machine; empty: it can."""
     return KINDS[name].why_not()

@@ -8,7 +8,7 @@ import random
 from dataclasses import dataclass
 from typing import Any, Final
 
-from chaos.faults.fault import Aim, Fault, FaultKind, NotConfirmed
+from chaos.faults.fault import Aim, Fault, FaultKind, NotConfirmed, OnData
 from chaos.runner import members
 from chaos.runner.site import Site
 
@@ -17,7 +17,7 @@ _AWAY_S: Final = (0.5, 3.0)
 
 
 @dataclass(slots=True)
-class Leaves:
+class Leaves(OnData):
     """Drained, removed, ended; then let in as a newcomer under its name."""
 
     nodes: tuple[str, ...]
@@ -54,4 +54,6 @@ def _leaves(rng: random.Random, nodes: tuple[str, ...], aim: Aim) -> Fault:
     return Leaves(nodes, rng.choice(_AWAY_S), aim is Aim.LEADER)
 
 
-KINDS: Final = (FaultKind(LEAVES, (Aim.LEADER, Aim.BUSY, Aim.IDLE), _leaves, is_long=True),)
+KINDS: Final = (
+    FaultKind(LEAVES, (Aim.LEADER, Aim.BUSY, Aim.IDLE), _leaves, members.why_not, is_long=True),
+)

@@ -6,6 +6,7 @@ What confirms it is what they held back.
 import asyncio
 import itertools
 import random
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
@@ -39,10 +40,11 @@ class Cut(OnLinks):
         self._cut(site)
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """Each of the links has held something back."""
+        """Each of the links between nodes that run has held something back."""
 
         async def look() -> bool | None:
-            return True if all(self._held(site).values()) else None
+            held = {pair: site.links.held(*pair) - self._before[pair] for pair in self.pairs}
+            return each_is_hit(site, held) or None
 
         try:
             await until(
@@ -104,7 +106,7 @@ class OneWay(OnLinks):
         """Each way has held something back, and the other direction of one carried something."""
 
         async def look() -> bool | None:
-            return (min(self._news(site)) > 0) or None
+            return each_is_hit(site, dict(zip(self._ways, self._news(site), strict=True))) or None
 
         try:
             await until(
@@ -141,6 +143,11 @@ class OneWay(OnLinks):
         return [
             now - before for now, before in zip(self._held(site), self._held_before, strict=True)
         ]
+
+
+def each_is_hit(site: Site, hits: Mapping[tuple[str, str], float]) -> bool:
+    """Some link is, and all whose nodes run: nobody need speak to one that died or left."""
+    return any(hits.values()) and all(hit or site.down & {*pair} for pair, hit in hits.items())
 
 
 def _around(site: Site, nodes: tuple[str, ...]) -> tuple[tuple[str, str], ...]:

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from chaos.faults.fault import Aim, Fault, FaultKind, NotConfirmed, OnLinks
+from chaos.faults.network import each_is_hit
 from chaos.runner.site import Site
 from molecule.cli.waiting import NotInTime, until
 
@@ -56,7 +57,9 @@ class Slow(OnLinks):
 
         async def look() -> bool | None:
             least_s = max(self.delay_s, _LATE_S)
-            return all(late_s >= least_s for late_s in self._late_s(site).values()) or None
+            late = self._late_s(site)
+            hits = {(self.nodes[0], other): late[other] >= least_s for other in late}
+            return each_is_hit(site, hits) or None
 
         try:
             await until(

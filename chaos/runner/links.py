@@ -3,6 +3,9 @@
 A cut is what a network does: bytes under way wait, connections stay open, nothing says so. Healing
 lets everything go on in order, as retransmission would. Needs no right that users lack.
 
+At first a relay knows its caller, for only one node was told of it. A change of members writes
+addresses into the log, and everybody dials those: from then on the kernel is asked who calls.
+
 The relays have a thread and a loop of their own: the loop of the tests stands still between two
 tests of the cluster, and nodes that hear nothing of each other meanwhile hold elections and dial
 again and again.
@@ -11,87 +14,19 @@ again and again.
 import asyncio
 import contextlib
 import itertools
-import random
 import socket
 import struct
 import threading
 from collections.abc import Callable, Iterable
 from concurrent.futures import Future
 from functools import partial
-from typing import Final
 
+from chaos.runner.senders import Address
+from chaos.runner.way import Way, carry
 from molecule.cli.local_files import HOST
 
-_CHUNK_BYTES: Final = 65_536
-_TURN_S: Final = 0.05
-"""Of a narrow way one connection takes no more at once."""
-_UNDER_WAY_MAX: Final = 256
-"""Chunks of one connection that are late; whoever sends more waits, as for a full window."""
-
-
-class Way:
-    """One direction of a relay: whether it carries anything, how late and how much."""
-
-    def __init__(self) -> None:
-        self._open = asyncio.Event()
-        self._open.set()
-        self._changed = asyncio.Event()
-        self._rng = random.Random()  # its own: the relays run beside tests that count on the other
-        self._delay_s = (0.0, 0.0)
-        self._bytes_per_s = 0.0
-        self._free_at_s = 0.0
-        self.bytes_passed = 0
-        self.bytes_held = 0
-        """Of what arrived while it was cut."""
-        self.late_s = 0.0
-        """The sum over all that waited because it was slow."""
-
-    @property
-    def is_open(self) -> bool:
-        """Whether it carries anything."""
-        return self._open.is_set()
-
-    def cut(self) -> None:
-        """Pass nothing more, and tell nobody."""
-        self._open.clear()
-
-    def heal(self) -> None:
-        """Pass what waited, then everything."""
-        self._open.set()
-
-    def slow(self, *, delay_s: tuple[float, float] = (0.0, 0.0), bytes_per_s: float = 0.0) -> None:
-        """Pass everything this much later, drawn between two bounds, and only so much; 0: all."""
-        self._delay_s = delay_s
-        self._bytes_per_s = bytes_per_s
-        self._free_at_s = 0.0
-        self._changed.set()
-        self._changed = asyncio.Event()
-
-    async def opened(self) -> None:
-        """Wait until it carries."""
-        await self._open.wait()
-
-    @property
-    def piece_bytes(self) -> int:
-        """How much to pass at once: little where little passes, so that others get their turn."""
-        return max(1, int(self._bytes_per_s * _TURN_S)) if self._bytes_per_s else _CHUNK_BYTES
-
-    def due_s(self, now_s: float) -> float:
-        """When what arrives now may go on at the earliest."""
-        return now_s + self._rng.uniform(*self._delay_s)
-
-    async def pass_by(self, size_bytes: int, due_s: float) -> None:
-        """Wait until so many bytes are due and have their room; no longer than it stays slow."""
-        began_s = now_s = asyncio.get_running_loop().time()
-        if self._bytes_per_s:
-            # All connections share what the way can carry.
-            self._free_at_s = max(self._free_at_s, now_s) + size_bytes / self._bytes_per_s
-            due_s = max(due_s, self._free_at_s)
-        if due_s > now_s:
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout_at(due_s):
-                    await self._changed.wait()
-            self.late_s += asyncio.get_running_loop().time() - began_s
+WhoDials = Callable[[Address, Address], str]
+"""The node that holds the near end of a connection; empty: none does any more."""
 
 
 class Relay:
@@ -107,6 +42,8 @@ class Relay:
         self.callers_held = 0
         """Connections that were dialled while the link was cut."""
         self.connections_reset = 0
+        self.relay_of: Callable[[Address, Address], Relay | None] | None = None
+        """Where others dial it, too: whose caller this is. May take a while."""
 
     def listen(self) -> str:
         """Start listening; the address to dial."""
@@ -154,11 +91,26 @@ class Relay:
         """Take one caller. A server of the library loses those that it is taking when it closes."""
         with contextlib.suppress(BlockingIOError, ConnectionError):
             caller, _ = self._listening.accept()
-            task = asyncio.get_running_loop().create_task(self._serve(caller))
+            task = asyncio.get_running_loop().create_task(self._hand_on(caller))
             self._tasks.add(task)
             task.add_done_callback(self._tasks.discard)
 
-    async def _serve(self, caller: socket.socket) -> None:
+    async def _hand_on(self, caller: socket.socket) -> None:
+        relay: Relay | None = self
+        if self.relay_of is not None:
+            relay = None
+            try:
+                with contextlib.suppress(OSError):  # it has hung up already
+                    ends = caller.getpeername(), caller.getsockname()
+                    relay = await asyncio.to_thread(self.relay_of, *ends)
+            finally:
+                if relay is None:
+                    caller.close()
+        if relay is not None:
+            await relay.serve(caller)
+
+    async def serve(self, caller: socket.socket) -> None:
+        """Carry one connection until either end goes away."""
         if self._upstream is None:
             caller.close()
             return
@@ -173,8 +125,8 @@ class Relay:
             back, onward = await asyncio.open_connection(*self._upstream)
             self._connections.add((writer, onward))
             async with asyncio.TaskGroup() as group:
-                group.create_task(_carry(reader, onward, self.there))
-                group.create_task(_carry(back, writer, self.back))
+                group.create_task(carry(reader, onward, self.there))
+                group.create_task(carry(back, writer, self.back))
         except* OSError:
             pass  # either end went away: so does the other
         finally:
@@ -182,36 +134,6 @@ class Relay:
             if onward is not None:
                 self._connections.discard((writer, onward))
                 onward.close()
-
-
-async def _carry(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, way: Way) -> None:
-    """Pass bytes on in their order, each when it is due; `ConnectionResetError` behind the last."""
-    loop = asyncio.get_running_loop()
-    under_way: asyncio.Queue[tuple[float, bytes]] = asyncio.Queue(_UNDER_WAY_MAX)
-
-    async def arrive() -> None:
-        while chunk := await reader.read(_CHUNK_BYTES):
-            await under_way.put((way.due_s(loop.time()), chunk))
-        await under_way.put((0.0, b""))
-
-    async def leave() -> None:
-        while True:
-            due_s, chunk = await under_way.get()
-            if not chunk:
-                raise ConnectionResetError
-            while chunk:
-                piece, chunk = chunk[: way.piece_bytes], chunk[way.piece_bytes :]
-                await way.pass_by(len(piece), due_s)
-                if not way.is_open:
-                    way.bytes_held += len(piece)
-                await way.opened()
-                way.bytes_passed += len(piece)
-                writer.write(piece)
-                await writer.drain()
-
-    async with asyncio.TaskGroup() as group:
-        group.create_task(arrive())
-        group.create_task(leave())
 
 
 class Links:
@@ -226,7 +148,10 @@ class Links:
         self._thread = threading.Thread(target=self._run, name="links")
 
     async def listen(self) -> dict[str, dict[str, str]]:
-        """Start every relay; for each node the addresses under which it dials its peers."""
+        """Start every relay; for each node the addresses under which it dials its peers.
+
+        That of the node itself is among them: it tells it to others when the members change.
+        """
         self._thread.start()
         return await asyncio.wrap_future(self._dialled)
 
@@ -234,6 +159,19 @@ class Links:
         """Tell the relays where the nodes really listen."""
         for (_, peer), relay in self._relays.items():
             relay.lead_to(addresses[peer])
+
+    def address(self, node: str) -> str:
+        """What a node tells others as its own."""
+        return self._dialled.result()[node][node]
+
+    def ask_who_dials(self, who: WhoDials) -> None:
+        """From now on anybody may dial any relay. Whoever is no node is hung up on."""
+
+        def relay_of(peer: str, near: Address, far: Address) -> Relay | None:
+            return self._relays.get((who(near, far), peer))
+
+        for (_, peer), relay in self._relays.items():
+            relay.relay_of = partial(relay_of, peer)
 
     def cut(self, one: str, other: str) -> None:
         """Separate two nodes, whoever dialled."""
@@ -334,9 +272,8 @@ class Links:
         dialled: dict[str, dict[str, str]] = {node: {} for node in self._nodes}
         for node in self._nodes:
             for peer in self._nodes:
-                if node != peer:
-                    relay = self._relays[node, peer] = Relay()
-                    dialled[node][peer] = relay.listen()
+                relay = self._relays[node, peer] = Relay()
+                dialled[node][peer] = relay.listen()
         self._dialled.set_result(dialled)
         await self._is_over.wait()
         for relay in self._relays.values():

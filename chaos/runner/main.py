@@ -238,7 +238,7 @@ def _possible(order: Order) -> Order:
     names = tuple(name for name in order.workloads if name not in left_out)
     has_servers = bool(workloads.servers_of(workloads.made(names)))
     for name in order.faults:
-        why = why_not(name, order.faults)
+        why = why_not(name)
         if not has_servers and Need.SERVERS in KINDS[name].needs:
             why = f"it needs {Need.SERVERS}"
         if why:

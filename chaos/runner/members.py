@@ -1,7 +1,7 @@
 """A node leaves, alive or as dead, and joins again, as an operator is told to do it.
 
 What must stay true: as dead it leaves only when the cluster calls it lost, and it counts as back
-only when it votes.
+only when another node says that it votes. Its links can be cut afterwards as before.
 """
 
 import asyncio
@@ -12,29 +12,59 @@ from pathlib import Path
 from typing import Any, Final
 
 import httpx2
+import yaml
 
-from chaos.runner.site import READY_WITHIN_S, Site
+from chaos.runner import senders
+from chaos.runner.site import MODULES, READY_WITHIN_S, Site
 from molecule.cli import joining
+from molecule.cli.failures import Failure
 from molecule.cli.joining import JoinToken
 from molecule.cli.local_files import NodePlace
 from molecule.cli.waiting import NotInTime, until
 
 _PAUSE_S: Final = 0.2
 _DRAIN_MS: Final = 20_000
+_DIAL_NO_NODE: Final = frozenset({MODULES["worker"], MODULES["gateway"]})
+
+
+def why_not() -> str:
+    """Why members cannot change on this machine; empty: they can."""
+    return "" if senders.can_tell() else "this kernel does not tell who dials a link"
 
 
 async def leaves_dead(site: Site, node: str) -> None:
     """Take a node out of the cluster that does not run and never will."""
     await _becomes(site, node, "up", False)
-    await _said(site, node, f"/api/v1/cluster/leave/{node}", {"dead": True})
+    await remove(site, node, is_dead=True)
 
 
 async def leaves(site: Site, node: str) -> None:
     """Drain a node, take it out of the cluster and end it."""
+    await drain(site, node)
+    await remove(site, node)
+    await site.stop(node)
+
+
+async def drain(site: Site, node: str) -> None:
+    """Returns when the node holds no work."""
     await _said(site, node, f"/api/v1/nodes/{node}/drain", {"timeout_ms": _DRAIN_MS})
     await _becomes(site, node, "drained", True)
-    await _said(site, node, f"/api/v1/cluster/leave/{node}", {"dead": False})
-    await site.stop(node)
+
+
+async def remove(site: Site, node: str, *, is_dead: bool = False) -> None:
+    """Take a node out of the cluster that is drained or lost."""
+
+    def diallers() -> dict[int, str]:
+        return {
+            one.pid: each
+            for each in site.nodes
+            for one in site.members(each)
+            if _DIAL_NO_NODE.isdisjoint(one.command.split())
+        }
+
+    # No pause between two looks: who reports a death is a stranger each time, and in a hurry.
+    site.links.ask_who_dials(senders.Senders(diallers, look_again_s=0.0).name)
+    await _said(site, node, f"/api/v1/cluster/leave/{node}", {"dead": is_dead})
 
 
 async def undrain(site: Site, node: str) -> None:
@@ -53,18 +83,66 @@ async def voters(site: Site) -> list[str]:
 
 async def joins(site: Site, node: str) -> None:
     """Empty the folder of a node that left, let it in, start it; returns when it votes."""
-    told = await _said(site, node, "/api/v1/cluster/tokens", {})
-    token = JoinToken.parse(told["token"])
-    place = site.local.node(node)
-    at = next(site.local.node(other).http for other in site.nodes if other not in site.down)
-    await asyncio.to_thread(_make_new, place, token, at, site.local.place.folder)
-    await site.start(node)
+    await let_in(site, node)
+    site.launch(node)
+    await votes(site, node)
 
-    async def votes() -> bool | None:
-        answer = await site.get(node, "/readyz")
-        return (isinstance(answer, dict) and answer.get("role") == "voter") or None
 
-    await until(votes, what=f"{node} to vote", within_s=READY_WITHIN_S, pause_s=_PAUSE_S)
+async def let_in(site: Site, node: str) -> None:
+    """Make a newcomer of a node that left, through whichever other node can."""
+    refused = ""
+
+    async def look() -> bool | None:
+        nonlocal refused
+        for other in site.nodes:
+            if other != node and other not in site.down:
+                # A new one each time: a try that was not answered may have used it up.
+                told = await _said(site, node, "/api/v1/cluster/tokens", {})
+                try:
+                    await asyncio.to_thread(
+                        _make_new,
+                        site.local.node(node),
+                        JoinToken.parse(told["token"]),
+                        at=site.local.node(other).http,
+                        cluster=site.local.place.folder,
+                        dialled=site.links.address(node),
+                    )
+                except Failure as error:
+                    refused = str(error)
+                else:
+                    return True
+        return None
+
+    try:
+        await until(look, what=f"{node} to be let in", within_s=READY_WITHIN_S, pause_s=_PAUSE_S)
+    except NotInTime as error:
+        raise NotInTime(f"{error}: {refused}") from None
+
+
+async def role(site: Site, node: str) -> str:
+    """`voter` or `learner`, as another node tells it; empty: neither, or nobody tells.
+
+    A newcomer is not asked: in the old entries that it replays its namesake votes.
+    """
+    for other in site.nodes:
+        if other != node and other not in site.down:
+            told = await site.get(other, "/api/v1/cluster", fresh="true")
+            if isinstance(told, dict):
+                if any(learner["id"] == node for learner in told["learners"]):
+                    return "learner"
+                return "voter" if node in told["voters"] else ""
+    return ""
+
+
+async def votes(site: Site, node: str) -> None:
+    """Wait until a newcomer that was launched takes work and votes."""
+
+    async def look() -> bool | None:
+        return await role(site, node) == "voter" or None
+
+    await site.ready(node)
+    await until(look, what=f"{node} to vote", within_s=READY_WITHIN_S, pause_s=_PAUSE_S)
+    site.down.discard(node)
 
 
 def empty(data: Path) -> None:
@@ -76,7 +154,7 @@ def empty(data: Path) -> None:
             path.unlink()
 
 
-def _make_new(place: NodePlace, token: JoinToken, at: str, cluster: Path) -> None:
+def _make_new(place: NodePlace, token: JoinToken, *, at: str, cluster: Path, dialled: str) -> None:
     """Certificates and configuration of a newcomer, in the folder of the one that was lost.
 
     Its log stays: who reads it goes on.
@@ -90,6 +168,9 @@ def _make_new(place: NodePlace, token: JoinToken, at: str, cluster: Path) -> Non
         joining.obtain(at, token, node=made, folder=folder)
         for path in made.folder.iterdir():
             path.replace(place.folder / path.name)
+    settings = yaml.safe_load(place.config.read_text(encoding="utf-8"))
+    settings |= {"rpc": dialled, "rpc_listen": place.rpc}
+    place.config.write_text(yaml.safe_dump(settings, sort_keys=False), encoding="utf-8")
 
 
 async def _becomes(site: Site, node: str, what: str, value: bool) -> None:  # noqa: FBT001  # as told

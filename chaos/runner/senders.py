@@ -29,8 +29,11 @@ Address = tuple[str, int]
 class Senders:
     """Knows processes by number, each with a name; asks for them anew when it meets a stranger."""
 
-    def __init__(self, processes: Callable[[], Mapping[int, str]]) -> None:
+    def __init__(
+        self, processes: Callable[[], Mapping[int, str]], *, look_again_s: float = _LOOK_AGAIN_S
+    ) -> None:
         self._processes = processes
+        self._look_again_s = look_again_s
         self._known: Mapping[int, str] = {}
         self._looked_s = float("-inf")
 
@@ -40,7 +43,7 @@ class Senders:
         if not inode:
             return ""
         found = self._holder(inode)
-        if not found and time.monotonic() - self._looked_s >= _LOOK_AGAIN_S:
+        if not found and time.monotonic() - self._looked_s >= self._look_again_s:
             self._known = self._processes()
             self._looked_s = time.monotonic()
             found = self._holder(inode)

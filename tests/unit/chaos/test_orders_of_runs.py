@@ -76,7 +76,7 @@ def test_help_shows_commands_line_by_line_and_names_what_can_be_chosen(
 def test_a_run_of_which_no_fault_is_left_starts_nothing(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(main, "why_not", lambda name, among: "not here")
+    monkeypatch.setattr(main, "why_not", lambda name: "not here")
 
     assert main.run(["--faults", "kill"]) == main.PROVES_NOTHING
     assert "no kind of fault is left" in capsys.readouterr().out

@@ -2,10 +2,9 @@
 
 import random
 
-from chaos.faults import network
 from chaos.faults.at_target import Moody
-from chaos.faults.fault import Aim, may_strike_together
-from chaos.faults.kinds import KINDS, why_not
+from chaos.faults.fault import Aim, Fault, may_strike_together
+from chaos.faults.kinds import KINDS
 from chaos.faults.network import Cut, Halves, OneWay
 from chaos.faults.processes import Kill
 from chaos.faults.shaping import Resets, Slow
@@ -78,10 +77,15 @@ def test_faults_of_links_do_not_strike_together_for_two_nodes_share_one() -> Non
     assert may_strike_together(apart, Kill(("n1",), unseats=False, down_s=1.0))
 
 
-def test_what_changes_the_members_is_left_out_where_links_are_cut() -> None:
-    assert not why_not("damage_and_rejoin", ["damage_and_rejoin", "kill"])
-    for cut in network.KINDS:
-        assert cut.name in why_not("damage_and_rejoin", ["damage_and_rejoin", "kill", cut.name])
+def test_a_node_leaves_beside_kills_and_cuts_but_not_while_another_loses_its_disk() -> None:
+    def made(name: str, node: str) -> Fault:
+        return KINDS[name].make(random.Random(1), (node,), Aim.BUSY)
+
+    leaves = made("leave_and_join", "n1")
+    others = ("kill", "isolate", "damage", "damage_and_rejoin")
+
+    together = [name for name in others if may_strike_together(leaves, made(name, "n2"))]
+    assert together == ["kill", "isolate"]
 
 
 def test_leaders_and_followers_with_work_are_among_the_victims() -> None:
