@@ -231,6 +231,20 @@ class Bridge(Cut):
         await Cut.begin(self, site)
 
 
+@dataclass(slots=True)
+class EachAlone(Cut):
+    """Two nodes hear nobody, not each other either; of five voters a majority is left."""
+
+    async def begin(self, site: Site) -> None:
+        """All their links at once."""
+        self.pairs = (*_around(site, self.nodes), *itertools.combinations(self.nodes, 2))
+        await Cut.begin(self, site)
+
+
+def _isolate_two(rng: random.Random, nodes: tuple[str, ...], _aim: Aim) -> Fault:
+    return EachAlone("isolate_two", nodes, False, (), rng.choice(_CUTS_S))
+
+
 def _halves(rng: random.Random, nodes: tuple[str, ...], aim: Aim) -> Fault:
     seconds = rng.choice(_CUTS_S)
     return Halves("halves", nodes, _is_unseated(aim, seconds), (), seconds)
@@ -242,6 +256,7 @@ def _bridge(rng: random.Random, nodes: tuple[str, ...], _aim: Aim) -> Fault:
 
 KINDS: Final = (
     FaultKind("isolate", (Aim.LEADER, Aim.BUSY, Aim.IDLE), _isolate, delays_words=True),
+    FaultKind("isolate_two", (Aim.TWO,), _isolate_two, is_long=True),
     FaultKind("one_link", (Aim.TWO,), _one_link),
     FaultKind("mute", (Aim.LEADER, Aim.BUSY, Aim.IDLE), _mute, delays_words=True),
     FaultKind("deaf", (Aim.LEADER, Aim.BUSY, Aim.IDLE), _deaf),

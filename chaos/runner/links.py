@@ -189,6 +189,10 @@ class Links:
         """Let it reach it again, after what waited."""
         self._in_loop(*(way.heal for way in self._ways(source, target)))
 
+    def cut_dialled(self, caller: str, peer: str) -> None:
+        """Cut the connections that `caller` dials, both ways; those that `peer` dials live."""
+        self._in_loop(self._relays[caller, peer].cut)
+
     def slow(
         self,
         one: str,
@@ -200,6 +204,11 @@ class Links:
         """As `Way.slow`, both ways; without bounds: as before."""
         for way in (*self._ways(one, other), *self._ways(other, one)):
             self._in_loop(partial(way.slow, delay_s=delay_s, bytes_per_s=bytes_per_s))
+
+    def lose(self, one: str, other: str, *, share: float = 0.0, above_bytes: int = 0) -> None:
+        """As `Way.lose`, both ways; without numbers: nothing any more."""
+        for way in (*self._ways(one, other), *self._ways(other, one)):
+            self._in_loop(partial(way.lose, share=share, above_bytes=above_bytes))
 
     def reset(self, one: str, other: str) -> None:
         """Break every connection between two nodes."""
@@ -223,6 +232,11 @@ class Links:
         """Those of them that `source` said."""
         return sum(way.bytes_passed for way in self._ways(source, target))
 
+    def passed_dialled(self, caller: str, peer: str) -> int:
+        """Those of them that went on connections which `caller` dialled."""
+        relay = self._relays[caller, peer]
+        return relay.there.bytes_passed + relay.back.bytes_passed
+
     def held(self, one: str, other: str) -> int:
         """Bytes and callers that a cut between two nodes stopped: shows that it hit something."""
         callers = sum(self._relays[pair].callers_held for pair in ((one, other), (other, one)))
@@ -236,6 +250,10 @@ class Links:
         """How long all that went between two nodes was late, in sum, because they were slow."""
         ways = (*self._ways(one, other), *self._ways(other, one))
         return sum(way.late_s for way in ways)
+
+    def stalls(self, one: str, other: str) -> int:
+        """How often a connection between two nodes waited for a packet that was lost."""
+        return sum(way.stalls for way in (*self._ways(one, other), *self._ways(other, one)))
 
     def resets(self, one: str, other: str) -> int:
         """Connections between two nodes that were broken."""

@@ -6,6 +6,7 @@ network does to packets shows here as bytes that wait.
 
 import asyncio
 import contextlib
+import math
 import random
 from typing import Final
 
@@ -14,6 +15,9 @@ _TURN_S: Final = 0.05
 """Of a narrow way one connection takes no more at once."""
 _UNDER_WAY_MAX: Final = 256
 """Chunks of one connection that are late; whoever sends more waits, as for a full window."""
+_PACKET_BYTES: Final = 1_448
+_SENT_AGAIN_S: Final = 0.2
+"""The least that Linux waits for an acknowledgement; twice as long after each further loss."""
 
 
 class Way:
@@ -27,6 +31,10 @@ class Way:
         self._delay_s = (0.0, 0.0)
         self._bytes_per_s = 0.0
         self._free_at_s = 0.0
+        self._lost_share = 0.0
+        self._fits_bytes = 0
+        self.stalls = 0
+        """How often a connection stood still because a packet was lost or too large."""
         self.bytes_passed = 0
         self.bytes_held = 0
         """Of what arrived while it was cut."""
@@ -51,6 +59,15 @@ class Way:
         self._delay_s = delay_s
         self._bytes_per_s = bytes_per_s
         self._free_at_s = 0.0
+        self._change()
+
+    def lose(self, *, share: float = 0.0, above_bytes: int = 0) -> None:
+        """Lose this share of all packets, and each that is larger than so much; 0: none."""
+        self._lost_share = share
+        self._fits_bytes = above_bytes
+        self._change()
+
+    def _change(self) -> None:
         self._changed.set()
         self._changed = asyncio.Event()
 
@@ -80,6 +97,22 @@ class Way:
                     await self._changed.wait()
             self.late_s += asyncio.get_running_loop().time() - began_s
 
+    async def get_through(self, size_bytes: int) -> None:
+        """Wait as a connection does until none of these packets is lost any more."""
+        while 0 < self._fits_bytes < size_bytes:
+            # It is sent again as large as it was, and nobody tells the sender why that fails.
+            self.stalls += 1
+            await self._changed.wait()
+        missing, wait_s = math.ceil(size_bytes / _PACKET_BYTES), _SENT_AGAIN_S
+        while self._lost_share and (
+            missing := sum(self._rng.random() < self._lost_share for _ in range(missing))
+        ):
+            self.stalls += 1
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(wait_s):
+                    await self._changed.wait()
+            wait_s *= 2
+
 
 async def carry(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, way: Way) -> None:
     """Pass bytes on in their order, each when it is due; `ConnectionResetError` behind the last."""
@@ -99,6 +132,7 @@ async def carry(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, way:
             while chunk:
                 piece, chunk = chunk[: way.piece_bytes], chunk[way.piece_bytes :]
                 await way.pass_by(len(piece), due_s)
+                await way.get_through(len(piece))
                 if not way.is_open:
                     way.bytes_held += len(piece)
                 await way.opened()

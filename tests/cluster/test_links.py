@@ -2,6 +2,7 @@
 
 import asyncio
 import gc
+import os
 import socket
 from collections.abc import Iterator
 from contextlib import ExitStack
@@ -9,7 +10,9 @@ from contextlib import ExitStack
 import pytest
 
 from chaos.runner.links import Links
+from chaos.runner.senders import Senders
 from molecule.cli.local_files import HOST
+from molecule.cli.waiting import until
 
 PATIENCE_S = 30.0
 
@@ -79,6 +82,31 @@ def test_closing_drops_what_is_open_also_behind_a_cut(
     asyncio.run(links.close())
     assert is_dropped(here)
     assert is_dropped(there)
+
+
+def test_a_caller_is_cut_with_its_own_node_whichever_relay_it_dials(
+    ends: tuple[Links, socket.socket, socket.socket],
+) -> None:
+    links, _, _ = ends
+    host, _, port = links.address("n2").rpartition(":")
+    links.ask_who_dials(Senders(lambda: {os.getpid(): "n1"}).name)
+    links.cut("n1", "n2")
+
+    async def look() -> int | None:
+        return links.held("n1", "n2") or None
+
+    with socket.create_connection((host, int(port)), PATIENCE_S):
+        assert asyncio.run(until(look, what="a caller", within_s=PATIENCE_S)) == 1
+
+
+def test_a_caller_that_is_no_node_is_hung_up_on(
+    ends: tuple[Links, socket.socket, socket.socket],
+) -> None:
+    links, here, _ = ends
+    links.ask_who_dials(Senders(dict).name)
+
+    with socket.create_connection(here.getpeername(), PATIENCE_S) as stranger:
+        assert is_dropped(stranger)
 
 
 def is_dropped(end: socket.socket) -> bool:

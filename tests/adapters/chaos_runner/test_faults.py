@@ -12,7 +12,7 @@ import pytest
 from chaos.faults.at_target import Moody
 from chaos.faults.fault import NotConfirmed
 from chaos.faults.network import Cut, OneWay
-from chaos.faults.shaping import Resets, Slow
+from chaos.faults.shaping import Lossy, Resets, Slow
 from chaos.runner.links import Links
 from chaos.runner.recording import Recording
 from chaos.runner.site import Site
@@ -186,6 +186,45 @@ async def test_a_slow_link_that_nobody_used_is_not_confirmed(site: Site) -> None
 
     with pytest.raises(NotConfirmed):
         await made(fault, site)
+
+
+async def test_a_hole_stalls_the_connection_that_says_much_and_no_other(site: Site) -> None:
+    (address,) = site.down
+    stalled, says_much = await asyncio.open_connection(*address.split(":"))
+    reader, says_little = await asyncio.open_connection(*address.split(":"))
+    fault = Lossy("mtu_hole", ("n1",), 0.0, above_bytes=600)
+    await fault.begin(site)
+    says_much.write(bytes(601))
+
+    assert (await fault.confirm(site))["stalls"] == 1
+    says_little.write(b"a")
+    assert await reader.readexactly(1) == b"a"
+    assert site.links.passed("n1", "n2") == 2
+
+    await fault.end(site)
+    assert await stalled.readexactly(601) == bytes(601)
+    says_much.close()
+    says_little.close()
+
+
+async def test_what_was_lost_arrives_when_the_loss_is_over(site: Site) -> None:
+    (address,) = site.down
+    reader, writer = await asyncio.open_connection(*address.split(":"))
+    fault = Lossy("packet_loss", ("n1",), 0.0, share=1.0)
+    await fault.begin(site)
+    writer.write(b"ab")
+
+    await fault.confirm(site)
+    assert site.links.passed("n1", "n2") == 0
+
+    await fault.end(site)
+    assert await reader.readexactly(2) == b"ab"
+    writer.close()
+
+
+async def test_a_loss_that_met_no_packet_is_not_confirmed(site: Site) -> None:
+    with pytest.raises(NotConfirmed):
+        await made(Lossy("packet_loss", ("n1",), 0.0, share=1.0, hits_within_s=SOON_S), site)
 
 
 async def test_a_reset_breaks_what_is_open_and_the_next_caller_gets_through(site: Site) -> None:
