@@ -23,6 +23,8 @@ class Aim(enum.StrEnum):
     LEADER = "leader"
     BUSY = "busy follower"
     IDLE = "idle follower"
+    FIRST = "first node, as leader"
+    LAST = "last node, as follower"
     TWO = "two nodes"
     ALL = "all nodes"
     TARGET = "the target"
@@ -86,7 +88,7 @@ def may_strike_together(one: Fault, other: Fault) -> bool:
     """Not at the same node, and not by the same means: one would confirm or heal the other."""
     if set(one.nodes) & set(other.nodes) or type(one) is type(other):
         return False
-    return not any(isinstance(one, on) and isinstance(other, on) for on in (OnLinks, OnData))
+    return not any(all(isinstance(each, on) for each in (one, other)) for on in (OnLinks, OnData))
 
 
 async def victims(site: Site, aim: Aim, rng: random.Random) -> tuple[str, ...]:
@@ -100,6 +102,10 @@ async def victims(site: Site, aim: Aim, rng: random.Random) -> tuple[str, ...]:
             return (followers[0],)
         case Aim.IDLE:
             return (followers[-1],)
+        case Aim.FIRST:
+            return (min(site.nodes),)
+        case Aim.LAST:
+            return (max(site.nodes),)
         case Aim.TWO:
             return (leader, rng.choice(followers))
         case Aim.ALL:

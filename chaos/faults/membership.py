@@ -1,19 +1,30 @@
 """A node leaves the cluster while it works, and joins it again with an empty folder.
 
-What confirms it is the list of those who vote.
+What confirms it is the list of those who vote. Some kinds strike another node in the midst of the
+change, which two faults that merely begin together seldom do.
 """
 
 import asyncio
 import random
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, Final
 
+from chaos.faults import network, processes
 from chaos.faults.fault import Aim, Fault, FaultKind, NotConfirmed, OnData
 from chaos.runner import members
-from chaos.runner.site import Site
+from chaos.runner.site import READY_WITHIN_S, Site
+from molecule.cli.waiting import until
 
 LEAVES: Final = "leave_and_join"
 _AWAY_S: Final = (0.5, 3.0)
+_INTO_REMOVAL_S: Final = 0.02
+_LOOK_S: Final = 0.02
+_BESIDE: Final = {
+    "change_under_kill": ("kill", "stop"),
+    "change_under_freeze": ("freeze",),
+    "change_under_cut": ("isolate", "halves", "bridge", "mute", "deaf"),
+}
 
 
 @dataclass(slots=True)
@@ -50,10 +61,98 @@ class Leaves(OnData):
         return self.nodes[0] not in await members.voters(site)
 
 
+@dataclass(slots=True)
+class LeavesUnder(OnData):
+    """The same, and another node is struck just while the one is removed, or is a learner."""
+
+    kind: str
+    nodes: tuple[str, ...]
+    change: Leaves
+    beside: Fault
+    after_s: float | None
+    """So long after the removal was asked for; None: when the newcomer is a learner."""
+    unseats: bool = False
+    _is_launched: bool = False
+
+    async def begin(self, site: Site) -> None:
+        """All that comes before the change that is to be met."""
+        (node,) = self.change.nodes
+        if self.after_s is not None:
+            await members.drain(site, node)
+            return
+        await members.leaves(site, node)
+        await members.let_in(site, node)
+        site.launch(node)
+        self._is_launched = True
+
+    async def confirm(self, site: Site) -> dict[str, Any]:
+        """The change was under way when the other fault began, and that one is confirmed."""
+        (node,) = self.change.nodes
+        if self.after_s is None:
+            if await self._first_role(site) != "learner":
+                raise NotConfirmed(f"{node} voted before it was seen as a learner")
+            return {"while": f"{node} was a learner", **await self._strike(site)}
+        removal = asyncio.create_task(self._remove(site))
+        try:
+            await asyncio.sleep(self.after_s)
+            if node in site.down:
+                raise NotConfirmed(f"{node} was removed within {self.after_s:.3f} s")
+            return {"while": f"{node} was being removed", **await self._strike(site)}
+        finally:
+            await removal
+
+    async def end(self, site: Site) -> None:
+        """It votes again."""
+        if self._is_launched:
+            await members.votes(site, self.change.nodes[0])
+        else:
+            await self.change.end(site)
+
+    async def _remove(self, site: Site) -> None:
+        await members.remove(site, self.change.nodes[0])
+        await site.stop(self.change.nodes[0])
+
+    async def _first_role(self, site: Site) -> str:
+        async def look() -> str | None:
+            return await members.role(site, self.change.nodes[0]) or None
+
+        return await until(look, what="a newcomer", within_s=READY_WITHIN_S, pause_s=_LOOK_S)
+
+    async def _strike(self, site: Site) -> dict[str, Any]:
+        """Healed by its own time: the change may have no majority until then."""
+        try:
+            await self.beside.begin(site)
+            evidence = await self.beside.confirm(site)
+        finally:
+            await self.beside.end(site)
+        return {"beside": f"{self.beside.kind} of {self.beside.nodes[0]}", **evidence}
+
+
 def _leaves(rng: random.Random, nodes: tuple[str, ...], aim: Aim) -> Fault:
     return Leaves(nodes, rng.choice(_AWAY_S), aim is Aim.LEADER)
 
 
+def _under(rng: random.Random, nodes: tuple[str, ...], _aim: Aim, *, kind: str) -> Fault:
+    """The leader leaves and a follower is struck, or the other way round."""
+    leaving, struck = rng.sample(nodes, 2)
+    name = rng.choice(_BESIDE[kind])
+    other = next(one for one in (*processes.KINDS, *network.KINDS) if one.name == name)
+    beside = other.make(rng, (struck,), Aim.BUSY)
+    after_s = rng.choice((None, rng.uniform(0.0, _INTO_REMOVAL_S)))
+    return LeavesUnder(kind, nodes, Leaves((leaving,), 0.0, False), beside, after_s)
+
+
 KINDS: Final = (
     FaultKind(LEAVES, (Aim.LEADER, Aim.BUSY, Aim.IDLE), _leaves, members.why_not, is_long=True),
+    *(
+        FaultKind(
+            name,
+            (Aim.TWO,),
+            partial(_under, kind=name),
+            members.why_not,
+            is_long=True,
+            is_alone=True,
+        )
+        for name in _BESIDE
+    ),
 )

@@ -72,6 +72,18 @@ async def undrain(site: Site, node: str) -> None:
     await _said(site, node, f"/api/v1/nodes/{node}/undrain", {})
 
 
+async def lead(site: Site, node: str) -> None:
+    """Hand leadership to a node; returns when it leads."""
+
+    async def look() -> bool | None:
+        if await site.leader() == node:
+            return True
+        await _said(site, node, "/api/v1/cluster/transfer", {"to": node})
+        return None
+
+    await until(look, what=f"{node} to lead", within_s=READY_WITHIN_S, pause_s=_PAUSE_S)
+
+
 async def voters(site: Site) -> list[str]:
     """Who votes, as a node tells that runs; waits until one does."""
 
