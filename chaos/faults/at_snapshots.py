@@ -124,9 +124,8 @@ def _kind(name: str, strike: _Make) -> FaultKind:
     )
 
 
-CUT_LINKS: Final = (_kind("isolate_at_snapshot", _isolate),)
 KINDS: Final = (
     _kind("kill_at_snapshot", _kill),
     _kind("power_loss_at_snapshot", power.power_loss),
-    *CUT_LINKS,
+    _kind("isolate_at_snapshot", _isolate),
 )

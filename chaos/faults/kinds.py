@@ -1,6 +1,5 @@
 """All kinds of faults by name."""
 
-from collections.abc import Collection
 from typing import Final
 
 from chaos.faults import (
@@ -12,6 +11,7 @@ from chaos.faults import (
     clock,
     damage,
     disk,
+    half_links,
     membership,
     network,
     power,
@@ -19,9 +19,9 @@ from chaos.faults import (
     resources,
     room,
     shaping,
-    upgrades,
     stale,
     swapped,
+    upgrades,
 )
 from chaos.faults.fault import Kinds
 
@@ -29,6 +29,7 @@ _GROUPS: Final = (
     processes.KINDS,
     network.KINDS,
     shaping.KINDS,
+    half_links.KINDS,
     disk.KINDS,
     room.KINDS,
     resources.KINDS,
@@ -46,11 +47,6 @@ _GROUPS: Final = (
     at_servers.KINDS,
 )
 KINDS: Final[Kinds] = {kind.name: kind for group in _GROUPS for kind in group}
-_CUT_LINKS: Final = frozenset(
-    {certificates.EXPIRES, *(kind.name for kind in (*network.KINDS, *shaping.KINDS))}
-    kind.name for kind in (*network.KINDS, *shaping.KINDS, *at_snapshots.CUT_LINKS)
-)
-_MOVE_LINKS: Final = frozenset({damage.JOINS_AGAIN, membership.LEAVES})
 WITH_RELEASE: Final = frozenset(
     kind.name
     for kind in (
@@ -58,7 +54,7 @@ WITH_RELEASE: Final = frozenset(
         *(*resources.KINDS, *clock.KINDS, *damage.KINDS, *at_target.KINDS, *at_servers.KINDS),
         *upgrades.KINDS,
     )
-    if kind.name not in _MOVE_LINKS
+    if kind.name != damage.JOINS_AGAIN
 )
 """Those that need nothing of a node that the last release lacks.
 
@@ -66,11 +62,6 @@ It takes no new certificates while it runs, and a newcomer is given today's conf
 """
 
 
-def why_not(name: str, among: Collection[str]) -> str:
-    """Why a kind cannot be made on this machine, in a run of these kinds; empty: it can.
-
-    Who joined is dialled where it says that it is, so past the relays that others cut.
-    """
-    if name in _MOVE_LINKS and (cut := sorted(_CUT_LINKS & set(among))):
-        return f"it changes the members, and {cut[0]} needs the links of those who were first"
+def why_not(name: str) -> str:
+    """Why a kind cannot be made on this machine; empty: it can."""
     return KINDS[name].why_not()

@@ -14,7 +14,7 @@ from typing import Any, Final
 
 from chaos.faults import damage, disk
 from chaos.faults.disk import Syncs
-from chaos.faults.fault import Aim, Fault, FaultKind, NotConfirmed
+from chaos.faults.fault import Aim, Fault, FaultKind, NotConfirmed, OnData
 from chaos.runner import volumes
 from chaos.runner.site import Need, Site, log_lines
 from chaos.runner.volumes import Volume
@@ -30,7 +30,7 @@ _NOTICED: Final = ("disk_is_older", "journal_end_lost")
 
 
 @dataclass(slots=True)
-class PowerLoss:
+class PowerLoss(OnData):
     """Of some nodes in the same instant; their disks are checked, and they are started again."""
 
     nodes: tuple[str, ...]

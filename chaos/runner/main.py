@@ -11,7 +11,6 @@ run shows too little to prove anything, and 128 and the signal's number when it 
 
 import argparse
 import asyncio
-import itertools
 import json
 import os
 import shutil
@@ -137,10 +136,11 @@ def rare(argv: Sequence[str]) -> int:
     folder = given.out or Path(tempfile.mkdtemp(prefix="molecule-chaos-rare-"))
     codes, reports = [], []
     for name in RARE:
-        if why := why_not(name, ()):
+        if why := why_not(name):
             _say(f"left out: {name}: {why}")
-    for voters, (suffix, kinds) in itertools.product(_RARE_VOTERS, _rare_groups().items()):
-        out = folder / f"{voters}-voters{suffix}"
+    kinds = tuple(name for name in RARE if not why_not(name))
+    for voters in _RARE_VOTERS:
+        out = folder / f"{voters}-voters"
         order = _order(
             None,
             minutes=0.0,
@@ -158,14 +158,6 @@ def rare(argv: Sequence[str]) -> int:
     if given.record:
         record.main(["--add", "--runs", *reports])
     return next((code for code in codes if code), 0)
-
-
-def _rare_groups() -> dict[str, tuple[str, ...]]:
-    """Kinds that can share a cluster, by what the name of their folder ends with."""
-    possible = [name for name in RARE if not why_not(name, ())]
-    apart = tuple(name for name in possible if why_not(name, possible))
-    groups = {"": tuple(name for name in possible if name not in apart), "-apart": apart}
-    return {suffix: kinds for suffix, kinds in groups.items() if kinds}
 
 
 def _order(seed: int | None, **wanted: Any) -> Order:
@@ -271,7 +263,7 @@ def _possible(order: Order) -> Order:
     names = tuple(name for name in order.workloads if name not in left_out)
     has_servers = bool(workloads.servers_of(workloads.made(names)))
     for name in order.faults:
-        why = why_not(name, order.faults)
+        why = why_not(name)
         if not has_servers and Need.SERVERS in KINDS[name].needs:
             why = f"it needs {Need.SERVERS}"
         if why:

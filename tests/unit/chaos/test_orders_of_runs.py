@@ -8,7 +8,7 @@ import pytest
 
 from chaos.crashpoints import campaign
 from chaos.crashpoints import main as crashpoints
-from chaos.faults.kinds import KINDS, why_not
+from chaos.faults.kinds import KINDS
 from chaos.report import record
 from chaos.runner import main, servers
 from chaos.runner.run import Order, broken_off
@@ -76,7 +76,7 @@ def test_help_shows_commands_line_by_line_and_names_what_can_be_chosen(
 def test_a_run_of_which_no_fault_is_left_starts_nothing(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(main, "why_not", lambda name, among: "not here")
+    monkeypatch.setattr(main, "why_not", lambda name: "not here")
 
     assert main.run(["--faults", "kill"]) == main.PROVES_NOTHING
     assert "no kind of fault is left" in capsys.readouterr().out
@@ -116,23 +116,14 @@ def test_rare_kinds_strike_both_clusters_and_their_figures_are_added(
     monkeypatch.setattr(record, "main", recorded.append)
 
     assert main.rare(["--each", "3", "--record", "--out", str(tmp_path)]) == main.PROVES_NOTHING
-    long = [name for name, kind in KINDS.items() if kind.is_long and not kind.why_not()]
+    long = [name for name in main.RARE if not KINDS[name].why_not()]
+    assert {"long_freeze", "damage", "leave_and_join"} <= set(main.RARE)
     for voters in (3, 5):
         named = [name for one, _ in played if one.voters == voters for name in one.named]
         assert sorted(named) == sorted(long)
     assert all(one.faults_min == 3 * len(one.faults) for one, _ in played)
     reports = [f"{out}/report.json" for _, out in played]
     assert recorded == [["--add", "--runs", *reports]]
-
-
-def test_rare_kinds_that_cannot_share_a_cluster_get_one_each(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    monkeypatch.setattr(main, "RARE", ("isolate", "leave_and_join", "long_freeze"))
-    groups = list(main._rare_groups().values())
-
-    assert groups == [("isolate", "long_freeze"), ("leave_and_join",)]
-    assert not any(why_not(name, group) for group in groups for name in group)
 
 
 @pytest.mark.parametrize("code", [130, main.WRONG_USAGE])

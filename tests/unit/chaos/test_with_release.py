@@ -2,7 +2,6 @@
 
 import pytest
 
-from chaos.faults.kinds import why_not
 from chaos.runner import main, release
 from chaos.workloads import all as workloads
 
@@ -40,7 +39,3 @@ def test_a_release_that_cannot_be_told_from_todays_source_starts_nothing(
 
 def test_the_workloads_of_the_last_release_are_there_and_orders_is_among_them() -> None:
     assert {"orders"} <= set(release.WORKLOADS) <= set(workloads.NAMES)
-
-
-def test_members_do_not_change_where_an_expiry_has_to_break_their_links() -> None:
-    assert "certificate_expired" in why_not("leave_and_join", ["certificate_expired"])
