@@ -22,8 +22,10 @@ _SEALED: Final = "sealed"
 
 _CREDENTIALS: Final = "credentials:"
 
-_BEHIND_S: Final = 0.5
+_MEANWHILE_S: Final = 0.5
 """So long others are asked for what the log brings anyway: later orders wait behind this one."""
+_REST_S: Final = 5.0
+"""So long nobody is asked for that when it was in vain."""
 
 _Asked = (
     w.RunExecution | w.RunTrigger | w.RunVolatile | w.DryRun | w.EvaluateDoor | w.TestConnection
@@ -64,27 +66,48 @@ class StoredPackages:
 
 
 def or_elsewhere(here: ReadPackage, elsewhere: ReadPackage) -> ReadPackage:
-    """Reads here, and asks the other voters for what is damaged on this disk, or not on it yet.
+    """Reads here, and asks the other voters for what is damaged on this disk.
 
-    Without it whatever needs it would be delivered to this node again and again, and not begin:
-    never, or until a newcomer has the whole log.
+    Without it whatever needs it would be delivered to this node again and again, and never begin.
     Raises what is wrong here when nobody else has it.
     """
 
     async def read(owner: str, slot: str) -> bytes:
         try:
             return await here(owner, slot)
-        except (DamagedData, NotFound) as error:
-            is_damaged = isinstance(error, DamagedData)
-            if is_damaged:
-                _log.error("package_damaged", owner=owner, reason=error.message)
+        except DamagedData as error:
+            _log.error("package_damaged", owner=owner, reason=error.message)
             try:
-                async with asyncio.timeout(None if is_damaged else _BEHIND_S):
-                    return await elsewhere(owner, slot)
-            except (MoleculeError, TimeoutError):
+                return await elsewhere(owner, slot)
+            except MoleculeError:
                 raise error from None
 
     return read
+
+
+class Meanwhile:
+    """Asks the other voters for what this copy of the log does not have yet.
+
+    Without it work that a newcomer is given stands still until it has read the whole log.
+    """
+
+    def __init__(self, elsewhere: ReadPackage) -> None:
+        self._elsewhere = elsewhere
+        self._not_before_s = float("-inf")
+
+    async def read(self, owner: str, slot: str) -> bytes | None:
+        """The bytes; None when nobody gives them at once."""
+        loop = asyncio.get_running_loop()
+        if loop.time() < self._not_before_s:
+            return None
+        try:
+            async with asyncio.timeout(_MEANWHILE_S):
+                return await self._elsewhere(owner, slot)
+        except TimeoutError:
+            self._not_before_s = loop.time() + _REST_S
+            return None
+        except MoleculeError:
+            return None
 
 
 class Packages:
@@ -97,8 +120,10 @@ class Packages:
         environment_digest: Callable[[str], str],
         limits: Limits,
         credentials_version: Callable[[], int] = lambda: 0,
+        meanwhile: Meanwhile | None = None,
     ) -> None:
         self._read = read
+        self._meanwhile = meanwhile
         self._credentials_version = credentials_version
         self._environment_digest = environment_digest
         self._cached_max = limits.packages_cached_max
@@ -114,6 +139,7 @@ class Packages:
             environment_digest=stored.environment_digest,
             credentials_version=stored.credentials_version,
             limits=limits,
+            meanwhile=Meanwhile(elsewhere) if elsewhere is not None else None,
         )
 
     async def needed_by(self, message: w.ToWorker) -> list[w.PutPackage]:
@@ -151,7 +177,14 @@ class Packages:
         key = (owner, digest)
         if key in self._cached:
             return self._cached[key]
-        content = await self._read(owner, slot)
+        try:
+            content = await self._read(owner, slot)
+        except NotFound:
+            # Without a digest nobody has said what counts, and this copy does not know it either.
+            found = await self._meanwhile.read(owner, slot) if self._meanwhile and digest else None
+            if found is None:
+                raise
+            content = found
         if _is_behind(slot, digest, content):
             # Kept under this name, what a copy that is behind has would be used from now on.
             raise NotFound(f"{owner} is not here as the leader knows it")

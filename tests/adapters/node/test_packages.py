@@ -141,12 +141,35 @@ async def test_a_copy_that_is_behind_gets_a_version_from_the_others(node: OneNod
     assert needed == [w.PutPackage(version="v2", content=OTHERS), NEEDED[1]]
 
 
-async def test_a_voter_that_is_silent_does_not_hold_up_a_copy_that_is_behind() -> None:
-    async def behind(owner: str, _slot: str) -> bytes:
-        raise NotFound(f"{owner} is not here yet")
+async def test_a_voter_that_is_silent_holds_up_one_order_of_a_copy_that_is_behind(
+    node: OneNode, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("molecule.node.packages._MEANWHILE_S", 0.0)
+    monkeypatch.setattr("molecule.node.packages._REST_S", float("inf"))
+    asked: list[str] = []
 
-    async def silent(_owner: str, _slot: str) -> bytes:
+    async def silent(owner: str, _slot: str) -> bytes:
+        asked.append(owner)
         return await asyncio.Future[bytes]()
 
-    with pytest.raises(NotFound, match="not here yet"):
-        await or_elsewhere(behind, silent)("version/orders/v1", "package")
+    stored = StoredPackages(state=lambda: node.state, store=node.store, payloads=node.payloads)
+    known, order = Packages.of(stored, node.limits, silent), w.ToWorker(run=RUN)
+    order.run.version = "v2"
+
+    for _ in range(3):
+        with pytest.raises(NotFound, match="copy of the state yet"):
+            await known.needed_by(order)
+    assert asked == ["version/orders/v2"]
+
+
+async def test_settings_that_nobody_named_are_not_taken_from_the_others(node: OneNode) -> None:
+    async def elsewhere(_owner: str, _slot: str) -> bytes:
+        return OTHERS
+
+    stored = StoredPackages(state=lambda: node.state, store=node.store, payloads=node.payloads)
+    door = w.EvaluateDoor(process="orders", version="v1", environment="unknown")
+
+    with pytest.raises(NotFound, match="environment/unknown"):
+        await Packages.of(stored, node.limits, elsewhere).needed_by(
+            w.ToWorker(request=w.WorkerRequest(door=door))
+        )
