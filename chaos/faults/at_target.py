@@ -137,5 +137,6 @@ KINDS: Final = (
         (Aim.TARGET,),
         lambda rng, _, __: TooLate(rng.choice(_TOO_LATE_FOR_S)),
         is_long=True,
+        is_alone=True,  # a caller that is killed hangs up, too
     ),
 )

@@ -29,7 +29,7 @@ _OLD_LASTS: Final = timedelta(days=20)
 _EXPIRING_LASTS: Final = timedelta(seconds=6)
 """A node looks at its files every two seconds, and takes nothing that has expired."""
 _RENEWED_WITHIN_S: Final = 120.0
-"""A node that could not renew, as before an expiry, tries again only after a minute."""
+"""A node whose renewal fails, as beside another fault, tries again only after a minute."""
 _SEEN_WITHIN_S: Final = 30.0
 _PAUSE_S: Final = 0.3
 _PRINT: Final = 12
@@ -238,6 +238,8 @@ def _break_links(site: Site, nodes: tuple[str, ...]) -> int:
             before = site.links.resets(*pair)
             site.links.reset(*pair)
             broken += site.links.resets(*pair) - before
+    if not broken:
+        raise NotConfirmed(f"{', '.join(nodes)} had no connection that would have to be made anew")
     return broken
 
 

@@ -139,7 +139,7 @@ async def let_in(site: Site, node: str) -> None:
 async def role(site: Site, node: str) -> str:
     """`voter` or `learner`, as another node tells it; empty: neither, or nobody tells.
 
-    A newcomer is not asked: in the old entries that it replays its namesake votes.
+    A newcomer is not asked: its copy of the log may be old.
     """
     for other in site.nodes:
         if other != node and other not in site.down:
