@@ -3,6 +3,7 @@
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, field
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any, cast
 
 import httpx2
@@ -30,6 +31,7 @@ class Cluster:
     nodes: tuple[str, ...] = ("n1", "n2")
     http: Any = None
     is_back: bool = False
+    links: Any = field(default_factory=lambda: SimpleNamespace(ask_who_dials=lambda _name: None))
 
     def url(self, node: str) -> str:
         assert node != "n2"

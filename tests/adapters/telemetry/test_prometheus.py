@@ -25,7 +25,11 @@ CHOSEN = {"$__rate_interval": "1m", "$job": ".*", "$process": busy_node.PROCESS}
 
 async def _answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     """As the gateway does, in the form that the scraper takes."""
-    asked = (await reader.readuntil(b"\r\n\r\n")).decode()
+    try:
+        asked = (await reader.readuntil(b"\r\n\r\n")).decode()
+    except asyncio.IncompleteReadError:
+        writer.close()  # it hung up without asking; left open, this would fail a later test
+        return
     form = asked_for(asked)
     body = busy_node.scraped(form)
     head = f"HTTP/1.1 200 OK\r\ncontent-type: {form.media_type}\r\ncontent-length: {len(body)}"
