@@ -97,7 +97,10 @@ class LeavesUnder(OnData):
             await asyncio.sleep(self.after_s)
             if node in site.down:
                 raise NotConfirmed(f"{node} was removed within {self.after_s:.3f} s")
-            return {"while": f"the removal of {node} was not answered yet", **await self._strike(site)}
+            return {
+                "while": f"the removal of {node} was not answered yet",
+                **await self._strike(site),
+            }
         finally:
             await removal
 
