@@ -1,8 +1,5 @@
 """A disk that loses its power keeps what was synced, and nothing else."""
 
-from collections.abc import Iterator
-from pathlib import Path
-
 import pytest
 
 from chaos.faults import power
@@ -13,14 +10,6 @@ from molecule.raft.files import replace_file
 
 _REFUSAL = volumes.why_not()
 pytestmark = pytest.mark.skipif(bool(_REFUSAL), reason=_REFUSAL or "-")
-
-
-@pytest.fixture
-def volume(tmp_path: Path) -> Iterator[Volume]:
-    made = volumes.make(tmp_path / "n1")
-    yield made
-    if made.root.is_mount():
-        volumes.take_away(made.root)
 
 
 async def test_what_was_written_over_and_not_synced_is_as_it_was(volume: Volume) -> None:

@@ -2,7 +2,6 @@
 
 import errno
 import os
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -12,14 +11,6 @@ from chaos.runner.volumes import Volume
 
 _REFUSAL = volumes.why_not()
 pytestmark = pytest.mark.skipif(bool(_REFUSAL), reason=_REFUSAL or "-")
-
-
-@pytest.fixture
-def volume(tmp_path: Path) -> Iterator[Volume]:
-    made = volumes.make(tmp_path / "n1")
-    yield made
-    if made.root.is_mount():
-        volumes.take_away(made.root)
 
 
 def refusal(path: Path, content: bytes) -> int | None:
