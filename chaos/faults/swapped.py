@@ -40,9 +40,16 @@ def swap_identities(one: Path, other: Path) -> None:
     replace_file(other / identity.FILE, first)
 
 
+def swap_the_rest(one: Path, other: Path) -> None:
+    """Journals and states, as when a person mends one node with the files of another."""
+    swap_folders(one, other)
+    swap_identities(one, other)
+
+
 SWAPS: Final[Mapping[str, Callable[[Path, Path], None]]] = {
     "data folders": swap_folders,
     "identities": swap_identities,
+    "all but the identities": swap_the_rest,
 }
 """Each is undone by being done again."""
 

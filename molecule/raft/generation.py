@@ -3,7 +3,7 @@
     DATA/lock                         held while a process uses the folder
     DATA/identity.json                cluster, node, founders, birth
     DATA/CURRENT                      the number of the generation in use
-    DATA/generations/<n>/journal/     segments
+    DATA/generations/<n>/journal/     segments, and in `owner` whose they are
     DATA/generations/<n>/state.db     the state machine's, not opened here
 
 A received snapshot fills a new generation beside the old one; replacing CURRENT by one rename puts
@@ -36,6 +36,7 @@ _log = structlog.get_logger()
 CURRENT: Final = "CURRENT"
 LOCK: Final = "lock"
 GENERATIONS: Final = "generations"
+OWNER: Final = "owner"
 _FULL: Final = frozenset({errno.ENOSPC, errno.EDQUOT})
 _TOLERATED: Final = frozenset({LOCK, "lost+found"})
 
@@ -132,6 +133,7 @@ def open_data_folder(
             if not (path / CURRENT).exists():
                 _prepare_first(path, who, bounds)
             generation = _current(path)
+            _claim_journal(generation, who)
             _remove_others(path, generation)
             return DataFolder(path, lock, who, generation)
     except BaseException:
@@ -264,6 +266,29 @@ def _current(path: Path) -> Generation:
             file=str(generation.journal),
         )
     return generation
+
+
+def _claim_journal(generation: Generation, who: Identity) -> None:
+    """Refuse the journal of another voter, whose votes would pass for this one's.
+
+    One that names nobody is new, or of a version that named none: it is this voter's from now on.
+    """
+    file = generation.journal / OWNER
+    mine = f"node {who.node!r} of cluster {who.cluster!r}"
+    if not file.exists():
+        # A full disk must not keep a node from starting for this; the next start tries again.
+        with suppress(StorageFull), _usable(file):
+            replace_file(file, f"{mine}\n".encode())
+        return
+    named = file.read_text(encoding="utf-8", errors="replace").strip()
+    if named != mine:
+        raise DamagedData(
+            f"{generation.journal} belongs to {named[:200] or 'nobody'}, but {identity.FILE} is"
+            f" that of {mine}. A voter cannot go on with a copy of another one's journal: put its"
+            " own back, or remove this node from the cluster, empty its data folder and let it"
+            " join again",
+            file=str(file),
+        )
 
 
 def _generation(path: Path, number: int) -> Generation:

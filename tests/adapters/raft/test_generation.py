@@ -3,6 +3,7 @@
 import errno
 import json
 import os
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -293,6 +294,24 @@ def test_a_lock_that_cannot_be_opened_now_is_tried_by_the_next_start(
     monkeypatch.setattr("molecule.raft.generation.os.open", fail)
     with pytest.raises(kind):
         opened(tmp_path)
+
+
+def test_the_journal_of_another_voter_is_refused(tmp_path: Path) -> None:
+    mine, other = closed(tmp_path / "a"), tmp_path / "b"
+    opened(other, node="b").close()
+    shutil.copytree(other / "generations", mine / "generations", dirs_exist_ok=True)
+
+    with pytest.raises(DamagedData, match="belongs to node 'b' of cluster 'test', but identity"):
+        opened(mine)
+
+
+def test_a_journal_that_names_nobody_is_of_who_opens_it(tmp_path: Path) -> None:
+    owner = closed(tmp_path) / "generations" / "1" / "journal" / "owner"
+    owner.unlink()
+
+    closed(tmp_path)
+
+    assert owner.read_text() == "node 'a' of cluster 'test'\n"
 
 
 def test_a_generation_is_in_use_only_after_the_switch(tmp_path: Path) -> None:
