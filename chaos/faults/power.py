@@ -77,8 +77,7 @@ class PowerLoss(OnData):
 class Lie:
     """The syncs of one voter return and do nothing; then it loses its power.
 
-    That is outside of the promise, but for this: it is noticed when the voter comes back. Of a
-    follower alone, for nobody keeps in mind what a leader held (`docs/open-points.md`).
+    That is outside of the promise, but for this: it is noticed when the voter comes back.
     """
 
     nodes: tuple[str, ...]
@@ -180,17 +179,15 @@ def _lie(rng: random.Random, nodes: tuple[str, ...], _aim: Aim) -> Fault:
 
 
 _NEEDS: Final = frozenset({Need.VOLUMES})
-_FOLLOWERS: Final = (Aim.BUSY, Aim.IDLE)
+_ONE: Final = (Aim.LEADER, Aim.BUSY, Aim.IDLE)
 KINDS: Final = (
     FaultKind(
         "power_loss",
-        (Aim.LEADER, *_FOLLOWERS, Aim.TWO, Aim.ALL),
+        (*_ONE, Aim.TWO, Aim.ALL),
         power_loss,
         volumes.why_not,
         is_long=True,
         needs=_NEEDS,
     ),
-    FaultKind(
-        "sync_lies", _FOLLOWERS, _lie, why_not_traced, is_long=True, needs=_NEEDS, is_alone=True
-    ),
+    FaultKind("sync_lies", _ONE, _lie, why_not_traced, is_long=True, needs=_NEEDS, is_alone=True),
 )

@@ -9,10 +9,11 @@ from dataclasses import dataclass, field
 
 from molecule.model.errors import invariant
 from molecule.raft import configuration
+from molecule.raft.holdings import Holdings
 from molecule.raft.library import Message
 from molecule.raft.log import COMMAND, CONFIGURATION, NO_OPERATION, Entry, Log
 from molecule.raft.parts import Parts
-from molecule.wire.v1.raft_pb2 import Append, AppendAnswer, HeldEntry, RaftFrame
+from molecule.wire.v1.raft_pb2 import Append, AppendAnswer, RaftFrame
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,6 +88,7 @@ class Appends:
     """
 
     parts: Parts
+    holdings: Holdings
     _slots: dict[str, Slot] = field(default_factory=dict)
     _next_id: int = 1
     _unproved: set[str] = field(default_factory=set)
@@ -96,8 +98,6 @@ class Appends:
     _matched: tuple[int, str, int] = (0, "", 0)
     """Term and leader, and the last index known to be equal to that leader's."""
     _answering: int = 0
-    _held: dict[str, HeldEntry] = field(default_factory=dict)
-    """By peer, the newest entry that it said is on its disk; outlives links and leaderships."""
 
     # --- leader -------------------------------------------------------------------------------
 
@@ -251,17 +251,10 @@ class Appends:
         return slot
 
     def _note_held(self, peer: str, index: int) -> None:
-        journal, birth = self.parts.journal, self.parts.links.birth(peer)
+        journal = self.parts.journal
         term = journal.log.term_at(index) if index > journal.head.index else None
-        if birth is None or term is None:
-            return
-        known = self._held.get(peer)
-        if known is None or known.birth != birth or (known.term, known.index) < (term, index):
-            self._held[peer] = HeldEntry(birth=birth, term=term, index=index)
-
-    def held_by(self, peer: str) -> HeldEntry:
-        """The newest entry that this peer told here to be on its disk; without a term: none."""
-        return self._held.get(peer, HeldEntry())
+        if term is not None:
+            self.holdings.note(peer, term=term, index=index)
 
     def _tell_core(
         self, now: float, peer: str, next_index: int, *, accepted: bool, moves: bool

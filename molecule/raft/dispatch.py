@@ -101,7 +101,7 @@ class Dispatch:
         if heard and self.parts.core.leader_id == peer:
             self.elections.heard_leader(now, peer)
             if append.commit_is_complete:
-                self._regain_trust(peer, term, append.commit_index)
+                self._hear_commit(peer, term, append.commit_index)
 
     def _hear_keep_alive(self, now: float, peer: str, term: int, keep_alive: KeepAlive) -> None:
         if self._is_stale(peer, term):
@@ -115,7 +115,7 @@ class Dispatch:
         if keep_alive.commit_is_complete:
             as_of = now - keep_alive.followed_ms_ago / 1000
             self.freshness.heard(keep_alive.leader_commit_index, as_of=as_of)
-            self._regain_trust(peer, term, keep_alive.leader_commit_index)
+            self._hear_commit(peer, term, keep_alive.leader_commit_index)
 
     def _is_stale(self, peer: str, term: int) -> bool:
         """Tell a leader of an older term so, or it would never learn it.
@@ -128,8 +128,12 @@ class Dispatch:
             self.parts.say(peer, RaftFrame(term_too_low=TermTooLow()))
         return True
 
-    def _regain_trust(self, leader: str, term: int, commit_index: int) -> None:
-        """Make a lost tail good once this node holds all that its leader knows to be committed."""
+    def _hear_commit(self, leader: str, term: int, commit_index: int) -> None:
+        """A leader has committed this entry of its own term, so it is on the leader's disk.
+
+        A lost tail is made good once this node holds all up to there.
+        """
+        self.appends.holdings.note(leader, term=term, index=commit_index)
         journal = self.parts.journal
         if journal.is_doubtful and self.appends.matched_index(leader, term) >= commit_index:
             journal.trust()

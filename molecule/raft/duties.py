@@ -12,6 +12,7 @@ from molecule.raft.catching_up import CatchingUp
 from molecule.raft.dispatch import Dispatch
 from molecule.raft.elections import Elections
 from molecule.raft.formation import Formation
+from molecule.raft.holdings import Holdings
 from molecule.raft.keepalive import KeepAlives, Rounds
 from molecule.raft.leading import Leading
 from molecule.raft.membership import Membership
@@ -34,7 +35,7 @@ class Duties:
     @classmethod
     def of(cls, parts: Parts, formation: Formation | None, now: float) -> Self:
         """All duties around these parts."""
-        appends = Appends(parts)
+        appends = Appends(parts, Holdings(parts.links))
         elections = Elections(parts, deadline=now)
         elections.restart_timer(now)
         if parts.is_voter and len(parts.voters) == 1:

@@ -64,7 +64,7 @@ class Membership:
         if self.formation is not None:
             parts = self.parts
             frame = self.formation.frame(parts.configuration, parts.committed_configuration)
-            frame.formation.held.CopyFrom(self.appends.held_by(peer))
+            frame.formation.held.CopyFrom(self.appends.holdings.of(peer))
             parts.links.introduce(peer, frame)
 
     def hear(self, now: float, peer: str, told: raft_pb2.Formation) -> None:

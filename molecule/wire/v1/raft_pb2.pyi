@@ -456,7 +456,7 @@ class Formation(_message.Message):
 
     @_builtins.property
     def held(self) -> Global___HeldEntry:
-        """What the sender, when it led, was told that the receiver has on its disk: the receiver compares."""
+        """What the sender was told that the receiver has on its disk: the receiver compares."""
 
     def __init__(
         self,

@@ -1,4 +1,4 @@
-"""A voter whose disk was put back to an older copy is told so by the leader that it answered."""
+"""A voter whose disk was put back to an older copy is told so by those who heard it."""
 
 import copy
 
@@ -80,6 +80,45 @@ def test_an_older_disk_is_trusted_again_once_it_holds_everything() -> None:
     voters.run(2.0)
     assert not voters[older].replica.journal.is_doubtful
     assert voters.data(older) == voters.data(leader)
+
+
+def test_a_leader_with_an_older_disk_elects_nobody_who_lacks_what_it_committed() -> None:
+    voters = Formed()
+    leader = voters.leader()
+    holder, behind = (name for name in voters.names if name != leader)
+    kept = copy.deepcopy(voters[leader].files)
+    voters.cut(behind)
+    for number in range(5):
+        assert voters.commit(b"%d" % number, at=leader).failure is None
+    voters.run(0.2)
+    voters.cut(leader)
+    voters[leader].files = kept
+    voters.restart(leader)
+    for _ in range(HEARD_STEPS):
+        voters.step()
+    voters.cut(holder)
+
+    voters.run(6.0)
+    assert not voters[leader].replica.is_leader
+    assert not voters[behind].replica.is_leader
+
+    for name in voters.names:
+        voters.connect(name)
+    assert voters.commit(b"after", at=voters.leader()).failure is None
+    voters.run(1.0)
+    for name in voters.names:
+        assert voters.data(name)[-6:] == [b"0", b"1", b"2", b"3", b"4", b"after"]
+    assert not voters[leader].replica.journal.is_doubtful
+
+
+def test_a_leader_that_was_only_restarted_is_not_doubted() -> None:
+    voters = Formed()
+    leader = voters.leader()
+    assert voters.commit(b"one", at=leader).failure is None
+    voters.restart(leader)
+    for _ in range(500):
+        voters.step()
+        assert not voters[leader].replica.journal.is_doubtful
 
 
 def test_a_voter_that_was_only_away_is_not_doubted() -> None:
