@@ -1,7 +1,8 @@
 """Those who use a simulated cluster: clients that submit, insist and cancel, and a person on duty.
 
 A client knows only what it was told: accepted, refused, or nothing. What must stay true: an answer
-that never came is no answer; a person tells the truth about the target at the moment of asking.
+that never came is no answer; a person tells the truth about the target at the moment of asking,
+or gives the effect up.
 """
 
 import random
@@ -33,6 +34,8 @@ _PATIENCE_S = (1.0, 6.0)
 _WAY_S = 0.002
 _DUTY_S = 0.7
 _TRIES_MAX = 6
+_GIVES_UP = 0.4
+"""So often a person gives an effect up instead of looking at the target."""
 
 Told = Callable[[Any, MoleculeError | None], None]
 
@@ -238,7 +241,7 @@ class Users:
         for name, execution in list(executions.items()):
             if execution.state is ExecutionState.IN_DOUBT:
                 answers = [
-                    {"effect": intent.effect_key, "answer": self._truth(intent.effect_key)}
+                    {"effect": intent.effect_key, "answer": self._word(intent.effect_key)}
                     for intent in execution.intents.values()
                     if intent.is_in_doubt
                 ]
@@ -269,7 +272,9 @@ class Users:
         else:
             self._ask(host, lambda node: node.release(name, within_s=_WITHIN_S), _ignore)
 
-    def _truth(self, key: str) -> str:
+    def _word(self, key: str) -> str:
+        if self._rng.random() < _GIVES_UP:
+            return "fail"
         return "done" if self._target.arrived.get(key) else "not_done"
 
     @property

@@ -13,6 +13,7 @@ from typing import Any, cast
 from unittest.mock import patch
 
 from molecule.cluster import (
+    apply_effects,
     apply_executions,
     apply_submissions,
     commands,
@@ -54,6 +55,7 @@ from tests.simulation.whole.conditions import (
     busy,
 )
 from tests.simulation.whole.faults import WholeKind
+from tests.simulation.whole.target import Target
 
 Off = Callable[[], AbstractContextManager[Any]]
 
@@ -101,6 +103,16 @@ def _ignore(*_: object, **__: object) -> None:
 
 def _always(*_: object, **__: object) -> bool:
     return True
+
+
+def _half_are_lost(send: Callable[..., None]) -> Callable[..., None]:
+    """A proxy before the target calls every other request lost while it is on its way."""
+
+    def through_proxy(self: Target, *request: Any) -> None:
+        self.mood.twice = 0.5
+        send(self, *request)
+
+    return through_proxy
 
 
 def _no_intents(self: Any, planned: Any, sequence: int) -> list[Any]:
@@ -306,6 +318,14 @@ GUARDS: Mapping[str, Guard] = {
             _put((stragglers, "begin", _ignore)),
             {"kinds": (WholeKind.TARGET_SLOW,), "fault_every_s": 4.0, "faults": 10},
             busy("lanes", **UNHURRIED),
+        ),
+        Guard(
+            "given_up",
+            "nothing overtakes a request that a person gave up",
+            _put((apply_effects, "_too_early_to_go_on", _ignore)),
+            {**WORKERS, "kinds": (WholeKind.CALL_BREAKS,)},
+            busy("batch", slow=0.0, **UNHURRIED),
+            beside=_put((Target, "send", _half_are_lost(Target.send))),
         ),
         Guard(
             "grace",

@@ -80,6 +80,13 @@ PROCESSES = {
         + _inside(_tell("say", verified=False), 4)
         + _put("close"),
     ),
+    "batch": _process(
+        "batch",
+        "  - id: each\n    type: foreach\n    at_once: 2\n    steps:\n"
+        + _inside(_tell("post", verified=False, timeout="4s"), 4)
+        + _put("count"),
+        ORDERED,
+    ),
     "paths": _process("paths", _PATHS + _put("after")),
     "patient": _process("patient", _tell("long", verified=True, timeout="12s") + _RETRY),
     "newest": _process(
@@ -175,6 +182,7 @@ STEPS: dict[str, tuple[str, ...]] = {
     "doubts": ("pay", "book"),
     "waits": ("begin", "end"),
     "many": ("each/say", "close"),
+    "batch": ("each/post", "count"),
     "paths": ("both/order", "both/stock", "after"),
     "patient": ("long",),
     "newest": ("write", "told"),
@@ -244,7 +252,7 @@ def silence() -> c.Command:
     raise AssertionError("no schedule is deployed")
 
 
-DOCUMENTS = {"many": 4, SPREAD: 4, "lists": 12, "calls": 12}
+DOCUMENTS = {"many": 4, "batch": 2, SPREAD: 4, "lists": 12, "calls": 12}
 """Of one submission; one where nothing is said."""
 
 
