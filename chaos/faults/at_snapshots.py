@@ -1,23 +1,28 @@
-"""Another fault strikes in the instant in which a node saves its snapshot.
+"""Another fault strikes just as a node saves or installs a snapshot, or compacts.
 
 strace holds the node process in a call that belongs to that, until the other fault has begun. What
 confirms the instant is its record: the call was made, and had not returned.
 """
 
+import asyncio
 import contextlib
 import random
 import re
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
 from typing import Any, Final
 
 from chaos.faults import disk, power, wounds
 from chaos.faults.disk import Syncs
 from chaos.faults.fault import Aim, Fault, FaultKind, NotConfirmed
 from chaos.faults.network import Cut
+from chaos.faults.occasions import Filled, LeftBehind, Occasion
 from chaos.faults.processes import Kill
 from chaos.runner.site import Need, Site
 from molecule.cli.waiting import NotInTime, until
+from molecule.raft.journal import segment_name
 
 _HELD_US: Final = 60_000_000
 _RETURNED: Final = "(DELAYED)"
@@ -25,54 +30,93 @@ _CALL: Final = re.compile(r"^\d+ +(\w+\(.*)", re.MULTILINE)
 _DOWN_S: Final = (0.2, 2.0)
 _CUT_S: Final = 4.0
 """So long that a leader cannot stay it."""
-_COMES_WITHIN_S: Final = 20.0
-_LOG_OF_STATE: Final = "state.db-wal"
+_SENDERS: Final = 0.4
 
 
 @dataclass(frozen=True, slots=True)
 class Moment:
-    """An instant of a snapshot, by the call that writes or syncs the log of its database then."""
+    """An instant, by the call that is made then on a file."""
 
     name: str
     calls: str
+    file: Callable[[Path], Path]
+    """By the data folder, as it is before."""
     nth: int = 1
     """The first of those calls that is held."""
 
 
-_MOMENTS: Final = (
-    Moment("a snapshot is half written", "pwrite64", nth=5),
-    Moment("a snapshot is written and not synced", "fsync,fdatasync"),
+def _log_of_state(data: Path) -> Path:
+    return wounds.generation(data) / "state.db-wal"
+
+
+def _received(data: Path) -> Path:
+    now = wounds.generation(data)
+    return now.with_name(str(int(now.name) + 1)) / "state.db.filling"
+
+
+def _segments(data: Path) -> list[Path]:
+    return sorted((wounds.generation(data) / "journal").glob("*.segment"))
+
+
+def _next_segment(data: Path) -> Path:
+    last = _segments(data)[-1]
+    return last.with_name(segment_name(int(last.stem) + 1))
+
+
+_SYNCS: Final = "fsync,fdatasync"
+_SAVING: Final = (
+    Moment("a snapshot is half written", "pwrite64", _log_of_state, nth=5),
+    Moment("a snapshot is written and not synced", _SYNCS, _log_of_state),
+)
+_INSTALLING: Final = (
+    Moment("a received snapshot is half written", "pwrite64", _received, nth=2),
+    Moment("a received snapshot is whole and not in use", _SYNCS, lambda at: at / "CURRENT.new"),
+    Moment("a received snapshot is in use, and that is not synced", _SYNCS, lambda at: at),
+)
+_COMPACTING: Final = (
+    Moment("a new segment is made and not synced", _SYNCS, _next_segment),
+    Moment("the oldest segment is removed", "unlink,unlinkat", lambda at: _segments(at)[0]),
 )
 
 
 @dataclass(slots=True)
 class AtMoment:
-    """A fault of one node that waits for its instant."""
+    """A fault that waits for an instant of the first of its nodes."""
 
     kind: str
     nodes: tuple[str, ...]
     unseats: bool
     moment: Moment
     strike: Fault
+    occasion: Occasion
     _held_in: str = ""
 
     async def begin(self, site: Site) -> None:
         """Returns when it has struck, or the instant has not come for long."""
-        moment = self.moment
-        generation = wounds.generation(site.local.node(self.nodes[0]).data)
+        with contextlib.suppress(NotInTime):
+            await self.occasion.prepare(site)
+            await self._wait_and_strike(site)
+
+    async def _wait_and_strike(self, site: Site) -> None:
+        moment, held = self.moment, self.nodes[:1]
         change = f"delay_enter={_HELD_US}:when={moment.nth}+"
-        tracer = Syncs(self.kind, self.nodes, False, change, _RETURNED, 0.0, calls=moment.calls)
-        tracer.paths = (generation.resolve() / _LOG_OF_STATE,)
+        tracer = Syncs(self.kind, held, False, change, _RETURNED, 0.0, calls=moment.calls)
+        tracer.paths = (moment.file(site.local.node(held[0]).data.resolve()),)
 
         async def look() -> str | None:
             return held_in(tracer.recorded(), nth=moment.nth)
 
         try:
             await tracer.begin(site)
-            with contextlib.suppress(NotInTime):
-                self._held_in = await until(look, what=moment.name, within_s=_COMES_WITHIN_S)
-            if self._held_in:
+            await tracer.attached()
+            bringing = asyncio.create_task(self.occasion.bring_about(site))
+            try:
+                self._held_in = await until(look, what=moment.name, within_s=self.occasion.within_s)
                 await self.strike.begin(site)
+            finally:
+                bringing.cancel()
+                with contextlib.suppress(asyncio.CancelledError):
+                    await bringing
         finally:
             await tracer.let_go()
 
@@ -87,6 +131,7 @@ class AtMoment:
         """As the other fault is healed."""
         if self._held_in:
             await self.strike.end(site)
+        await self.occasion.end(site)
 
 
 def held_in(record: str, *, nth: int) -> str | None:
@@ -95,7 +140,8 @@ def held_in(record: str, *, nth: int) -> str | None:
     return calls[nth - 1] if len(calls) >= nth and _RETURNED not in record else None
 
 
-_Make = Callable[[random.Random, tuple[str, ...], Aim], Fault]
+_Nodes = tuple[str, ...]
+_Make = Callable[[random.Random, _Nodes, Aim], Fault]
 
 
 def _kill(rng: random.Random, nodes: tuple[str, ...], _aim: Aim) -> Fault:
@@ -106,26 +152,41 @@ def _isolate(_rng: random.Random, nodes: tuple[str, ...], _aim: Aim) -> Fault:
     return Cut("isolate", nodes, False, (), _CUT_S)
 
 
-def _kind(name: str, strike: _Make) -> FaultKind:
-    def make(rng: random.Random, nodes: tuple[str, ...], aim: Aim) -> Fault:
-        return AtMoment(
-            name, nodes, aim is Aim.LEADER, rng.choice(_MOMENTS), strike(rng, nodes, aim)
-        )
+def _saving(name: str, strike: _Make, rng: random.Random, nodes: _Nodes, aim: Aim) -> Fault:
+    moment = rng.choice(_SAVING)
+    return AtMoment(name, nodes, aim is Aim.LEADER, moment, strike(rng, nodes, aim), Occasion())
 
-    takes_power = strike is power.power_loss
-    return FaultKind(
-        name,
-        (Aim.LEADER, Aim.BUSY, Aim.IDLE),
-        make,
-        power.why_not_traced if takes_power else disk.why_not,
-        is_long=True,
-        needs=frozenset({Need.VOLUMES} if takes_power else ()),
-        is_alone=True,
+
+def _compacting(name: str, strike: _Make, rng: random.Random, nodes: _Nodes, aim: Aim) -> Fault:
+    """Who led when the filling began may not lead at its end: nobody is called unseated."""
+    return AtMoment(name, nodes, False, rng.choice(_COMPACTING), strike(rng, nodes, aim), Filled())
+
+
+def _installing(name: str, strike: _Make, rng: random.Random, nodes: _Nodes, aim: Aim) -> Fault:
+    """All nodes feel it. The receiver is struck; or, by a kill, all who could be its sender."""
+    behind, *others = rng.sample(nodes, len(nodes))
+    struck = tuple(others) if strike is _kill and rng.random() < _SENDERS else (behind,)
+    moment = rng.choice(_INSTALLING)
+    return AtMoment(
+        name, (behind, *others), False, moment, strike(rng, struck, aim), LeftBehind(behind)
     )
 
 
-KINDS: Final = (
-    _kind("kill_at_snapshot", _kill),
-    _kind("power_loss_at_snapshot", power.power_loss),
-    _kind("isolate_at_snapshot", _isolate),
+_ONE: Final = (Aim.LEADER, Aim.BUSY, Aim.IDLE)
+KINDS: Final = tuple(
+    FaultKind(
+        f"{what}_at_{when}",
+        aims,
+        partial(make, f"{what}_at_{when}", strike),
+        power.why_not_traced if strike is power.power_loss else disk.why_not,
+        is_long=True,
+        needs=frozenset({Need.VOLUMES} if strike is power.power_loss else ()),
+        is_alone=True,
+    )
+    for when, make, aims in (
+        ("snapshot", _saving, _ONE),
+        ("install", _installing, (Aim.ALL,)),
+        ("compaction", _compacting, _ONE),
+    )
+    for what, strike in (("kill", _kill), ("power_loss", power.power_loss), ("isolate", _isolate))
 )

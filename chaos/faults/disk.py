@@ -73,6 +73,14 @@ class Syncs:
             *WITH_US, "strace", *arguments, stderr=asyncio.subprocess.DEVNULL
         )
 
+    async def attached(self) -> None:
+        """Wait until no call of any thread goes unseen. Raises `NotInTime`."""
+
+        async def look() -> bool | None:
+            return _is_traced(self._pid) or None
+
+        await until(look, what="strace", within_s=self.hits_within_s)
+
     async def confirm(self, site: Site) -> dict[str, Any]:
         """At least one call was changed; of it the process ended, if syncs fail for good."""
 
@@ -118,6 +126,14 @@ class Syncs:
 
     def _changed(self) -> int:
         return self.recorded().count(self.mark)
+
+
+def _is_traced(pid: int) -> bool:
+    try:
+        told = [one.read_text() for one in Path(f"/proc/{pid}/task").glob("*/status")]
+    except OSError:
+        return False  # a thread has ended meanwhile
+    return bool(told) and not any("TracerPid:\t0\n" in one for one in told)
 
 
 async def _let_go(tracer: asyncio.subprocess.Process) -> None:

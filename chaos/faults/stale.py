@@ -38,8 +38,8 @@ class StaleFirst:
         """The others went on and were killed; it runs alone, and is behind them."""
         stale, *others = self.nodes
         try:
-            stopped_at = await _committed(site, at_least=1)
-            committed = await _committed(site, at_least=stopped_at + self.missed_entries)
+            stopped_at = await committed(site, at_least=1)
+            newest = await committed(site, at_least=stopped_at + self.missed_entries)
             site.down |= set(others)
             killed = [site.signal(node, signal.SIGKILL) for node in others]
             for node in others:
@@ -48,10 +48,10 @@ class StaleFirst:
             held = await _applied(site, stale)
         except NotInTime as error:
             raise NotConfirmed(str(error)) from None
-        if not all(killed) or held >= committed:
-            raise NotConfirmed(f"{stale} has {held} of {committed} entries; killed were {killed}")
+        if not all(killed) or held >= newest:
+            raise NotConfirmed(f"{stale} has {held} of {newest} entries; killed were {killed}")
         await asyncio.sleep(_ALONE_S)
-        return {"stale": stale, "its_index": held, "committed": committed}
+        return {"stale": stale, "its_index": held, "committed": newest}
 
     async def end(self, site: Site) -> None:
         """First so few that no majority is without the stale one, then the rest."""
@@ -60,7 +60,9 @@ class StaleFirst:
         await site.start(*self.nodes[majority:])
 
 
-async def _committed(site: Site, *, at_least: int) -> int:
+async def committed(site: Site, *, at_least: int) -> int:
+    """Wait until the cluster has applied so many entries; how many. Raises `NotInTime`."""
+
     async def look() -> int | None:
         index = int((await site.status()).get("index", 0))
         return index if index >= at_least else None

@@ -91,9 +91,10 @@ def run(argv: Sequence[str]) -> int:
     parser.add_argument("--seed", type=int, help="default: a fresh one")
     parser.add_argument(
         "--workload",
-        type=_names(workloads.NAMES),
+        type=_names((*workloads.NAMES, workloads.MEMBERS)),
         default=workloads.NAMES,
-        help=f"some of {', '.join(workloads.NAMES)}; default: all",
+        help=f"some of {', '.join(workloads.NAMES)}, {workloads.MEMBERS}; "
+        "default: all but the last",
     )
     parser.add_argument(
         "--faults",

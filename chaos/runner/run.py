@@ -18,7 +18,7 @@ from typing import Final
 from chaos import records as r
 from chaos.commit import commit
 from chaos.declared import Bounds, DeclaredProcess, Demands, Header
-from chaos.faults import upgrades
+from chaos.faults import membership, upgrades
 from chaos.faults.fault import Aim, Fault, NotConfirmed, may_strike_together, victims
 from chaos.faults.kinds import KINDS
 from chaos.history import History
@@ -31,7 +31,7 @@ from chaos.runner.recording import Recording
 from chaos.runner.site import Need, Site, deploy, log_lines, open_site
 from chaos.runner.target import Target
 from chaos.workloads import ticks
-from chaos.workloads.all import made, servers_of
+from chaos.workloads.all import MEMBERS, made, servers_of
 from chaos.workloads.workload import (
     EFFECT_TIMEOUT_MAX_S,
     STEP_TIMEOUT_S,
@@ -50,6 +50,7 @@ _RELAXED: Final = 8
 _BASE_S: Final = 5.0
 _CALM_S: Final = 5.0
 _BETWEEN_S: Final = (0.3, 1.5)
+_INTO_CHANGE_S: Final = (0.1, 4.0)
 _RECOVERED_WITHIN_S: Final = 60.0
 _LOOK_S: Final = 0.1
 _PAIRS: Final = 0.2
@@ -131,11 +132,12 @@ class Run:
             processes.update(workload.declared())
         faults = self.order.faults_min or max(1, int(3 * self.order.shows_minutes))
         demands.update(faults=faults, unknown_answers=1)
+        changes = MEMBERS in self.order.workloads
         self.recording.add(
             Header,
             seed=self.order.seed,
             commit=commit(),
-            workload=",".join(workload.name for workload in workloads),
+            workload=",".join([one.name for one in workloads] + [MEMBERS] * changes),
             nodes=tuple(f"n{number}" for number in range(1, self.order.voters + 1)),
             processes=processes,
             bounds=Bounds(
@@ -146,7 +148,7 @@ class Run:
                 timed_out_ms=None if self.order.is_fair else STEP_TIMEOUT_S * 500,
             ),
             kinds=self.order.faults,
-            kinds_demanded=self.order.named,
+            kinds_demanded=self.order.named + (membership.LEAVES,) * changes,
             names_senders=senders.can_tell(),
             demands=Demands(**{"moved_executions": 1, **demands}),
         )
@@ -168,7 +170,10 @@ class Run:
             await asyncio.sleep(_BASE_S)
             usage.store(site, self.recording, "base")
             self.recording.add(r.PhaseBegan, phase=Phase.FAULTS)
-            await self._strike_all(site, rng)
+            if MEMBERS in self.order.workloads:
+                await self._strike_beside_changes(site, rng)
+            else:
+                await self._strike_all(site, rng)
             if self.order.begins_with_release:
                 last = Strike(upgrades.FINISH, Aim.ALL)
                 await self._one(site, last, await self._aimed(site, last, rng))
@@ -227,9 +232,7 @@ class Run:
     async def _strike_all(self, site: Site, rng: random.Random) -> None:
         until_s = time.monotonic() + self.order.minutes * 60
         plan, count = self.plan, 0
-        while count != self.order.strikes_max and (
-            time.monotonic() < until_s or plan.owes or self.confirmed < (self.order.faults_min or 0)
-        ):
+        while self._goes_on(count, until_s):
             first, count = plan.next(), count + 1
             fault = await self._aimed(site, first, rng)
             if rng.random() < _PAIRS and count != self.order.strikes_max:
@@ -247,6 +250,36 @@ class Run:
                 await self._one(site, first, fault)
             await self._accepts_again()
             await asyncio.sleep(rng.uniform(*_BETWEEN_S))
+
+    def _goes_on(self, count: int, until_s: float) -> bool:
+        lacks = self.plan.owes or self.confirmed < (self.order.faults_min or 0)
+        return count != self.order.strikes_max and (time.monotonic() < until_s or lacks)
+
+    async def _strike_beside_changes(self, site: Site, rng: random.Random) -> None:
+        """A change begins whenever none is under way; a fault that it cannot bear waits for it."""
+        until_s, count = time.monotonic() + self.order.minutes * 60, 0
+        leaves = KINDS[membership.LEAVES]
+        while self._goes_on(count, until_s):
+            change = Strike(leaves, rng.choice(leaves.aims))
+            leaving = await self._aimed(site, change, rng)
+            leaving.unseats = False
+            waiting: Strike | None = None
+            async with asyncio.TaskGroup() as group:
+                changing = group.create_task(self._one(site, change, leaving))
+                while waiting is None and self._goes_on(count, until_s):
+                    if (await asyncio.wait([changing], timeout=rng.uniform(*_INTO_CHANGE_S)))[0]:
+                        break
+                    strike, count = self.plan.next(), count + 1
+                    fault = await self._aimed(site, strike, rng)
+                    if strike.kind.is_alone or not may_strike_together(fault, leaving):
+                        waiting = strike
+                    else:
+                        fault.unseats = False
+                        await self._one(site, strike, fault)
+            await self._accepts_again()
+            if waiting is not None:
+                await self._one(site, waiting, await self._aimed(site, waiting, rng))
+                await self._accepts_again()
 
     async def _two(self, site: Site, *faults: tuple[Strike, Fault]) -> None:
         """At the same time; then there may be no majority for another leader."""

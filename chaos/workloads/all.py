@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable, Mapping
 from typing import Final
 
-from chaos.runner import servers
+from chaos.runner import members, servers
 from chaos.workloads.bookings import Bookings
 from chaos.workloads.callers import Callers
 from chaos.workloads.deploys import Deploys
@@ -32,6 +32,9 @@ _MAKERS: Final[Mapping[str, Callable[[], Workload]]] = {
     "messages": Messages,
 }
 NAMES: Final = (*_MAKERS, Deploys.name)
+MEMBERS: Final = "members"
+"""Node after node leaves and joins again, while faults strike the others. Only when it is named:
+hardly a fault is alone then, and outages have no goal. The run plays it, between its faults."""
 
 
 def made(names: tuple[str, ...]) -> list[Workload]:
@@ -50,5 +53,7 @@ def servers_of(workloads: Iterable[Workload]) -> tuple[str, ...]:
 
 def why_not(name: str) -> str:
     """Why a workload cannot run on this machine; empty: it can."""
+    if name == MEMBERS:
+        return members.why_not()
     used = servers_of([_MAKERS[name]()]) if name in _MAKERS else ()
     return "; ".join(filter(None, map(servers.why_not, used)))
