@@ -24,7 +24,7 @@ _CONFINED: Final = frozenset(
     (
         *("kill", "stop", "kill_node_process", "kill_worker", "kill_gateway"),
         *("freeze", "long_freeze", "freeze_node_process", "freeze_worker"),
-        *("isolate", "mute", "deaf"),
+        *("isolate", "mute", "deaf", "leave_and_join"),
     )
 )
 """At one node they leave all others a majority and a leader, whom they reach. Any other kind that

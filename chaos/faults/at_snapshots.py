@@ -5,7 +5,6 @@ confirms the instant is its record: the call was made, and had not returned.
 """
 
 import asyncio
-import contextlib
 import random
 import re
 from collections.abc import Callable
@@ -27,6 +26,7 @@ from molecule.raft.journal import segment_name
 _HELD_US: Final = 60_000_000
 _RETURNED: Final = "(DELAYED)"
 _CALL: Final = re.compile(r"^\d+ +(\w+\(.*)", re.MULTILINE)
+_ENDED: Final = re.compile(r"\) += -?\d+")
 _DOWN_S: Final = (0.2, 2.0)
 _CUT_S: Final = 4.0
 """So long that a leader cannot stay it."""
@@ -49,9 +49,13 @@ def _log_of_state(data: Path) -> Path:
     return wounds.generation(data) / "state.db-wal"
 
 
-def _received(data: Path) -> Path:
+def _next_generation(data: Path) -> Path:
     now = wounds.generation(data)
-    return now.with_name(str(int(now.name) + 1)) / "state.db.filling"
+    return now.with_name(str(int(now.name) + 1))
+
+
+def _received(data: Path) -> Path:
+    return _next_generation(data) / "state.db.filling"
 
 
 def _segments(data: Path) -> list[Path]:
@@ -59,8 +63,9 @@ def _segments(data: Path) -> list[Path]:
 
 
 def _next_segment(data: Path) -> Path:
-    last = _segments(data)[-1]
-    return last.with_name(segment_name(int(last.stem) + 1))
+    """While it is made: that is when the spare one comes into use."""
+    spare = _segments(data)[-1]
+    return spare.with_name(segment_name(int(spare.stem) + 1) + ".new")
 
 
 _SYNCS: Final = "fsync,fdatasync"
@@ -69,13 +74,16 @@ _SAVING: Final = (
     Moment("a snapshot is written and not synced", _SYNCS, _log_of_state),
 )
 _INSTALLING: Final = (
-    Moment("a received snapshot is half written", "pwrite64", _received, nth=2),
+    Moment("a received snapshot is begun", "pwrite64", _received),
+    Moment("a received snapshot has its name, and that is not synced", _SYNCS, _next_generation),
     Moment("a received snapshot is whole and not in use", _SYNCS, lambda at: at / "CURRENT.new"),
     Moment("a received snapshot is in use, and that is not synced", _SYNCS, lambda at: at),
 )
 _COMPACTING: Final = (
     Moment("a new segment is made and not synced", _SYNCS, _next_segment),
-    Moment("the oldest segment is removed", "unlink,unlinkat", lambda at: _segments(at)[0]),
+    Moment(
+        "the oldest segment is about to be removed", "unlink,unlinkat", lambda at: _segments(at)[0]
+    ),
 )
 
 
@@ -90,12 +98,16 @@ class AtMoment:
     strike: Fault
     occasion: Occasion
     _held_in: str = ""
+    _missed: str = ""
+    """What did not come in time."""
 
     async def begin(self, site: Site) -> None:
         """Returns when it has struck, or the instant has not come for long."""
-        with contextlib.suppress(NotInTime):
+        try:
             await self.occasion.prepare(site)
             await self._wait_and_strike(site)
+        except NotInTime as error:
+            self._missed = str(error)
 
     async def _wait_and_strike(self, site: Site) -> None:
         moment, held = self.moment, self.nodes[:1]
@@ -109,35 +121,41 @@ class AtMoment:
         try:
             await tracer.begin(site)
             await tracer.attached()
-            bringing = asyncio.create_task(self.occasion.bring_about(site))
-            try:
-                self._held_in = await until(look, what=moment.name, within_s=self.occasion.within_s)
-                await self.strike.begin(site)
-            finally:
+            async with asyncio.TaskGroup() as group:
+                bringing = group.create_task(self.occasion.bring_about(site))
+                try:
+                    what = f"the instant in which {moment.name}"
+                    self._held_in = await until(look, what=what, within_s=self.occasion.within_s)
+                except NotInTime as error:
+                    self._missed = str(error)
                 bringing.cancel()
-                with contextlib.suppress(asyncio.CancelledError):
-                    await bringing
+            if self._held_in:
+                await self.strike.begin(site)
         finally:
             await tracer.let_go()
 
     async def confirm(self, site: Site) -> dict[str, Any]:
         """The node was held in that call, and the other fault shows what it always does."""
         if not self._held_in:
-            raise NotConfirmed(f"the instant did not come in which {self.moment.name}")
+            raise NotConfirmed(self._missed)
         evidence = await self.strike.confirm(site)
         return {**evidence, "moment": self.moment.name, "held_in": self._held_in}
 
     async def end(self, site: Site) -> None:
         """As the other fault is healed."""
-        if self._held_in:
-            await self.strike.end(site)
-        await self.occasion.end(site)
+        try:
+            if self._held_in:
+                await self.strike.end(site)
+        finally:
+            await self.occasion.end(site)
 
 
 def held_in(record: str, *, nth: int) -> str | None:
     """The call that strace holds, if its record shows the `nth` as begun and not returned."""
     calls = _CALL.findall(record)
-    return calls[nth - 1] if len(calls) >= nth and _RETURNED not in record else None
+    # strace counts for each thread by itself: calls of others have returned, and are passed over.
+    held = [call for call in calls[nth - 1 :] if not _ENDED.search(call)]
+    return held[-1] if held and _RETURNED not in record else None
 
 
 _Nodes = tuple[str, ...]

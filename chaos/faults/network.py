@@ -213,7 +213,7 @@ class Halves(Cut):
     async def end(self, site: Site) -> None:
         """Let everything through that waited."""
         self._heal(site)
-        await site.ready(*self._smaller)
+        await site.ready(*(node for node in self._smaller if node not in site.down))
 
 
 @dataclass(slots=True)

@@ -61,6 +61,7 @@ class LeftBehind(Occasion):
     async def bring_about(self, site: Site) -> None:
         """Whoever leads finds that it needs a snapshot."""
         self._heal(site)
+        site.down.discard(self.node)
 
     async def end(self, site: Site) -> None:
         """Returns when it takes work again."""
@@ -74,7 +75,10 @@ class LeftBehind(Occasion):
 
 
 class Filled(Occasion):
-    """One large row is written again and again, until a segment of the journal is full."""
+    """A large change of a row is asked for again and again, until a segment of the journal is full.
+
+    There is no such row: each is refused by its condition, when it stands in the log.
+    """
 
     __slots__ = ()
     within_s = 120.0
@@ -86,7 +90,6 @@ class Filled(Occasion):
 
 
 async def _write(site: Site, url: str) -> None:
-    # The condition stands in the log as well, and doubles what one request adds to it.
     body = {"value": _BALLAST, "if": "equals", "equals": _BALLAST}
     while True:
         with contextlib.suppress(httpx2.TransportError):

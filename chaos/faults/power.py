@@ -173,9 +173,9 @@ def power_loss(rng: random.Random, nodes: tuple[str, ...], aim: Aim) -> Fault:
     return PowerLoss(nodes, aim is Aim.LEADER, round(rng.uniform(*_DOWN_S), 1))
 
 
-def _lie(rng: random.Random, nodes: tuple[str, ...], _aim: Aim) -> Fault:
+def _lie(rng: random.Random, nodes: tuple[str, ...], aim: Aim) -> Fault:
     syncs = Syncs("sync_lies", nodes, False, "retval=0", "(INJECTED)", rng.choice(_LIES_S))
-    return Lie(nodes, syncs)
+    return Lie(nodes, syncs, aim is Aim.LEADER)
 
 
 _NEEDS: Final = frozenset({Need.VOLUMES})

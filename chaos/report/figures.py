@@ -123,7 +123,9 @@ def _kinds(faults: list[dict[str, Any]]) -> list[dict[str, Any]]:
             "count": len(group),
             "confirmed": sum(fault["is_confirmed"] for fault in group),
             **{
-                name: spread([fault[name] for fault in group if fault["is_alone"]])
+                name: spread(
+                    [one[name] for one in group if one["is_alone"] and one["is_confirmed"]]
+                )
                 for name in COSTS
             },
         }

@@ -7,6 +7,7 @@ is drawn alike everywhere. What must stay true: nothing is called newest but by 
 import re
 import subprocess
 from collections.abc import Collection, Iterator, Mapping
+from datetime import datetime
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
@@ -28,7 +29,10 @@ def described(record: Mapping[str, Any]) -> dict[str, dict[str, str]]:
     """By commit of the record: `at`, an instant, and `version`, as far as git can tell."""
     known = record.get("commits", {})
     named = {proof.commit for proof in _proofs(record) if proof.commit}
-    return {name: known.get(name) or _ask(name.partition("-")[0]) for name in sorted(named)}
+    return {
+        name: known[name] if known.get(name, {}).get("at") else _ask(name.partition("-")[0])
+        for name in sorted(named)
+    }
 
 
 def _ask(commit: str) -> dict[str, str]:
@@ -51,7 +55,7 @@ def table(record: Mapping[str, Any]) -> list[str]:
     newest: dict[str, Proof] = {}
     for proof in _proofs(record):
         known = newest.get(proof.kind)
-        if known is None or _at(commits, proof) >= _at(commits, known):
+        if known is None or _instant(commits, proof) >= _instant(commits, known):
             newest[proof.kind] = proof
     rows = [
         f"| {proof.kind} | {short(proof.commit)} | {_at(commits, proof)[:10] or 'unknown'} "
@@ -64,6 +68,12 @@ def table(record: Mapping[str, Any]) -> list[str]:
 
 def _at(commits: Mapping[str, Any], proof: Proof) -> str:
     return str(commits.get(proof.commit, {}).get("at", ""))
+
+
+def _instant(commits: Mapping[str, Any], proof: Proof) -> float:
+    """Comparable, whatever the time zones are; before all others when it is unknown."""
+    at = _at(commits, proof)
+    return datetime.fromisoformat(at).timestamp() if at else 0.0
 
 
 def _proofs(record: Mapping[str, Any]) -> Iterator[Proof]:

@@ -160,7 +160,8 @@ def _course(figures: dict[str, Any]) -> str:
     parts.append(f'<line class="axis" x1="0" x2="{_WIDTH}" y1="{base}" y2="{base}"/>')
     parts.append(f'<text x="0" y="{_BAND - 3}">{top} in a second</text>')
     for part in range(5):
-        x, at = part / 4 * (_WIDTH - 40), part / 4 * seconds
+        x = part / 4 * (_WIDTH - 40)
+        at = x / _WIDTH * seconds
         parts.append(f'<text x="{x:.0f}" y="{_HEIGHT - 2}">{at:.0f} s</text>')
     return "".join([*parts, "</svg>"])
 

@@ -15,6 +15,7 @@ from typing import Any, Final
 
 from chaos import goals
 from chaos.commit import short
+from chaos.faults.kinds import KINDS
 from chaos.report import newest
 from chaos.report.figures import COSTS, GOALS
 
@@ -152,7 +153,7 @@ def reliability() -> str:
 
 def _sums(record: Mapping[str, Any]) -> list[str]:
     """Everything at a glance."""
-    struck: Counter[str] = Counter()
+    struck = Counter(dict.fromkeys(KINDS, 0))
     for one in record.get("kinds", ()):
         struck[one["kind"]] += one["count"]
     runs, simulations = record.get("runs", ()), record.get("simulations", ())

@@ -265,7 +265,7 @@ class Run:
             leaving.unseats = False
             waiting: Strike | None = None
             async with asyncio.TaskGroup() as group:
-                changing = group.create_task(self._one(site, change, leaving))
+                changing = group.create_task(self._one(site, change, leaving, counts=False))
                 while waiting is None and self._goes_on(count, until_s):
                     if (await asyncio.wait([changing], timeout=rng.uniform(*_INTO_CHANGE_S)))[0]:
                         break
@@ -291,7 +291,7 @@ class Run:
     async def _aimed(self, site: Site, strike: Strike, rng: random.Random) -> Fault:
         return strike.kind.make(rng, await victims(site, strike.aim, rng), strike.aim)
 
-    async def _one(self, site: Site, strike: Strike, fault: Fault) -> None:
+    async def _one(self, site: Site, strike: Strike, fault: Fault, *, counts: bool = True) -> None:
         number, nodes = self.recording.next_fault(), fault.nodes
         self.say(f"{number}: {strike} {' '.join(nodes)}")
         self.recording.add(
@@ -306,7 +306,7 @@ class Run:
             await fault.begin(site)
             evidence = {**await fault.confirm(site), "aim": str(strike.aim)}
             self.recording.add(r.FaultConfirmed, fault=number, evidence=evidence)
-            self.confirmed += 1
+            self.confirmed += counts
         except NotConfirmed as reason:
             self.say(f"   {number} not confirmed: {reason}")
             self.plan.missed(strike)

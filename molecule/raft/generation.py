@@ -13,6 +13,7 @@ state and journal in use together, so no crash can leave one without the other.
 import errno
 import fcntl
 import os
+import re
 import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -37,6 +38,7 @@ CURRENT: Final = "CURRENT"
 LOCK: Final = "lock"
 GENERATIONS: Final = "generations"
 OWNER: Final = "owner"
+_NAMES_AN_OWNER: Final = re.compile(r"node '[^']+' of cluster '[^']+'")
 _FULL: Final = frozenset({errno.ENOSPC, errno.EDQUOT})
 _TOLERATED: Final = frozenset({LOCK, "lost+found"})
 
@@ -271,24 +273,25 @@ def _current(path: Path) -> Generation:
 def _claim_journal(generation: Generation, who: Identity) -> None:
     """Refuse the journal of another voter, whose votes would pass for this one's.
 
-    One that names nobody is new, or of a version that named none: it is this voter's from now on.
+    One that names nobody, as a new one or one of an earlier version, is this voter's from now on.
     """
     file = generation.journal / OWNER
     mine = f"node {who.node!r} of cluster {who.cluster!r}"
-    if not file.exists():
+    named = file.read_text(encoding="utf-8", errors="replace").strip() if file.exists() else ""
+    if named == mine:
+        return
+    if not _NAMES_AN_OWNER.fullmatch(named):
         # A full disk must not keep a node from starting for this; the next start tries again.
         with suppress(StorageFull), _usable(file):
             replace_file(file, f"{mine}\n".encode())
         return
-    named = file.read_text(encoding="utf-8", errors="replace").strip()
-    if named != mine:
-        raise DamagedData(
-            f"{generation.journal} belongs to {named[:200] or 'nobody'}, but {identity.FILE} is"
-            f" that of {mine}. A voter cannot go on with a copy of another one's journal: put its"
-            " own back, or remove this node from the cluster, empty its data folder and let it"
-            " join again",
-            file=str(file),
-        )
+    raise DamagedData(
+        f"{generation.journal} belongs to {named}, but {identity.FILE} is that of {mine}."
+        " A voter cannot go on with a copy of another one's journal: put its own back, or remove"
+        " this node from the cluster, empty its data folder and let it join again."
+        f" If nobody copied it and that name is garbled, delete {file} alone",
+        file=str(file),
+    )
 
 
 def _generation(path: Path, number: int) -> Generation:

@@ -114,6 +114,7 @@ async def test_a_caller_that_outwaits_the_target_confirms_nothing(node: OneWorke
     [
         ("", None),
         ("7 pwrite64(9, 24, 0) = 24\n", None),
+        ("7 pwrite64(9, 24, 0) = 24\n8 pwrite64(9, 24, 0)  = 24\n", None),
         ("7 pwrite64(9, 24, 0) = 24\n7 pwrite64(9, 4096, 24", "pwrite64(9, 4096, 24"),
         ("7 pwrite64(9, 24, 0) = 24\n7 pwrite64(9, 4096, 24) = 4096 (DELAYED)\n", None),
     ],

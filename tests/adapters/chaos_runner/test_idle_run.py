@@ -1,5 +1,6 @@
 """A whole run on nodes that take everything and do nothing: it comes to its end and fails."""
 
+import asyncio
 import os
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -11,6 +12,7 @@ import httpx2
 import pytest
 
 from chaos import records as r
+from chaos.faults import membership
 from chaos.faults.fault import Aim, FaultKind, NotConfirmed
 from chaos.runner import disks, plan, run, usage
 from chaos.runner.run import Order, Run
@@ -90,9 +92,9 @@ class Idle:
         return {"conservation": LAW} if path.endswith("/cluster") else {"items": [], "next": ""}
 
 
-async def test_a_run_on_nodes_that_do_nothing_ends_and_fails(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def idle(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, *made: FaultKind) -> None:
+    """Runs meet such nodes and these kinds, and hardly wait."""
+
     @asynccontextmanager
     async def opened(_folder: Path, target: Target, **_: Any) -> AsyncIterator[Site]:
         yield cast("Site", Idle(tmp_path, target))
@@ -100,7 +102,7 @@ async def test_a_run_on_nodes_that_do_nothing_ends_and_fails(
     async def unread(*_: Any) -> None:
         """There are no disks."""
 
-    kinds = {"nothing": FaultKind("nothing", (Aim.LEADER,), lambda *_: Fault())}
+    kinds = {kind.name: kind for kind in made}
     for module, name, value in (
         (run, "open_site", opened),
         (run, "KINDS", kinds),
@@ -109,9 +111,16 @@ async def test_a_run_on_nodes_that_do_nothing_ends_and_fails(
         (run, "_BASE_S", 0.1),
         (run, "_CALM_S", 0.1),
         (run, "_BETWEEN_S", (0.0, 0.0)),
+        (run, "_INTO_CHANGE_S", (0.0, 0.0)),
         (usage, "_LOOK_S", 0.01),
     ):
         monkeypatch.setattr(module, name, value)
+
+
+async def test_a_run_on_nodes_that_do_nothing_ends_and_fails(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    idle(tmp_path, monkeypatch, FaultKind("nothing", (Aim.LEADER,), lambda *_: Fault()))
     order = Order(
         seed=1,
         minutes=0.0,
@@ -132,3 +141,52 @@ async def test_a_run_on_nodes_that_do_nothing_ends_and_fails(
     found = judge(history)
     assert {one.rule for one in found.violations} == {"an acknowledged submission is lost"}
     assert "too few executions completed" in {lack.rule for lack in found.lacks}
+
+
+class Seen(Fault):
+    """Works at once."""
+
+    unseats = True
+
+    async def confirm(self, _site: Site) -> dict[str, Any]:
+        return {}
+
+
+class Change(Seen):
+    """Of a member; it lasts until another fault was aimed."""
+
+    kind = membership.LEAVES
+
+    def __init__(self, node: str, aimed: asyncio.Event) -> None:
+        self.nodes, self._aimed = (node,), aimed
+
+    async def end(self, _site: Site) -> None:
+        await self._aimed.wait()
+
+
+@pytest.mark.parametrize(
+    ("leaves", "is_alone", "waits"), [("n2", False, False), ("n1", False, True), ("n2", True, True)]
+)
+async def test_a_fault_strikes_while_a_member_is_away_unless_it_has_to_wait(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, leaves: str, *, is_alone: bool, waits: bool
+) -> None:
+    aimed = asyncio.Event()
+
+    def make(*_: Any) -> Seen:
+        aimed.set()
+        return Seen()
+
+    idle(
+        tmp_path,
+        monkeypatch,
+        FaultKind("nothing", (Aim.LEADER,), make, is_alone=is_alone),
+        FaultKind(membership.LEAVES, (Aim.BUSY,), lambda *_: Change(leaves, aimed)),
+    )
+    order = Order(1, 0.0, 1.0, ("orders", "members"), ("nothing",), voters=3, faults_min=1)
+
+    history = await Run(order, lambda _: None).play()
+
+    change, fault = history.faults
+    assert change.ended is not None
+    assert (change.ended.line < fault.began.line, fault.began.unseats) == (waits, waits)
+    assert history.header.kinds_demanded == (membership.LEAVES,)

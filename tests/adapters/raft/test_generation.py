@@ -305,13 +305,30 @@ def test_the_journal_of_another_voter_is_refused(tmp_path: Path) -> None:
         opened(mine)
 
 
-def test_a_journal_that_names_nobody_is_of_who_opens_it(tmp_path: Path) -> None:
+@pytest.mark.parametrize("content", [None, b"", bytes(27), b"n\xffde 'a' of cluster 'test'\n"])
+def test_a_journal_that_names_nobody_is_of_who_opens_it(
+    tmp_path: Path, content: bytes | None
+) -> None:
     owner = closed(tmp_path) / "generations" / "1" / "journal" / "owner"
     owner.unlink()
+    if content is not None:
+        owner.write_bytes(content)
 
     closed(tmp_path)
 
     assert owner.read_text() == "node 'a' of cluster 'test'\n"
+
+
+def test_a_disk_too_full_to_name_the_owner_of_a_journal_keeps_nobody_from_starting(
+    tmp_path: Path,
+) -> None:
+    owner = closed(tmp_path) / "generations" / "1" / "journal" / "owner"
+    owner.unlink()
+    owner.with_name("owner.new").symlink_to("/dev/full")
+
+    closed(tmp_path)
+
+    assert not owner.exists()
 
 
 def test_a_generation_is_in_use_only_after_the_switch(tmp_path: Path) -> None:
