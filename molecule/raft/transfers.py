@@ -29,6 +29,8 @@ _SILENCE_SECONDS: Final = 30.0
 
 So does a receiver that takes none. What is kept for it would fill the disk here.
 """
+_CONTESTED_SECONDS: Final = 1.0
+"""The same while another one offers: that may be a leader who commits nothing without this node."""
 
 
 @dataclass(slots=True)
@@ -40,6 +42,8 @@ class SnapshotTransfers:
     store: SnapshotStore
     _wanted: "asyncio.Queue[str]" = field(default_factory=asyncio.Queue)
     _is_installing: bool = False
+    _waiting: tuple[float, asyncio.Timeout] | None = None
+    """Since when the next chunk is waited for, and what ends that."""
 
     def want(self, peer: str) -> None:
         """Send this peer a snapshot when its turn comes. A peer wants one at a time."""
@@ -92,6 +96,9 @@ class SnapshotTransfers:
         changed. `installed` is called once this life is over, with what went wrong, if anything.
         """
         if self._is_installing:
+            if self._waiting is not None and not self._waiting[1].expired():
+                since, patience = self._waiting
+                patience.reschedule(since + _CONTESTED_SECONDS)
             return False
         self._is_installing = True
         try:
@@ -122,7 +129,7 @@ class SnapshotTransfers:
         """A new generation with this state; None when it brings nothing new any more."""
         generation = self.folder.begin_install()
         try:
-            await self.store.fill(str(generation.folder), mark, _in_time(chunks))
+            await self.store.fill(str(generation.folder), mark, self._in_time(chunks))
             # Entries may have come on another way meanwhile. Others count on them, and the journal
             # may hold none any more that joins them to this state.
             if replica.snapshot_offered(mark):
@@ -132,6 +139,21 @@ class SnapshotTransfers:
             raise
         self.folder.discard(generation)
         return None
+
+    async def _in_time(self, chunks: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
+        """The same chunks. Raises Unavailable when the next one does not come."""
+        while True:
+            try:
+                async with asyncio.timeout(_SILENCE_SECONDS) as patience:
+                    self._waiting = asyncio.get_running_loop().time(), patience
+                    chunk = await anext(chunks)
+            except StopAsyncIteration:
+                return
+            except TimeoutError:
+                raise Unavailable("a snapshot was begun, and nothing more came of it") from None
+            finally:
+                self._waiting = None
+            yield chunk
 
     def _put_in_use(self, replica: Replica, generation: Generation, mark: SnapshotMark) -> None:
         files = DiskFiles(generation.journal)
@@ -149,16 +171,3 @@ async def _while_taken(
         patience.reschedule(loop.time() + _SILENCE_SECONDS)
         yield chunk
         patience.reschedule(None)
-
-
-async def _in_time(chunks: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
-    """The same chunks. Raises Unavailable when the next one does not come."""
-    while True:
-        try:
-            async with asyncio.timeout(_SILENCE_SECONDS):
-                chunk = await anext(chunks)
-        except StopAsyncIteration:
-            return
-        except TimeoutError:
-            raise Unavailable("a snapshot was begun, and nothing more came of it") from None
-        yield chunk

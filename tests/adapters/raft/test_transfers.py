@@ -40,6 +40,35 @@ async def test_a_sender_that_hangs_keeps_nobody_from_the_snapshot_of_the_next_le
     await network.stop_all()
 
 
+async def test_a_sender_that_is_silent_gives_way_soon_to_another_who_offers(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(transfers, "_SILENCE_SECONDS", 3_600.0)
+    monkeypatch.setattr(transfers, "_CONTESTED_SECONDS", 0.0)
+    network = Network(tmp_path)
+    await network.start("a")
+    behind, is_silent = network.members["a"].driver, asyncio.Event()
+
+    async def cut_off() -> AsyncIterator[bytes]:
+        yield b"half"
+        is_silent.set()
+        await asyncio.Event().wait()
+
+    async def whole() -> AsyncIterator[bytes]:
+        yield b"state"
+
+    async with asyncio.timeout(20):
+        first = asyncio.ensure_future(behind.receive_snapshot("b", SnapshotMark(99, 9), cut_off()))
+        await is_silent.wait()
+        assert not await behind.receive_snapshot("c", SnapshotMark(100, 9), whole())
+        with pytest.raises(Unavailable, match="nothing more came"):
+            await first
+        assert await behind.receive_snapshot("c", SnapshotMark(100, 9), whole())
+
+    assert network.members["a"].installed == [SnapshotMark(100, 9)]
+    await network.stop_all()
+
+
 class Hanging:
     """Sender and store; the first peer takes its snapshot for ever."""
 
