@@ -11,6 +11,7 @@ from collections.abc import AsyncIterable, AsyncIterator, Awaitable, Callable, S
 from dataclasses import dataclass
 from typing import Any, Generic, TypeVar
 
+import grpc
 from google.protobuf.message import Message
 
 from molecule.config import Limits
@@ -182,10 +183,14 @@ async def serve(
             # Not by the task itself: given up before it began, it never runs.
             task.add_done_callback(lambda _: under_way.pop(call.number, None))
 
-    async with asyncio.TaskGroup() as group:
-        sending = group.create_task(send())
-        async for batch in calls:
-            for call in batch.calls:
-                begin(call)
-        for task in (sending, *under_way.values()):
-            task.cancel()
+    try:
+        async with asyncio.TaskGroup() as group:
+            sending = group.create_task(send())
+            async for batch in calls:
+                for call in batch.calls:
+                    begin(call)
+            for task in (sending, *under_way.values()):
+                task.cancel()
+    except* grpc.aio.InternalError:
+        # So the library tells of an answer to a caller that has just died: no fault of ours.
+        pass

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+import grpc
 import pytest
 
 from molecule.config import Limits
@@ -177,3 +178,18 @@ async def test_what_could_not_be_sent_is_refused_for_sure(asking: Asking) -> Non
         await asking.streams.propose("nobody", asked())
     assert away.value.definite
     assert unknown.value.definite
+
+
+async def test_an_answer_to_a_caller_that_died_ends_the_stream_without_an_error() -> None:
+    async def calls() -> AsyncIterator[p.ProposeCallBatch]:
+        yield p.ProposeCallBatch(calls=[p.ProposeCall(number=1)])
+        await asyncio.Event().wait()
+
+    async def write(_answers: Any) -> None:
+        raise grpc.aio.InternalError('Failed "execute_batch"')
+
+    async def propose(_request: p.ProposeRequest, _left_s: float) -> p.ProposeReply:
+        return p.ProposeReply()
+
+    async with asyncio.timeout(20):
+        await proposals.serve(calls(), write, propose, peer="n2", limits=Limits())
