@@ -150,6 +150,33 @@ class AtMoment:
             await self.occasion.end(site)
 
 
+@dataclass(slots=True)
+class OfLeader:
+    """A fault of whoever leads when it begins."""
+
+    make: Callable[[str], Fault]
+    kind: str = ""
+    nodes: tuple[str, ...] = ()
+    unseats: bool = False
+    _made: Fault | None = None
+
+    async def begin(self, site: Site) -> None:
+        """Raises `NotInTime` when nobody leads."""
+        self._made = self.make(await site.leader())
+        await self._made.begin(site)
+
+    async def confirm(self, site: Site) -> dict[str, Any]:
+        """As that fault is."""
+        if self._made is None:
+            raise NotConfirmed("nobody led")
+        return {**await self._made.confirm(site), "leader": self._made.nodes[0]}
+
+    async def end(self, site: Site) -> None:
+        """The same."""
+        if self._made is not None:
+            await self._made.end(site)
+
+
 def held_in(record: str, *, nth: int) -> str | None:
     """The call that strace holds, if its record shows the `nth` as begun and not returned."""
     calls = _CALL.findall(record)
@@ -181,13 +208,12 @@ def _compacting(name: str, strike: _Make, rng: random.Random, nodes: _Nodes, aim
 
 
 def _installing(name: str, strike: _Make, rng: random.Random, nodes: _Nodes, aim: Aim) -> Fault:
-    """All nodes feel it. The receiver is struck; or, by a kill, all who could be its sender."""
+    """All nodes feel it. The receiver is struck; or the sender, before it has sent all."""
     behind, *others = rng.sample(nodes, len(nodes))
-    struck = tuple(others) if strike is _kill and rng.random() < _SENDERS else (behind,)
-    moment = rng.choice(_INSTALLING)
-    return AtMoment(
-        name, (behind, *others), False, moment, strike(rng, struck, aim), LeftBehind(behind)
-    )
+    moment, struck = rng.choice(_INSTALLING), strike(rng, (behind,), aim)
+    if rng.random() < _SENDERS:
+        moment, struck = _INSTALLING[0], OfLeader(lambda leader: strike(rng, (leader,), aim))
+    return AtMoment(name, (behind, *others), False, moment, struck, LeftBehind(behind))
 
 
 _ONE: Final = (Aim.LEADER, Aim.BUSY, Aim.IDLE)

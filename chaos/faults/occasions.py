@@ -11,9 +11,10 @@ from typing import Final
 import httpx2
 
 from chaos.faults.network import Cut
-from chaos.faults.stale import committed
+from chaos.faults.stale import applied, committed
 from chaos.runner.client import ENVIRONMENT
-from chaos.runner.site import Site
+from chaos.runner.site import READY_WITHIN_S, Site
+from molecule.cli.waiting import until
 
 _MISSED_ENTRIES: Final = 20
 _WRITERS: Final = 8
@@ -43,6 +44,7 @@ class LeftBehind(Occasion):
     """A node is cut off while the others go on and restart: their logs begin behind its own."""
 
     node: str
+    within_s: float = 90.0
     _cut: Cut | None = None
 
     async def prepare(self, site: Site) -> None:
@@ -64,9 +66,16 @@ class LeftBehind(Occasion):
         site.down.discard(self.node)
 
     async def end(self, site: Site) -> None:
-        """Returns when it takes work again."""
+        """Returns when it has caught up and takes work; that alone it does before, too."""
         self._heal(site)
         await site.back(self.node)
+        newest = await committed(site, at_least=1)
+
+        async def look() -> bool | None:
+            return await applied(site, self.node) >= newest or None
+
+        await until(look, what=f"{self.node} to catch up", within_s=READY_WITHIN_S)
+        await site.ready(self.node)
 
     def _heal(self, site: Site) -> None:
         cut, self._cut = self._cut, None

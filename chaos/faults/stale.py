@@ -45,7 +45,7 @@ class StaleFirst:
             for node in others:
                 await site.gone(node)
             site.launch(stale)
-            held = await _applied(site, stale)
+            held = await applied(site, stale)
         except NotInTime as error:
             raise NotConfirmed(str(error)) from None
         if not all(killed) or held >= newest:
@@ -70,7 +70,9 @@ async def committed(site: Site, *, at_least: int) -> int:
     return await until(look, what="work that goes on", within_s=_SEEN_WITHIN_S)
 
 
-async def _applied(site: Site, node: str) -> int:
+async def applied(site: Site, node: str) -> int:
+    """How many entries a node has applied, as soon as it tells. Raises `NotInTime`."""
+
     async def look() -> dict[str, Any] | None:
         told = await site.get(node, "/api/v1/cluster")
         return told if isinstance(told, dict) else None
