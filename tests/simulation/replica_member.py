@@ -46,12 +46,14 @@ def make_replica_factory(
 class ReplicaMember:
     """One life of a replica and its shell."""
 
+    bounds = BOUNDS
+
     def __init__(self, port: Port, guards: Guards, timing: Timing) -> None:
         self._port = port
         self._is_ended = False
         self._is_saving = False
         try:
-            self._generation = Generation.open(port.disk, BOUNDS)
+            self._generation = Generation.open(port.disk, self.bounds)
             journal = self._generation.open_journal()
             content = self._generation.load()
             mark = None if content is None else content[0]
@@ -68,7 +70,7 @@ class ReplicaMember:
                 seed=port.rng.randrange(1 << 30),
                 now=port.now_s(),
                 guards=guards,
-                bounds=BOUNDS,
+                bounds=self.bounds,
                 formation=formation,
             )
         except DamagedData as damage:

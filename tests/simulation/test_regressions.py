@@ -16,6 +16,7 @@ from tests.simulation.disk import Disk, DiskProfile, Survival
 from tests.simulation.faults import Fault, FaultKind
 from tests.simulation.generations import DiskFiles
 from tests.simulation.setups import Setup
+from tests.simulation.whole.member import NodeMember
 from tests.simulation.whole.setups import WholeSetup
 
 BOUNDS = Bounds(segment_bytes=4_096, reserve_bytes=256, entries_kept=0)
@@ -281,3 +282,13 @@ def test_a_learner_holds_nothing_that_was_lost_everywhere_else() -> None:
     report = Setup(voters=5, faults=150, changes=True).run(3751436957)
 
     assert report.violation is None, report.violation
+
+
+@pytest.mark.parametrize("bounds", [Bounds(), NodeMember.bounds], ids=["product", "simulator"])
+def test_a_new_segment_has_room_for_the_largest_append(bounds: Bounds) -> None:
+    # The simulator's own mistake: with its small segments two large entries fitted into none, and
+    # followers refused them until the leader sent a snapshot.
+    journal = Journal.create(DiskFiles(a_disk(), "/journal"), bounds=bounds)
+    largest = bounds.entry_bytes_max + max(bounds.entry_bytes_max, bounds.append_bytes_max)
+
+    assert journal.has_room(largest, bounds.append_entries_max + 1)

@@ -6,6 +6,7 @@ the node. What must stay true: what the node is told comes in the driver's order
 
 import time
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Any, cast
 
 from molecule.config import Limits
@@ -15,7 +16,7 @@ from molecule.raft.outbox import Outbox, Role, SnapshotMark
 from molecule.raft.settings import Guards, Timing
 from molecule.raft.waiting import Waiting
 from tests.simulation.member import Port, View
-from tests.simulation.replica_member import ReplicaMember
+from tests.simulation.replica_member import BOUNDS, ReplicaMember
 from tests.simulation.whole.calls import Calls, Spoken
 from tests.simulation.whole.loop import ProcessLoop
 from tests.simulation.whole.node import Node
@@ -26,6 +27,9 @@ MakeNode = Callable[["NodeMember"], Node]
 
 class NodeMember(MembershipCalls, ReplicaMember):
     """One life of a node process; a `node.Consensus` for its node."""
+
+    # As in the product, a segment has room for two of the largest entries: an append may hold them.
+    bounds = replace(BOUNDS, segment_bytes=128 * 1024, entry_bytes_max=56 * 1024)
 
     def __init__(
         self,

@@ -119,6 +119,7 @@ class WholeWorld(World):
         self.whole = whole
         self.limits = Limits(
             payload_inline_bytes_max=whole.inline_bytes_max,
+            entry_bytes_max=NodeMember.bounds.entry_bytes_max,
             document_repair_every_ms=1_000,
             document_collect_every_ms=2_000,
             **(watching.LIMITS if whole.watched else {}),
