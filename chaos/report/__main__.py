@@ -35,7 +35,10 @@ def main(argv: Sequence[str]) -> int:
         )
         return 2
     except BrokenHistory as error:
-        sys.stderr.write(f"chaos report: {path}: {error}\n")
+        sys.stderr.write(
+            f"chaos report: {path}: {error}\n"
+            "  next: if `molecule chaos run` wrote it, use `molecule chaos report`\n"
+        )
         return 2
     verdict = judge(history)
     found = figures.of(history, verdict)

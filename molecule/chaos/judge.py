@@ -184,7 +184,7 @@ def _recovered(history: History) -> Iterator[str]:
 def _lacks(history: History) -> Iterator[str]:
     closed = history.closed
     if closed is None:
-        yield "the run was killed: its history has no end"
+        yield "the run still goes on, or was killed: its history has no end"
     elif closed.interrupted:
         yield "the run was interrupted"
     for trouble in history.each(Trouble):

@@ -82,8 +82,8 @@ def run(
 ) -> int:
     """Submit work, make faults one after another, heal them, and judge what came of it.
 
-    Exit code 0: every promise kept and every fault confirmed; 1: a promise broke; 3: the run proves
-    nothing, for too little happened or a fault was not seen to work.
+    Exit code 0: every promise kept and every fault confirmed; 1: a promise broke, or no run could
+    begin; 3: the run proves nothing, for too little happened or a fault was not seen to work.
     """
     chaos_guard.minutes(minutes)
     work = _work(process, environment, input_)
@@ -193,7 +193,11 @@ def _figures(folder: Path) -> dict[str, Any]:
             then="name the folder that `molecule chaos run` told",
         ) from None
     except BrokenHistory as error:
-        raise Failure(f"the history in {folder} cannot be judged", why=str(error)) from None
+        raise chaos_guard.refused(
+            f"the history in {folder} cannot be judged",
+            why=str(error),
+            then="name the folder that `molecule chaos run` told, with its files as they were",
+        ) from None
 
 
 def _show(told: dict[str, Any], shared: Shared) -> int:

@@ -150,7 +150,7 @@ def heal_left(asked: Context, local: LocalCluster | None) -> bool:
             return bool(faults)
     except Busy as error:
         raise Failure(
-            "what an earlier run left cannot be healed now",
+            "another run goes on, or what one left cannot be healed",
             why=str(error),
             then=f"wait for it to end; if nothing runs, look into {path} and remove it",
         ) from None

@@ -1,5 +1,6 @@
 """Which cluster a command talks to: a small JSON file with addresses, authority and token file."""
 
+import difflib
 import json
 import os
 import ssl
@@ -149,4 +150,8 @@ def _fault(told: Any) -> str:
         return "`token_file` must be a path"
     if not isinstance(told.get("production", False), bool):
         return "`production` must be true or false"
+    # Other keys are the user's own; this one, misspelt, would leave production unprotected.
+    for key in told.keys() - {"production"}:
+        if difflib.get_close_matches(key.lower(), ("production", "prod"), cutoff=0.8):
+            return f"`{key}` means nothing here; write `production`"
     return ""

@@ -12,7 +12,7 @@ import json
 import os
 import signal
 import ssl
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from pathlib import Path
 from typing import Final
 
@@ -30,6 +30,7 @@ READY_WITHIN_S: Final = 120.0
 STOP_WITHIN_S: Final = 25.0
 _OF_SESSIONS: Final = "/run/user/"
 """Folders there go when their user logs out, and with them the sockets of nodes that stay."""
+_MISSED_WITHIN_S: Final = 20.0
 
 
 class LocalError(Exception):
@@ -164,6 +165,19 @@ class LocalCluster:
             except NotInTime as error:
                 raise LocalError(f"{error}\n{self._told(node)}") from None
 
+    async def missed(self, node: NodePlace, *, by: NodePlace) -> None:
+        """Wait a while until a voter calls a node lost: only then can that leave as dead."""
+        async with self.client() as client:
+
+            async def look() -> bool | None:
+                with contextlib.suppress(httpx2.TransportError):
+                    answer = await client.get(f"{by.url}/api/v1/nodes/{node.id}")
+                    return None if answer.is_success and answer.json()["up"] else True
+                return None
+
+            with contextlib.suppress(NotInTime):
+                await until(look, what=f"{node.id} to be missed", within_s=_MISSED_WITHIN_S)
+
     def _told(self, node: NodePlace) -> str:
         return local_log.told(node.log, since=self._log_begins.get(node.id, 0))
 
@@ -200,9 +214,13 @@ async def up(
     worker_nodes: int = 0,
     first_port: int | None = None,
     timing_profile: str = "normal",
+    without: Collection[str] = (),
     say: Callable[[str], None] = _silent,
 ) -> LocalCluster:
-    """Start the cluster of this folder, making it first if need be; returns when it takes work."""
+    """Start the cluster of this folder, making it first if need be; returns when it takes work.
+
+    `without`: nodes that are not started; the others have to be a majority.
+    """
     layout = Layout(
         nodes=nodes,
         worker_nodes=worker_nodes,
@@ -213,12 +231,17 @@ async def up(
     cluster = LocalCluster.at(folder, layout)
     count = len(cluster.place.nodes)
     say(f"{'making' if is_new else 'continuing'} a cluster of {count} in {folder}")
-    for node in cluster.place.nodes:
+    left_out = [cluster.node(node_id) for node_id in without]
+    wanted = [node for node in cluster.place.nodes if node not in left_out]
+    voters = [node for node in cluster.place.nodes if node.role == "voter"]
+    if 2 * sum(node in wanted for node in voters) <= len(voters):
+        raise LocalError(f"without {', '.join(without)} no majority of the voters is left")
+    for node in wanted:
         cluster.start(node)
     late = ""
     try:
         async with asyncio.TaskGroup() as group:
-            for node in cluster.place.nodes:
+            for node in wanted:
                 group.create_task(cluster.ready(node))
     except* LocalError as errors:
         # Told below: what is raised here would come out as a group.
@@ -226,7 +249,9 @@ async def up(
     if late:
         await down(folder)
         raise LocalError(late)
-    for node in cluster.place.nodes:
+    for node in left_out:
+        await cluster.missed(node, by=next(voter for voter in voters if voter in wanted))
+    for node in wanted:
         where = f"ready at {node.url}" if node.role == "voter" else "a worker node"
         say(f"{node.id} is {where}, log {node.log}")
     return cluster

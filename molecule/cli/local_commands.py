@@ -16,6 +16,10 @@ FOLDER: Final = Path(".molecule")
 _NODES: Final = 3
 _VOTERS: Final = (1, 3, 5, 7)
 _PORTS: Final = range(1, 65_536)
+_REPLACING: Final = (
+    "\nor go on without a node whose data is beyond mending: molecule up --without NODE"
+    "\nand then: molecule cluster leave NODE --dead"
+)
 
 
 def up(
@@ -41,6 +45,9 @@ def up(
         Literal["normal", "relaxed"],
         Parameter(help="`relaxed` for slow machines: all time-outs four times as long."),
     ] = "normal",
+    without: Annotated[
+        str, Parameter(help="Nodes that are not started, as `n1`: to replace one that is broken.")
+    ] = "",
 ) -> None:
     """Start a cluster on this machine and leave it running."""
     _check(nodes, worker_nodes, first_port)
@@ -59,11 +66,13 @@ def up(
                 worker_nodes=worker_nodes,
                 first_port=first_port,
                 timing_profile=timing_profile,
+                without=tuple(filter(None, without.split(","))),
                 say=output.talk,
             )
         )
     except LocalError as error:
-        raise _failed("the cluster did not start", str(error)) from None
+        more = "" if without else _REPLACING
+        raise _failed("the cluster did not start", str(error), more) from None
     except OSError as error:
         why = f"{error.filename or folder}: {error.strerror or error}"
         raise _failed("the cluster did not start", why) from None
@@ -98,5 +107,5 @@ def _check(nodes: int | None, worker_nodes: int, first_port: int | None) -> None
     raise Failure(wrong[0], then=wrong[1], code=ExitCode.WRONG_USAGE)
 
 
-def _failed(what: str, why: str) -> Failure:
-    return Failure(what, why=why, then="mend that and repeat the command")
+def _failed(what: str, why: str, more: str = "") -> Failure:
+    return Failure(what, why=why, then=f"mend that and repeat the command{more}")

@@ -280,3 +280,13 @@ def test_what_people_add_to_a_context_outlives_a_change_of_members(tmp_path: Pat
     told = json.loads(path.read_text())
     assert told["production"] is True
     assert len(told["urls"]) == 2
+
+
+@pytest.mark.parametrize("key", ["prodution", "Production", "prod", "is_production"])
+def test_a_production_mark_that_is_misspelt_is_refused(shell: Shell, key: str) -> None:
+    context(shell, **{key: True})
+
+    said = shell.run("chaos", "run")
+
+    assert said.code == 2
+    assert f"`{key}` means nothing here" in said.talk

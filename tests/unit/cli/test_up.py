@@ -118,3 +118,29 @@ async def test_a_cluster_of_which_a_node_cannot_run_says_so_and_ends(
 
     with pytest.raises(LocalError, match="node n1 cannot run"):
         await local.up((tmp_path / "c").resolve())
+
+
+async def test_a_node_that_is_left_out_is_not_started_and_a_majority_has_to_be(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    started: list[str] = []
+    missed: list[str] = []
+
+    async def ready(*_: object) -> None:
+        """At once."""
+
+    async def miss(_: LocalCluster, node: NodePlace, **__: object) -> None:
+        missed.append(node.id)
+
+    monkeypatch.setattr(LocalCluster, "start", lambda _, node: started.append(node.id))
+    monkeypatch.setattr(LocalCluster, "ready", ready)
+    monkeypatch.setattr(LocalCluster, "missed", miss)
+    folder = (tmp_path / "c").resolve()
+
+    with pytest.raises(LocalError, match="no majority"):
+        await local.up(folder, without=("n1", "n2"))
+    with pytest.raises(LocalError, match="there is no node n9"):
+        await local.up(folder, without=("n9",))
+    await local.up(folder, without=("n1",))
+
+    assert (started, missed) == (["n2", "n3"], ["n1"])

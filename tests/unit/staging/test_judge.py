@@ -167,7 +167,8 @@ def test_an_interrupted_and_a_killed_run_prove_nothing() -> None:
     interrupted = story.close(interrupted=True)
 
     assert judge.judge(interrupted).lacks == ("the run was interrupted",)
-    assert judge.judge(killed).lacks == ("the run was killed: its history has no end",)
+    (lack,) = judge.judge(killed).lacks
+    assert lack.endswith("or was killed: its history has no end")
 
 
 def test_a_hook_that_does_not_heal_is_no_promise_of_the_cluster() -> None:
