@@ -6,7 +6,8 @@ is drawn alike everywhere. What must stay true: nothing is called newest but by 
 
 import re
 import subprocess
-from collections.abc import Collection, Iterator, Mapping
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from datetime import datetime
 from pathlib import Path
 from typing import Any, Final, NamedTuple
@@ -78,10 +79,7 @@ def _instant(commits: Mapping[str, Any], proof: Proof) -> float:
 
 def _proofs(record: Mapping[str, Any]) -> Iterator[Proof]:
     """All that is recorded, the older ones first where two are of one commit."""
-    for one in record.get("simulations", ()):
-        kind = "whole nodes, simulated" if one.get("whole_nodes") else "consensus, simulated"
-        told = f"{one['faults']:,} faults, {one['violations']} violations"
-        yield Proof(kind, one["commit"], told)
+    yield from _simulations(record.get("simulations", ()))
     points = record.get("crash_points")
     if points:
         broken = sum(len(one["violations"]) for one in points["scripts"])
@@ -92,6 +90,17 @@ def _proofs(record: Mapping[str, Any]) -> Iterator[Proof]:
         verdict = "passed" if one["passed"] else "failed"
         told = f"{one['counts']['faults']} faults, {one['voters']} voters: {verdict}"
         yield Proof("real clusters", one["commit"], told)
+
+
+def _simulations(campaigns: Iterable[Mapping[str, Any]]) -> Iterator[Proof]:
+    """Those of one commit together: a later one that passed must not hide one that failed."""
+    sums: dict[tuple[str, str], Counter[str]] = {}
+    for one in campaigns:
+        kind = "whole nodes, simulated" if one.get("whole_nodes") else "consensus, simulated"
+        sum_ = sums.setdefault((kind, one["commit"]), Counter())
+        sum_.update(faults=one["faults"], violations=one["violations"])
+    for (kind, commit), sum_ in sums.items():
+        yield Proof(kind, commit, f"{sum_['faults']:,} faults, {sum_['violations']} violations")
 
 
 def _museum(guards: Collection[Mapping[str, Any]]) -> Iterator[Proof]:

@@ -47,3 +47,10 @@ def test_guards_that_were_measured_elsewhere_are_not_forgotten() -> None:
     }
 
     assert newest.table(record)[2].endswith("| 1 of 2 guards measured |")
+
+
+def test_campaigns_of_one_commit_are_told_together() -> None:
+    failed = {"commit": "a" * 12, "faults": 1_000, "violations": 1}
+    record = {"simulations": [failed, {**failed, "violations": 0}]}
+
+    assert newest.table(record)[2].endswith("| 2,000 faults, 1 violations |")

@@ -244,12 +244,12 @@ def test_a_report_of_nothing_is_wrong_usage(shell: Shell) -> None:
     assert "there is no history of a run in nowhere" in said.talk
 
 
-def test_a_report_of_a_broken_history_is_a_failure(shell: Shell) -> None:
+def test_a_report_of_a_broken_history_is_no_broken_promise(shell: Shell) -> None:
     (shell.folder / FILE).write_text("{}\n")
 
     said = shell.run("chaos", "report", ".")
 
-    assert said.code == 1
+    assert said.code == 2
     assert "line 1" in said.talk
 
 
