@@ -48,6 +48,9 @@ def a_voter(folder: Path, **settings: int) -> Voter:
 async def archived(voter: Voter) -> Archived:
     """Wait until all of the log up to now lies beside the backups."""
     wanted = voter.replica.state.index
+    # The archive may have been quicker, and its own word of that is no reason for another piece.
+    last = voter.replica.past.behind(wanted - 1, until=wanted)
+    wanted -= any(c.Entry.FromString(one.data).commands[-1].record_archived.index for one in last)
 
     async def look() -> Archived | None:
         known = voter.replica.state.archived
@@ -215,6 +218,16 @@ async def test_behind_a_gap_nothing_is_safe_before_the_next_backup(
 
         await until(begun, what="another archive", within_s=120)
         assert backups.archive.through_ms() == made_at_ms
+
+
+async def test_the_word_of_how_far_the_archive_goes_makes_no_piece_due(tmp_path: Path) -> None:
+    voter = a_voter(tmp_path)
+    async with voter.backups() as backups:
+        await backed_up(voter, backups)
+        known = await archived(voter)
+
+        assert voter.replica.state.index == known.index + 1
+        assert await archived(voter) == known
 
 
 async def test_a_place_that_cannot_be_written_is_told_and_tried_again(tmp_path: Path) -> None:
