@@ -1,98 +1,90 @@
-"""`docs/contract-tests.md` names a test for every sentence of the contract, and each exists.
+"""Check that every guarantee in the execution contract is mapped to tests that exist.
 
-What is a sentence people must judge; that no section is forgotten and no point is without a row is
-judged here.
+The mapping is `guarantees.toml`. Whether a listed test really covers its guarantee is left to
+review.
 """
 
 import re
+import tomllib
+from collections import Counter
+from collections.abc import Collection, Mapping, Sequence
+from pathlib import Path
 
 from tests.tidy.source import ROOT, hold
 
-PAGE = ROOT / "docs" / "contract-tests.md"
 CONTRACT = ROOT / "docs" / "execution-contract.md"
-ROW = re.compile(r"^\| (?!sentence |---)(?P<sentence>[^|]+) \| (?P<tests>[^|]+) \|$")
-NAMED = re.compile(r"`([^`]+)`")
-LATER = re.compile(r"later: (?:(?:Language|Systems|Operable)(?:, )?)+")
+MAPPING = Path(__file__).with_name("guarantees.toml")
+GUARANTEE = re.compile(r"\* \*\*([A-Z]+-\d+)\*\* ")
 
 
-def faults(page: str) -> list[str]:
-    """Sentences without a test, tests that do not exist, lines of a table that cannot be read."""
-    found = []
-    for number, line in enumerate(page.splitlines(), start=1):
-        if not line.startswith("|") or line.startswith(("|---", "| sentence |")):
-            continue
-        row = ROW.match(line)
-        if row is None:
-            found.append(f"line {number}: not a sentence and its tests")
-            continue
-        named = NAMED.findall(row["tests"])
-        if not named and not LATER.fullmatch(row["tests"].strip()):
-            found.append(
-                f"line {number}: {row['sentence']}: names neither a test nor what brings it"
-            )
-        found += [f"line {number}: {name} does not exist" for name in named if not _exists(name)]
-    return found
+def missing_tests(mapping: Mapping[str, Sequence[str]]) -> list[str]:
+    """Report entries that list no test, and listed tests that do not exist."""
+    problems = []
+    for guarantee, tests in mapping.items():
+        if not tests:
+            problems.append(f"{guarantee}: lists no test")
+        problems += [f"{guarantee}: {test} does not exist" for test in tests if not _exists(test)]
+    return problems
 
 
-def _exists(name: str) -> bool:
-    path, _, function = name.partition("::")
-    file = ROOT / "tests" / path
+def _exists(test: str) -> bool:
+    path, _, function = test.partition("::")
+    file = ROOT / path
     if not file.is_file():
         return False
-    return (
-        not function
-        or re.search(rf"^(?:async )?def {re.escape(function)}\(", file.read_text(), re.MULTILINE)
-        is not None
-    )
+    definition = re.compile(rf"^(?:async )?def {re.escape(function)}\(", re.MULTILINE)
+    return not function or definition.search(file.read_text(encoding="utf-8")) is not None
 
 
-def forgotten(contract: str, page: str) -> list[str]:
-    """Sections of the contract that the page lacks, or that have fewer rows there than points."""
-    points = _counted(contract, r"\* ")
-    rows = _counted(page, r"\| (?!sentence |---)")
-    return [
-        f"{section}: {count} points and {rows.get(section, 0)} rows"
-        for section, count in points.items()
-        if rows.get(section, 0) < max(count, 1)
+def coverage_gaps(contract: str, mapped: Collection[str]) -> list[str]:
+    """Report bullets and sections without an ID, and IDs that are duplicated or on one side."""
+    problems = []
+    ids: Counter[str] = Counter()
+    for section in re.split(r"^## ", contract, flags=re.MULTILINE)[1:]:
+        heading, *lines = section.splitlines()
+        bullets = [line for line in lines if line.startswith(("* ", "- "))]
+        if not bullets:
+            problems.append(f"section without a guarantee: {heading}")
+        for bullet in bullets:
+            if match := GUARANTEE.match(bullet):
+                ids[match[1]] += 1
+            else:
+                problems.append(f"guarantee without an ID: {bullet}")
+    problems += [f"{name}: used {count} times" for name, count in ids.items() if count > 1]
+    problems += [f"{name}: not in {MAPPING.name}" for name in ids if name not in mapped]
+    problems += [f"{name}: not in the contract" for name in mapped if name not in ids]
+    return problems
+
+
+def _mapping() -> dict[str, dict[str, list[str]]]:
+    return tomllib.loads(MAPPING.read_text(encoding="utf-8"))
+
+
+def test_every_mapped_test_exists() -> None:
+    hold([problem for table in _mapping().values() for problem in missing_tests(table)])
+
+
+def test_every_guarantee_is_mapped() -> None:
+    hold(coverage_gaps(CONTRACT.read_text(encoding="utf-8"), _mapping()["contract"]))
+
+
+def test_coverage_gaps_are_reported() -> None:
+    contract = "## A\n\n* **A-1** x\n* **A-1** y\n* **A-2** z\n* no ID\n\n## B\n\nProse only.\n"
+    assert coverage_gaps(contract, ["A-1", "A-3"]) == [
+        "guarantee without an ID: * no ID",
+        "section without a guarantee: B",
+        "A-1: used 2 times",
+        "A-2: not in guarantees.toml",
+        "A-3: not in the contract",
     ]
 
 
-def _counted(text: str, begin: str) -> dict[str, int]:
-    """How many lines begin so, by second heading."""
-    sections = re.split(r"^## ", text, flags=re.MULTILINE)[1:]
-    return {
-        section.partition("\n")[0]: len(re.findall(rf"^{begin}", section, re.MULTILINE))
-        for section in sections
+def test_missing_tests_are_reported() -> None:
+    here = Path(__file__).relative_to(ROOT).as_posix()
+    mapping = {
+        "A-1": [f"{here}::test_gone"],
+        "A-2": ["tests/gone.py"],
+        "A-3": [],
+        "A-4": [here, f"{here}::test_missing_tests_are_reported"],
     }
-
-
-def test_every_sentence_of_the_contract_has_a_test_that_exists() -> None:
-    hold(faults(PAGE.read_text()))
-
-
-def test_no_section_or_point_of_the_contract_is_forgotten() -> None:
-    hold(forgotten(CONTRACT.read_text(), PAGE.read_text()))
-
-
-def test_a_section_and_a_point_without_a_row_are_found() -> None:
-    contract = "## Kept\n\n* one\n* two\n\n## Told\n\nAlways.\n\n## Done\n\n* once\n"
-    page = "## Kept\n\n| sentence | tests |\n|---|---|\n| one | x |\n\n## Done\n\n| once | x |\n"
-    assert forgotten(contract, page) == ["Kept: 2 points and 1 rows", "Told: 0 points and 0 rows"]
-
-
-def test_a_missing_test_and_an_empty_row_are_found() -> None:
-    page = (
-        "| sentence | tests |\n|---|---|\n"
-        "| kept | `tidy/test_contract.py::test_gone` |\n"
-        "| told | `tidy/gone.py::test_it` |\n"
-        "| alone | nothing |\n"
-        "| broken\n"
-        "| later | later: Language |\n"
-        "| fine | `tidy/test_contract.py::test_a_missing_test_and_an_empty_row_are_found` |\n"
-    )
-    assert [fault.split(":")[0] for fault in faults(page)] == [
-        "line 3",
-        "line 4",
-        "line 5",
-        "line 6",
-    ]
+    assert [problem.split(":")[0] for problem in missing_tests(mapping)] == ["A-1", "A-2", "A-3"]
