@@ -1,13 +1,13 @@
-"""Which recorded figures speak of the software at hand: the newest commit with each kind of proof.
+"""Select the most recent recorded result of each test method.
 
-What git knows of a commit is written into the record when something is recorded, so that the page
-is drawn alike everywhere. What must stay true: nothing is called newest but by its date in git.
+Commit dates and versions are copied from git into the record when a result is added, so the page
+can be generated without the git history. "Most recent" always refers to the commit date.
 """
 
 import re
 import subprocess
 from collections import Counter
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime
 from pathlib import Path
 from typing import Any, Final, NamedTuple
@@ -18,96 +18,100 @@ _ROOT: Final = Path(__file__).parents[2]
 _VERSION: Final = re.compile(r'^__version__ = "(.+)"$', re.MULTILINE)
 
 
-class Proof(NamedTuple):
-    """One run, or what is recorded together."""
+class Result(NamedTuple):
+    """The combined result of one test method at one commit."""
 
-    kind: str
+    method: str
     commit: str
-    came_to: str
+    summary: str
 
 
 def described(record: Mapping[str, Any]) -> dict[str, dict[str, str]]:
-    """By commit of the record: `at`, an instant, and `version`, as far as git can tell."""
-    known = record.get("commits", {})
-    named = {proof.commit for proof in _proofs(record) if proof.commit}
+    """Return the date (`at`) and `version` of each recorded commit; empty if git lacks it."""
+    cached = record.get("commits", {})
+    commits = {result.commit for result in _results(record) if result.commit}
     return {
-        name: known[name] if known.get(name, {}).get("at") else _ask(name.partition("-")[0])
-        for name in sorted(named)
+        name: cached[name] if cached.get(name, {}).get("at") else _describe(name.partition("-")[0])
+        for name in sorted(commits)
     }
 
 
-def _ask(commit: str) -> dict[str, str]:
+def _describe(commit: str) -> dict[str, str]:
     at = _git("show", "--no-patch", "--format=%cI", commit).strip()
     version = _VERSION.search(_git("show", f"{commit}:molecule/__init__.py"))
     return {"at": at, "version": version[1] if version else ""}
 
 
 def _git(*arguments: str) -> str:
-    """What git says; nothing where it knows nothing."""
-    told = subprocess.run(
+    """Return the output of git, which is empty if the command fails."""
+    completed = subprocess.run(
         ["git", *arguments], cwd=_ROOT, capture_output=True, text=True, check=False
     )
-    return told.stdout
+    return completed.stdout
 
 
 def table(record: Mapping[str, Any]) -> list[str]:
-    """A line for each kind of proof."""
+    """Return a Markdown table with the latest result of each test method."""
     commits = record.get("commits", {})
-    newest: dict[str, Proof] = {}
-    for proof in _proofs(record):
-        known = newest.get(proof.kind)
-        if known is None or _instant(commits, proof) >= _instant(commits, known):
-            newest[proof.kind] = proof
+    latest: dict[str, Result] = {}
+    for result in _results(record):
+        previous = latest.get(result.method)
+        if previous is None or _timestamp(commits, result) >= _timestamp(commits, previous):
+            latest[result.method] = result
     rows = [
-        f"| {proof.kind} | {short(proof.commit)} | {_at(commits, proof)[:10] or 'unknown'} "
-        f"| {commits.get(proof.commit, {}).get('version') or 'unknown'} | {proof.came_to} |"
-        for proof in newest.values()
+        f"| {result.method} | {short(result.commit)} | {_date(commits, result)[:10] or 'unknown'} "
+        f"| {commits.get(result.commit, {}).get('version') or 'unknown'} | {result.summary} |"
+        for result in latest.values()
     ]
-    head = "| newest run of | at commit | of | version | came to |"
-    return [head, "|---|---|---|---|---|", *rows, ""]
+    return ["| Method | Commit | Date | Version | Result |", "|---|---|---|---|---|", *rows, ""]
 
 
-def _at(commits: Mapping[str, Any], proof: Proof) -> str:
-    return str(commits.get(proof.commit, {}).get("at", ""))
+def _date(commits: Mapping[str, Any], result: Result) -> str:
+    return str(commits.get(result.commit, {}).get("at", ""))
 
 
-def _instant(commits: Mapping[str, Any], proof: Proof) -> float:
-    """Comparable, whatever the time zones are; before all others when it is unknown."""
-    at = _at(commits, proof)
-    return datetime.fromisoformat(at).timestamp() if at else 0.0
+def _timestamp(commits: Mapping[str, Any], result: Result) -> float:
+    """Return the commit date in epoch seconds, or 0 if it is unknown."""
+    date = _date(commits, result)
+    return datetime.fromisoformat(date).timestamp() if date else 0.0
 
 
-def _proofs(record: Mapping[str, Any]) -> Iterator[Proof]:
-    """All that is recorded, the older ones first where two are of one commit."""
+def _results(record: Mapping[str, Any]) -> Iterator[Result]:
+    """Sum results by commit, so that a run that passed cannot hide one that failed."""
     yield from _simulations(record.get("simulations", ()))
     points = record.get("crash_points")
     if points:
-        broken = sum(len(one["violations"]) for one in points["scripts"])
-        states = sum(one["judged"] for one in points["scripts"])
-        yield Proof("crash points", points["commit"], f"{states:,} states, {broken} violations")
-    yield from _museum(record.get("museum", {}).values())
-    for one in record.get("runs", ()):
-        verdict = "passed" if one["passed"] else "failed"
-        told = f"{one['counts']['faults']} faults, {one['voters']} voters: {verdict}"
-        yield Proof("real clusters", one["commit"], told)
+        violations = sum(len(script["violations"]) for script in points["scripts"])
+        states = sum(script["judged"] for script in points["scripts"])
+        yield Result(
+            "Crash points", points["commit"], f"{states:,} states, {violations} violations"
+        )
+    yield from _chaos_runs(record.get("runs", ()))
 
 
-def _simulations(campaigns: Iterable[Mapping[str, Any]]) -> Iterator[Proof]:
-    """Those of one commit together: a later one that passed must not hide one that failed."""
-    sums: dict[tuple[str, str], Counter[str]] = {}
-    for one in campaigns:
-        kind = "whole nodes, simulated" if one.get("whole_nodes") else "consensus, simulated"
-        sum_ = sums.setdefault((kind, one["commit"]), Counter())
-        sum_.update(faults=one["faults"], violations=one["violations"])
-    for (kind, commit), sum_ in sums.items():
-        yield Proof(kind, commit, f"{sum_['faults']:,} faults, {sum_['violations']} violations")
+def _simulations(campaigns: Iterable[Mapping[str, Any]]) -> Iterator[Result]:
+    totals: dict[tuple[str, str], Counter[str]] = {}
+    for campaign in campaigns:
+        method = "Whole-node simulation" if campaign.get("whole_nodes") else "Consensus simulation"
+        totals.setdefault((method, campaign["commit"]), Counter()).update(
+            runs=campaign.get("runs", 0),
+            faults=campaign["faults"],
+            violations=campaign["violations"],
+            undecided=campaign.get("undecided", 0),
+        )
+    for (method, commit), total in totals.items():
+        summary = f"{total['faults']:,} faults, {total['violations']} violations"
+        if total["undecided"]:
+            summary += f"; {total['undecided']:,} of {total['runs']:,} runs checked for safety only"
+        yield Result(method, commit, summary)
 
 
-def _museum(guards: Collection[Mapping[str, Any]]) -> Iterator[Proof]:
-    """Measured guard by guard, each at a commit of its own."""
-    measured: dict[str, int] = {}
-    for one in guards:
-        if one.get("commit"):
-            measured[one["commit"]] = measured.get(one["commit"], 0) + 1
-    for commit, count in measured.items():
-        yield Proof("guards taken away", commit, f"{count} of {len(guards)} guards measured")
+def _chaos_runs(runs: Iterable[Mapping[str, Any]]) -> Iterator[Result]:
+    totals: dict[str, Counter[str]] = {}
+    for run in runs:
+        totals.setdefault(run["commit"], Counter()).update(
+            runs=1, passed=int(run["passed"]), faults=run["counts"]["faults"]
+        )
+    for commit, total in totals.items():
+        summary = f"{total['faults']:,} faults, {total['passed']} of {total['runs']} runs passed"
+        yield Result("Chaos runs", commit, summary)

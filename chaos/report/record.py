@@ -1,7 +1,7 @@
-"""`./dev chaos record`: the figures of the last full runs, as the reliability page draws them.
+"""`./dev chaos record`: store test results and generate the figures in docs/reliability.md.
 
-Each kind of proof is replaced by what is given of it, or added to, and kept otherwise. What must
-stay true: only what came out of a run is written, once, with the commit that it was a run of.
+Each option replaces the stored results of its test method, or extends them with --add. Results of
+other methods are kept. Each run is stored once, with the commit that it tested.
 """
 
 import argparse
@@ -13,75 +13,87 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from chaos import goals
-from chaos.commit import short
-from chaos.faults.kinds import KINDS
 from chaos.report import newest
 from chaos.report.figures import COSTS, GOALS
 
 ROOT: Final = Path(__file__).parents[2]
 RECORD: Final = ROOT / "docs" / "reference" / "reliability.json"
-_OF_A_RUN: Final = ("passed", "seed", "commit", "voters", "workload", "lasted_ms", "counts")
-_COUNTED: Final = ("faults", "submissions", "moved_executions", "late_words")
-_VICTIMS: Final = ("leader", "follower", "others")
+_RUN_FIELDS: Final = ("passed", "seed", "commit", "voters", "workload", "lasted_ms", "counts")
+# One row per recovery target of the contract: label, measured time, and an example fault and
+# victim. A row pools all faults that have the same target as its example.
+_TARGETS: Final = (
+    ("Leader killed, until a submission is accepted", "outage_ms", "kill", "leader"),
+    ("Leader frozen or partitioned, until a submission is accepted", "outage_ms", "deaf", "leader"),
+    ("Node known to be dead, until its work moves", "placed_ms", "kill", "leader"),
+    ("Follower frozen or partitioned, until its work moves", "moved_ms", "deaf", "busy follower"),
+    ("Leader frozen or partitioned, until its work moves", "moved_ms", "deaf", "leader"),
+)
 
 
 def main(argv: Sequence[str]) -> int:
-    """Write the record; see the module."""
+    """Merge the given result files into the record."""
     parser = argparse.ArgumentParser(
         prog="./dev chaos record",
         description=__doc__,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
-    parser.add_argument("--simulations", type=_given, nargs="+", help="of ./dev simulate --json")
-    parser.add_argument("--crash-points", type=_given, help="of ./dev chaos crashpoints --json")
     parser.add_argument(
-        "--museum", type=_given, nargs="+", help="of tests.simulation.medians --json"
+        "--simulations", type=_json_file, nargs="+", help="output of ./dev simulate --json"
     )
-    parser.add_argument("--runs", type=_given, nargs="+", help="report.json of runs")
-    parser.add_argument("--add", action="store_true", help="to what is recorded of their kind")
-    given = parser.parse_args(argv)
+    parser.add_argument(
+        "--crash-points", type=_json_file, help="output of ./dev chaos crashpoints --json"
+    )
+    parser.add_argument(
+        "--mutation-tests",
+        type=_json_file,
+        nargs="+",
+        help="output of python -m tests.simulation.medians --json",
+    )
+    parser.add_argument("--runs", type=_json_file, nargs="+", help="report.json of chaos runs")
+    parser.add_argument("--add", action="store_true", help="keep the stored runs and simulations")
+    options = parser.parse_args(argv)
     record = _read(RECORD) if RECORD.exists() else {}
-    if given.simulations:
-        known = record.get("simulations", []) if given.add else []
-        record["simulations"] = [*known, *(one for one in given.simulations if one not in known)]
-    if given.crash_points is not None:
-        record["crash_points"] = given.crash_points
-    for told in given.museum or ():
-        record["museum"] = {**record.get("museum", {}), **told}
-    if given.runs:
-        _add_runs(record, given.runs, to_known=given.add)
+    if options.simulations:
+        stored = record.get("simulations", []) if options.add else []
+        added = [campaign for campaign in options.simulations if campaign not in stored]
+        record["simulations"] = [*stored, *added]
+    if options.crash_points is not None:
+        record["crash_points"] = options.crash_points
+    for medians in options.mutation_tests or ():
+        record["mutation_tests"] = {**record.get("mutation_tests", {}), **medians}
+    if options.runs:
+        _add_runs(record, options.runs, keep_stored=options.add)
     record["commits"] = newest.described(record)
     RECORD.write_text(json.dumps(record, indent=1, sort_keys=True) + "\n", encoding="utf-8")
-    sys.stdout.write(f"written: {RECORD.relative_to(ROOT)}; draw it with ./dev docs\n")
+    sys.stdout.write(f"wrote {RECORD.relative_to(ROOT)}; run ./dev docs to update the page\n")
     return 0
 
 
 def _add_runs(
-    record: dict[str, Any], reports: Iterable[Mapping[str, Any]], *, to_known: bool
+    record: dict[str, Any], reports: Iterable[Mapping[str, Any]], *, keep_stored: bool
 ) -> None:
-    """With the faults of each run, once: whoever records it again adds nothing."""
-    runs = record.get("runs", []) if to_known else []
-    kinds = record.get("kinds", []) if to_known else []
+    """Add each run and its faults to the record, skipping runs that are already stored."""
+    runs = record.get("runs", []) if keep_stored else []
+    kinds = record.get("kinds", []) if keep_stored else []
     fresh = []
     for report in reports:
-        run = {name: report[name] for name in _OF_A_RUN}
-        if not any(run.items() <= known.items() for known in runs):
-            runs = [*runs, {**run, **_judged(report)}]
+        run = {name: report[name] for name in _RUN_FIELDS}
+        if not any(run.items() <= stored.items() for stored in runs):
+            runs = [*runs, {**run, **_optional_checks(report)}]
             fresh.append(report)
     record["runs"], record["kinds"] = runs, joined([*kinds, *_kinds(fresh)])
 
 
-def _judged(report: Mapping[str, Any]) -> dict[str, Any]:
-    """What a run may pass without: leaks, verdicts of death, words. Older reports tell less."""
-    found = {name: report[name] for name in ("words", "deaths") if name in report}
+def _optional_checks(report: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the results of checks that a run may skip. Older reports lack some of them."""
+    checks = {name: report[name] for name in ("words", "deaths") if name in report}
     if "leaks" in report:
-        found["leaks"] = {name: report["leaks"][name] for name in ("measured", "compared")}
-    return found
+        checks["leaks"] = {name: report["leaks"][name] for name in ("measured", "compared")}
+    return checks
 
 
-def _given(text: str) -> Any:
-    """What a file holds that the command line names."""
+def _json_file(text: str) -> Any:
+    """Read a JSON file named on the command line."""
     try:
         return _read(Path(text))
     except OSError as error:
@@ -95,7 +107,7 @@ def _read(path: Path) -> Any:
 
 
 def _kinds(reports: Iterable[Mapping[str, Any]]) -> list[dict[str, Any]]:
-    """All faults of all runs by kind and victim; what they cost where they were alone."""
+    """Group confirmed faults by kind and victim, with timings of those injected alone."""
     return joined(
         {
             "kind": fault["kind"],
@@ -115,7 +127,7 @@ def _kinds(reports: Iterable[Mapping[str, Any]]) -> list[dict[str, Any]]:
 
 
 def joined(kinds: Iterable[Mapping[str, Any]]) -> list[dict[str, Any]]:
-    """Rows of the same kind and victim as one."""
+    """Merge rows that have the same fault kind and victim."""
     groups: dict[tuple[str, str], list[Mapping[str, Any]]] = {}
     for kind in kinds:
         groups.setdefault((kind["kind"], kind["aim"]), []).append(kind)
@@ -123,7 +135,7 @@ def joined(kinds: Iterable[Mapping[str, Any]]) -> list[dict[str, Any]]:
 
 
 def _sum(rows: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
-    """Older rows tell neither voters nor pairs: their faults count in `count` alone."""
+    """Add up rows. Older rows lack `on_voters` and `in_pairs` and add nothing to those."""
     on_voters: Counter[str] = Counter()
     for row in rows:
         on_voters.update(row.get("on_voters", {}))
@@ -136,158 +148,72 @@ def _sum(rows: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
 
 
 def reliability() -> str:
-    """The record as tables, in Markdown."""
+    """Return the generated section of docs/reliability.md."""
     record = _read(RECORD)
-    parts = [
+    lines = [
         *newest.table(record),
-        *_sums(record),
-        *_simulations(record),
-        *_museum(record),
-        *_crash_points(record),
-        *_runs(record),
-        *_each_kind(record.get("kinds", ())),
-        *_beside_goals(record.get("kinds", ())),
+        *_mutation_summary(record.get("mutation_tests", {})),
+        *_chaos_summary(record.get("runs", ()), record.get("kinds", ())),
+        *_recovery_table(record.get("kinds", ())),
     ]
-    return "\n".join(parts)
+    return "\n".join(lines)
 
 
-def _sums(record: Mapping[str, Any]) -> list[str]:
-    """Everything at a glance."""
-    struck = Counter(dict.fromkeys(KINDS, 0))
-    for one in record.get("kinds", ()):
-        struck[one["kind"]] += one["count"]
-    runs, simulations = record.get("runs", ()), record.get("simulations", ())
-    submissions = sum(one["counts"]["submissions"] for one in runs)
-    states = sum(one["judged"] for one in record.get("crash_points", {"scripts": ()})["scripts"])
-    return [
-        "| in all | |",
-        "|---|---|",
-        f"| confirmed faults of real clusters | {struck.total():,} in {len(runs)} runs |",
-        f"| kinds of them | {len(struck)}, each at least {min(struck.values(), default=0)} times |",
-        f"| submissions meanwhile | {submissions:,} |",
-        f"| simulated faults | {sum(one['faults'] for one in simulations):,} |",
-        f"| crash states | {states:,} |",
-        "",
-    ]
-
-
-def _simulations(record: Mapping[str, Any]) -> list[str]:
-    rows = [
-        f"| {short(one['commit'])} | {'whole nodes' if one.get('whole_nodes') else 'consensus'} "
-        f"| {one['first_seed']} | {one['runs']:,} | {one['faults']:,} "
-        f"| {one['leader_changes']:,} | {one.get('undecided', '')} | {one['violations']} |"
-        for one in record.get("simulations", ())
-    ]
-    heads = ("simulated at commit", "of", "first seed", "runs", "faults", "leader changes")
-    return [*_head(*heads, "ends not judged", "violations"), *rows, ""]
-
-
-def _head(*names: str) -> list[str]:
-    return [_row(*names), "|" + "---|" * len(names)]
-
-
-def _row(*cells: object) -> str:
-    return f"| {' | '.join(str(cell) for cell in cells)} |"
-
-
-def _museum(record: Mapping[str, Any]) -> list[str]:
-    rows = [
-        f"| {f'row {name}' if name.isdecimal() else name.replace('_', ' ')} | {one['series']} "
-        f"| {one['median']:g} | {one['most']} |"
-        for name, one in record.get("museum", {}).items()
-    ]
-    head = "| guard taken away | series | runs until it is missed: median | most |"
-    return [head, "|---|---|---|---|", *rows, ""]
-
-
-def _crash_points(record: Mapping[str, Any]) -> list[str]:
-    told = record.get("crash_points", {"commit": "", "scripts": ()})
-    rows = [
-        f"| {one['script']} | {one['points']} | {one['judged']} | {len(one['violations'])} |"
-        for one in told["scripts"]
-    ]
-    head = f"| crash points at commit {short(told['commit'])} | points | states | violations |"
-    return [head, "|---|---|---|---|", *rows, ""]
-
-
-def _runs(record: Mapping[str, Any]) -> list[str]:
-    rows = [
-        _row(
-            short(one["commit"]),
-            one["seed"],
-            one["voters"],
-            *(f"{one['counts'][name]:,}" for name in _COUNTED),
-            f"{one['words']:,}" if "words" in one else "",
-            _deaths(one["deaths"]) if "deaths" in one else "",
-            "{compared} of {measured}".format(**one["leaks"]) if "leaks" in one else "",
-            "passed" if one["passed"] else "failed",
-        )
-        for one in record.get("runs", ())
-    ]
-    heads = ("run at commit", "seed", "voters", "faults", "submissions", "moved", "late words")
-    judged = ("words read", "false verdicts of death", "processes judged for leaks")
-    return [*_head(*heads, *judged, "verdict"), *rows, ""]
-
-
-def _deaths(told: Mapping[str, Any]) -> str:
-    counted = f"{len(told['false'])} of {told['verdicts']}"
-    return counted if told["is_judged"] or not told["false"] else f"{counted}, on a busy machine"
-
-
-def _each_kind(kinds: Sequence[Mapping[str, Any]]) -> list[str]:
-    """One line for a kind, whoever its victims were."""
-    lines = _head(
-        *("fault", "faults", "on 3 / 5 voters", "in pairs"),
-        *(f"outage: {victim}" for victim in _VICTIMS),
-        *("new leader", "work elsewhere"),
+def _mutation_summary(checks: Mapping[str, Mapping[str, Any]]) -> list[str]:
+    if not checks:
+        return []
+    detected = sum(not check.get("not_found") for check in checks.values())
+    summary = (
+        f"Mutation tests, measured at several commits: the simulator detected {detected} of "
+        f"{len(checks)} disabled safety checks in every trial. The hardest took a median of "
+        f"{max(check['median'] for check in checks.values()):g} runs."
     )
-    for kind in sorted({one["kind"] for one in kinds}):
-        rows = [one for one in kinds if one["kind"] == kind]
-        whole = _sum(rows)
-        on_voters = whole["on_voters"]
-        outages = (
-            _sum([one for one in rows if _victim(one["aim"]) == victim])["outage_ms"]
-            for victim in _VICTIMS
+    return [summary, ""]
+
+
+def _chaos_summary(
+    runs: Sequence[Mapping[str, Any]], kinds: Sequence[Mapping[str, Any]]
+) -> list[str]:
+    if not runs:
+        return []
+    faults: Counter[str] = Counter()
+    for row in kinds:
+        faults[row["kind"]] += row["count"]
+    deaths = [run["deaths"] for run in runs if "deaths" in run]
+    summary = (
+        f"The recovery times below come from {len(runs)} chaos runs, of which "
+        f"{sum(run['passed'] for run in runs)} passed. They made "
+        f"{sum(run['counts']['submissions'] for run in runs):,} submissions under "
+        f"{faults.total():,} confirmed faults of {len(faults)} kinds, each kind at least "
+        f"{min(faults.values(), default=0)} times."
+    )
+    if deaths:
+        summary += (
+            f" Of {sum(run['verdicts'] for run in deaths):,} lease expiries, "
+            f"{sum(len(run['false']) for run in deaths)} had no fault to explain them."
         )
+    return [summary, ""]
+
+
+def _recovery_table(kinds: Sequence[Mapping[str, Any]]) -> list[str]:
+    lines = [
+        "| Recovery time | Samples | Median / maximum | Target (median / p99) | Result |",
+        "|---|---|---|---|---|",
+    ]
+    for label, cost, example_kind, example_victim in _TARGETS:
+        goal = GOALS[cost](example_kind, example_victim)
+        samples = [
+            sample
+            for row in kinds
+            if GOALS[cost](row["kind"], row["aim"]) == goal
+            for sample in row[cost]
+        ]
+        if goal is None or not samples:
+            continue
+        target = f"{goal}" if goal.median_ms is not None else f"none / {goal}"
         lines.append(
-            _row(
-                kind.replace("_", " "),
-                whole["count"],
-                f"{on_voters.get('3', 0)} / {on_voters.get('5', 0)}" if on_voters else "",
-                whole["in_pairs"] if on_voters else "",
-                *(_spread(values) for values in outages),
-                _spread(whole["new_leader_ms"]),
-                _spread(whole["moved_ms"]),
-            )
+            f"| {label} | {len(samples)} "
+            f"| {round(statistics.median(samples)):,} / {max(samples):,} ms "
+            f"| {target} | {'met' if goal.is_met(samples) else 'missed'} |"
         )
-    return [*lines, ""]
-
-
-def _victim(aim: str) -> str:
-    return next((victim for victim in _VICTIMS if aim.endswith(victim)), _VICTIMS[-1])
-
-
-def _beside_goals(kinds: Sequence[Mapping[str, Any]]) -> list[str]:
-    """Victim by victim, where the contract has a goal."""
-    lines = _head(
-        "fault with a goal", "victim", "faults", "outage", "work elsewhere", "since it was taken"
-    )
-    for one in kinds:
-        wanted = {name: of(one["kind"], one["aim"]) for name, of in GOALS.items()}
-        if any(wanted.values()):
-            cells = (_beside(one[name], goal) for name, goal in wanted.items())
-            lines.append(_row(one["kind"].replace("_", " "), one["aim"], one["count"], *cells))
     return lines
-
-
-def _beside(values: Sequence[int], goal: goals.Goal | None) -> str:
-    """Measured, and the goal where there is one."""
-    if goal is None or not values:
-        return _spread(values)
-    return f"{_spread(values)} ({goal}{'' if goal.is_met(values) else ': missed'})"
-
-
-def _spread(values: Sequence[int]) -> str:
-    if not values:
-        return ""
-    return f"{round(statistics.median(values)):,} / {max(values):,} ms"

@@ -1,7 +1,7 @@
-"""How many fresh seeds may pass until a guard that is taken away is missed.
+"""Limit how many seeds a mutation test may try before it must detect a disabled safety check.
 
-What must stay true: the limits follow from measurements (`medians.py`), so that a guard which has
-become harder to miss is found out, and chance alone is not.
+The limits come from measured medians (`medians.py`). A check that has become harder to detect
+fails its test, while bad luck alone almost never does.
 """
 
 import json
@@ -10,16 +10,14 @@ from pathlib import Path
 from typing import Final
 
 _RECORD: Final = Path(__file__).parents[2] / "docs" / "reference" / "reliability.json"
+# By chance, three times the median number of runs detects nothing once in eight tries. Seven such
+# tries in a row fail once in two million.
 _MEDIANS: Final = 3
 _TRIES: Final = 7
-"""Three medians pass without a find once in eight times, by chance; seven times in a row in one of
-two million."""
-
-
 _UNMEASURED: Final = 60
 
 
 def runs_max(guard: str) -> int:
-    """For a row of the replica (`"7"`) or a guard of the contract (`"dedup"`)."""
-    measured = json.loads(_RECORD.read_text(encoding="utf-8"))["museum"].get(guard)
+    """Return the limit for a consensus finding (`"7"`) or a contract safety check (`"dedup"`)."""
+    measured = json.loads(_RECORD.read_text(encoding="utf-8"))["mutation_tests"].get(guard)
     return _TRIES * _MEDIANS * ceil(measured["median"]) if measured else _UNMEASURED

@@ -1,7 +1,7 @@
 """How many runs it takes until a guard that is taken away is missed, by series of fresh seeds.
 
     python -m tests.simulation.medians --series 20 --json museum.json grace lease_margin 9
-    ./dev chaos record --museum museum.json
+    ./dev chaos record --mutation-tests museum.json
 
 Limits of the tests that look for one guard come from that record, see `limits.py`. What must stay
 true: a series is played as those tests do it, and one that finds nothing is told, never left out.

@@ -64,7 +64,7 @@ def test_the_table_shows_each_figure_beside_its_goal_and_the_clients_share() -> 
         "figures": figures.documents(),
     }
     drawn = page.table(result)
-    row = "| W1: rate | 1,200 executions/s | 1,200 to 1,200 | 1 | at least 1,000 | met |"
+    row = "| W1: rate | 1,200 executions/s (1) | at least 1,000: met |"
     assert row in drawn
     assert "for a comparison only" in drawn
-    assert drawn.endswith("all CPU time: W1 rate: 3%.")
+    assert "The client used up to 3% of the CPU time." in drawn

@@ -1,4 +1,4 @@
-"""The page on reliability names the faults whose outage has a limit, and no others."""
+"""The reliability page lists exactly the faults whose outage has a target."""
 
 import re
 
@@ -9,7 +9,7 @@ from chaos.report.record import ROOT
 
 def test_the_page_names_the_kinds_whose_outage_is_judged() -> None:
     page = " ".join((ROOT / "docs" / "reliability.md").read_text(encoding="utf-8").split())
-    named = re.search(r"only where the leader alone is the victim[^.:]*: ([^.]+)\.", page)
+    named = re.search(r"only when one of these faults hits the leader alone: ([^.]+)\.", page)
     judged = {
         (name.replace("_", " "), str(aim))
         for name, kind in KINDS.items()

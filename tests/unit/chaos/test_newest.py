@@ -1,4 +1,4 @@
-"""The newest run of each kind is told, by the date of its commit and not by its place."""
+"""The latest result of each test method is chosen by commit date, not by position."""
 
 from typing import Any
 
@@ -25,9 +25,9 @@ def test_the_newest_commit_counts_and_not_the_last_line() -> None:
     rows = newest.table(record)[2:]
 
     assert [row.split(" | ") for row in rows[:2]] == [
-        ["| consensus, simulated", "b" * 12, "2026-02-02", "0.2.0", "1,000 faults, 2 violations |"],
+        ["| Consensus simulation", "b" * 12, "2026-02-02", "0.2.0", "1,000 faults, 2 violations |"],
         [
-            *("| whole nodes, simulated", "a" * 12, "2026-01-02", "0.1.0"),
+            *("| Whole-node simulation", "a" * 12, "2026-01-02", "0.1.0"),
             "1,000 faults, 0 violations |",
         ],
     ]
@@ -40,16 +40,14 @@ def test_what_is_known_of_a_commit_is_kept_where_git_does_not_have_it() -> None:
     assert newest.described(record) == {"0" * 40: known}
 
 
-def test_guards_that_were_measured_elsewhere_are_not_forgotten() -> None:
-    record = {
-        "museum": {"dedup": {"commit": "a" * 40}, "grace": {"commit": "b" * 40}},
-        "commits": {"a" * 40: {"at": "2026-01-02"}, "b" * 40: {"at": "2026-02-02"}},
-    }
+def test_a_passing_chaos_run_does_not_hide_a_failed_one_of_the_same_commit() -> None:
+    failed = {"commit": "a" * 40, "passed": False, "counts": {"faults": 5}}
+    record = {"runs": [failed, {**failed, "passed": True}]}
 
-    assert newest.table(record)[2].endswith("| 1 of 2 guards measured |")
+    assert newest.table(record)[2].endswith("| 10 faults, 1 of 2 runs passed |")
 
 
-def test_campaigns_of_one_commit_are_told_together() -> None:
+def test_campaigns_of_one_commit_are_summed() -> None:
     failed = {"commit": "a" * 12, "faults": 1_000, "violations": 1}
     record = {"simulations": [failed, {**failed, "violations": 0}]}
 

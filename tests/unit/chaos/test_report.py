@@ -234,7 +234,9 @@ def test_a_report_that_cannot_be_written_is_no_failed_run(
     assert "the report cannot be written" in capsys.readouterr().err
 
 
-@pytest.mark.parametrize("option", ["--simulations", "--crash-points", "--museum", "--runs"])
+@pytest.mark.parametrize(
+    "option", ["--simulations", "--crash-points", "--mutation-tests", "--runs"]
+)
 @pytest.mark.parametrize(("name", "why"), [("gone", "No such file"), ("text", "it is not JSON")])
 def test_what_cannot_be_read_is_not_recorded(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], option: str, name: str, why: str
