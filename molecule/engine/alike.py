@@ -1,7 +1,9 @@
-"""Effects `once` to which a process gives one `effect_key`: they happen one after the other.
+"""Run `once` effects that share a user-defined `effect_key` one at a time.
 
-The cluster knows an effect by its key. What must stay true: none begins while another one under its
-key may still be open, else the end of one would be taken for that of the other.
+The cluster identifies an effect by its key.
+
+Invariant: no effect starts while another with the same key may still be open. Otherwise the result
+of one would be mistaken for the result of the other.
 """
 
 from molecule.engine.frames import Effects, within
@@ -11,9 +13,9 @@ from molecule.model.ids import EffectKey
 
 
 def must_wait(run: Run, frame: Effects, key: EffectKey) -> bool:
-    """True when another effect has the key now: then `frame` goes on behind it."""
+    """Return True, and queue `frame`, if another effect is currently using `key`."""
     if frame.node.effect is not Effect.ONCE or frame.node.effect_key is None:
-        return False  # keys that the engine makes are different
+        return False  # generated keys are unique
     under_way = {*run.calls.values(), *run.waiting, *run.paused, *run.doubts}
     for root in run.roots:
         is_later = root in run.later
@@ -28,6 +30,6 @@ def must_wait(run: Run, frame: Effects, key: EffectKey) -> bool:
 
 
 def released(run: Run) -> list[Effects]:
-    """Those that waited and are to look again; some may have to wait on."""
+    """Return the queued operations that should check their key again; some may be requeued."""
     waited, run.behind = run.behind, []
     return [one for one in waited if one.sequence.inner is one and not one.sequence.dropped]

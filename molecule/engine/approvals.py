@@ -1,7 +1,9 @@
-"""Decisions of people: how a question is put into a position, and what its answer makes.
+"""Validate approval questions, name their signals, and turn decisions into values.
 
-The waiting itself is that of every pause (`pauses.py`). What must stay true: the id of an approval
-follows from the execution, the step and the document, so each attempt asks the same.
+The waiting itself is handled by `waits.py`.
+
+Invariant: an approval's id is derived from the execution, the step and the document, so every
+attempt asks for the same approval.
 """
 
 import hashlib
@@ -20,32 +22,32 @@ from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 
 TIMEOUT_CODE = "approval_timeout"
-"""The error code of a document that nobody decided about in time."""
+"""The error code of a document whose approval timed out."""
 NOBODY: Final = "timeout"
-"""Who decided, when nobody did in time."""
+"""The value of a decision's `by` field when the approval timed out."""
 _SHOW_LIMIT: Final = "approval_show_bytes_max"
 _DIGITS: Final = 16
 
 
 def refused(run: Run, frame: Local, question: Question) -> Failure | None:
-    """Why it cannot be asked; None when it can."""
+    """Return a failure if the question's `show` text exceeds the size limit, else None."""
     allowed = run.limits.approval_show_bytes_max
     size = len(question.show.encode())
     if size <= allowed:
         return None
-    message = f"show: {size} bytes are over {_SHOW_LIMIT} of {allowed}"
+    message = f"show: {size} bytes exceed the limit of {allowed} ({_SHOW_LIMIT})"
     return Failure(ErrorClass.LIMIT, _SHOW_LIMIT, message, frame.node.path)
 
 
 def awaited(run: Run, frame: Local, document: Document) -> Awaited:
-    """What ends the wait of this document."""
+    """Return the signal that delivers the decision for this document."""
     key = contexts.effect_key(run, frame.sequence, frame.node, document)
     digest = hashlib.sha256(str(key).encode()).hexdigest()
     return Awaited(approvals.signal_of(frame.node.path), digest[:_DIGITS])
 
 
 def decision(signal: SignalKept) -> dict[str, Any]:
-    """What the document gets of a decision."""
+    """Return the value that a document receives for a user's decision."""
     told = signal.value
     return {
         "choice": told["choice"],
@@ -56,6 +58,6 @@ def decision(signal: SignalKept) -> dict[str, Any]:
 
 
 def by_itself(question: Question, pending: Pending) -> dict[str, Any]:
-    """The same when nobody decided in time."""
+    """Return the value that a document receives when the approval times out."""
     at = instants.shown(pending.due_ms)
     return {"choice": question.on_timeout, "by": NOBODY, "at": at, "comment": ""}

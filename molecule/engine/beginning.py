@@ -1,9 +1,11 @@
-"""Beginning in the middle of a process, for a document that failed there and is kept as it was.
+"""Start an execution in the middle of a process, to redrive a dead letter.
 
-The blocks around the step are entered with this document alone, as if it had come down to there.
-That needs blocks that know nothing more of what was before: `foreach`, the body of a `try`, a
-called process, the paths that a step chooses. What must stay true: no step before the place runs,
-and an effect that may have happened is repeated only when somebody agreed to that.
+The blocks around the step are entered with only this document, as if it had arrived there normally.
+That works only for blocks that need no earlier state: `foreach`, the body of a `try`, a called
+process, and the paths that a step chooses.
+
+Invariant: no step before the start step runs, and an effect that may have happened is repeated only
+with an operator's consent.
 """
 
 from collections.abc import Iterator
@@ -26,30 +28,31 @@ from molecule.model.errors import Conflict, InvalidInput
 from molecule.model.execution import ExecutionState
 
 _STAGES: Final = frozenset({BODY, PROCESS})
-"""Parts of a block with one child at a time; others need what the first one made."""
+"""The stages of a block that can be entered directly; the others need the first stage's output."""
 
 
 @dataclass(frozen=True, slots=True)
 class Asked:
-    """How a dead letter is to be re-driven, and where it comes from."""
+    """Describes where a dead letter failed and how it should be redriven."""
 
     begins_at: str
-    """Path of a step; empty: the first one."""
+    """The path of the step to start at; empty for the first step."""
     stood_at: str
-    """The step that had the document; empty: not known."""
+    """The step that held the document when it failed; empty if unknown."""
     failed_at: str
-    """The step that failed, perhaps inside of that one."""
+    """The step that failed, which may be nested inside `stood_at`."""
     error_class: str
     error_code: str
     may_repeat: bool
-    """Effects `once` may happen a second time."""
+    """Whether the operator allows `once` effects to happen a second time."""
     ended_as: str = ""
-    """State in which the execution ended that left it; empty: somebody named the step, and knows
-    what was undone before it."""
+    """The final state of the execution that produced the dead letter. Empty if an operator chose
+    the start step, and is therefore assumed to know what was compensated before it.
+    """
 
     @property
     def may_be_done(self) -> bool:
-        """False when the step that failed certainly left nothing outside."""
+        """Whether the failed step may have had an effect on the target system."""
         return self.error_class not in CERTAINLY_NOT_DONE or self.error_code == NO_PLACE
 
 
@@ -58,7 +61,7 @@ class _Place:
     steps: tuple[StepNode, ...]
     index: int
     name: str
-    """The path of the block above, which these steps are; empty at the top."""
+    """The name of the enclosing block's path that holds `steps`; empty at the top level."""
 
     @property
     def node(self) -> StepNode:
@@ -66,10 +69,11 @@ class _Place:
 
 
 def check(definition: ProcessDefinition, asked: Asked) -> None:
-    """Return when the process can begin there and nothing is done twice by it.
+    """Check that the process can start at the requested step without repeating an effect.
 
-    `InvalidInput` for a step that is not there or cannot be begun at; `Conflict` for effects that
-    may have happened, until somebody agrees, and for those that may have been undone.
+    Raises `InvalidInput` if the step does not exist or cannot be started at. Raises `Conflict` if
+    earlier effects may have been compensated. Unless `may_repeat` is set, also raises `Conflict` if
+    a `once` effect may be repeated or a later step compares whole lists.
     """
     if asked.begins_at:
         _check_place(definition.steps, asked.begins_at)
@@ -77,34 +81,35 @@ def check(definition: ProcessDefinition, asked: Asked) -> None:
     if undone:
         steps = ", ".join(undone)
         raise Conflict(
-            f"what was done before {asked.begins_at} may have been taken back (undo): {steps}; "
-            "submit the document anew and discard the letter, or name the step to begin at (from) "
-            "when nothing is missing",
+            f"steps before {asked.begins_at} may have been compensated (undo): {steps}; "
+            "submit the document again and discard the dead letter, or, if no effect is "
+            "missing, name the step to start at (from)",
             steps=steps,
         )
     lists = [] if asked.may_repeat else list(_comparing(definition, asked))
     if lists:
         steps = ", ".join(lists)
         raise Conflict(
-            f"this document alone would be compared with a whole list, and all others would count "
-            f"as removed: {steps}; run the execution again, begin behind it (from), or agree to "
-            "that (repeat)",
+            "this single document would be compared with a whole list, so all other "
+            f"documents would count as removed: {steps}; run the execution again, start "
+            "after that step (from), or accept this (repeat)",
             steps=steps,
         )
     again = [] if asked.may_repeat else list(_repeated(definition, asked))
     if again:
         steps = ", ".join(again)
         raise Conflict(
-            f"what must not happen twice may have happened for this document, and would happen "
-            f"again: {steps}; begin behind it (from), or agree to that (repeat)",
+            "effects that must not happen twice may already have happened for this "
+            f"document and would be repeated: {steps}; start after them (from), or allow "
+            "the repetition (repeat)",
             steps=steps,
         )
 
 
 def begin(run: Run, documents: SequenceOf[Document]) -> None:
-    """Put the input of an execution where it stands; the execution fails when it cannot be there.
+    """Place the execution's input at its start step, or fail the execution if that is impossible.
 
-    Whoever submits it has checked that, but a retry may run on a version with other steps.
+    The start step was checked on submission, but a retry may run on a version with different steps.
     """
     try:
         _check_place(run.process.definition.steps, run.facts.begins_at)
@@ -112,7 +117,8 @@ def begin(run: Run, documents: SequenceOf[Document]) -> None:
         run.close(Failure(ErrorClass.PERMANENT, "cannot_begin", error.message))
         return
     places = _way(run.process.definition.steps, run.facts.begins_at)
-    # The others of its list went on before: no list here may be taken for empty (`NOBODY`).
+    # The other documents of the original list were processed earlier, so no list here may be
+    # treated as empty.
     root = at = Sequence(
         places[0].steps, DocumentList(documents), index=places[0].index, first=NOBODY
     )
@@ -147,21 +153,23 @@ def _block(run: Run, sequence: Sequence, name: str) -> Scope:
 def _check_place(steps: tuple[StepNode, ...], path: str) -> None:
     places = _way(steps, path)
     if not places:
-        raise InvalidInput(f"this version has no step {path}: say at which one to begin", step=path)
+        raise InvalidInput(
+            f"this version has no step {path}: specify the step to start at", step=path
+        )
     for above, place in pairwise(places):
         per = above.node.spec.per
-        # With `into` the document as it came in is needed at the end.
+        # With `into`, the block needs its original input document at the end.
         is_whole = per in {"block:paths", "block:rounds"} or bool(field_of(above.node))
         if is_whole or (per == "block" and place.name not in _STAGES):
             whole = above.node.path
             raise InvalidInput(
-                f"{path} lies in a part of {whole} that is begun only as a whole: begin at {whole}",
+                f"{path} is inside {whole}, which can only be started as a whole: start at {whole}",
                 step=whole,
             )
 
 
 def _way(steps: tuple[StepNode, ...], path: str) -> list[_Place]:
-    """From the top down to a step; empty when there is none."""
+    """Return the locations from the top level down to a step; empty if there is no such step."""
     for index, node in enumerate(steps):
         if node.path == path:
             return [_Place(steps, index, "")]
@@ -175,10 +183,11 @@ def _way(steps: tuple[StepNode, ...], path: str) -> list[_Place]:
 
 
 def _undone(definition: ProcessDefinition, asked: Asked) -> Iterator[str]:
-    """Steps before the place that can be undone, where that happened or may have happened.
+    """Yield the steps before the start step that may have been compensated.
 
-    All of them when the execution failed; else those in the body of a `try` around the place,
-    because nobody but its timeline tells whether it was caught.
+    If the execution did not complete, these are all earlier steps with `undo`. Otherwise they are
+    those in the body of a `try` around the start step, because only the timeline shows whether that
+    `try` caught a failure.
     """
     may_be = asked.ended_as != ExecutionState.COMPLETED
     above: _Place | None = None
@@ -191,7 +200,7 @@ def _undone(definition: ProcessDefinition, asked: Asked) -> Iterator[str]:
 
 
 def _comparing(definition: ProcessDefinition, asked: Asked) -> Iterator[str]:
-    """Steps behind the place that compare a whole list with the last one (`diff`)."""
+    """Yield the steps after the start step that compare a whole list with the last (`diff`)."""
     paths = [node.path for node in definition.all_steps()]
     first = paths.index(asked.begins_at) if asked.begins_at in paths else 0
     for place, node in enumerate(definition.all_steps()):
@@ -200,13 +209,14 @@ def _comparing(definition: ProcessDefinition, asked: Asked) -> Iterator[str]:
 
 
 def _repeated(definition: ProcessDefinition, asked: Asked) -> Iterator[str]:
-    """Steps `once` that would run, and that may have run for the document, in file order."""
+    """Yield, in file order, the `once` steps that would run and may already have run."""
     order = {node.path: place for place, node in enumerate(definition.all_steps())}
     first = order.get(asked.begins_at, 0)
-    # An error that was raised again names a step before the one that had the document at last.
+    # A re-raised error names a step earlier than the one that last held the document.
     failed = max(order.get(asked.failed_at, len(order)), order.get(asked.stood_at, 0))
-    # A whole block failed: what is in it ran for other documents that came of this one. A `repeat`
-    # fails as itself behind its rounds, others before anything in them began.
+    # If a whole block failed, its steps ran for other documents derived from this one. A `repeat`
+    # reports itself as the failed step after its iterations; other blocks do so only before any of
+    # their steps started.
     is_whole = asked.stood_at != asked.failed_at or any(
         node.path == asked.stood_at and node.spec.per == "block:rounds"
         for node in definition.all_steps()
@@ -224,7 +234,7 @@ def _repeated(definition: ProcessDefinition, asked: Asked) -> Iterator[str]:
 
 
 def _finals(definition: ProcessDefinition, stood_at: str) -> Iterator[str]:
-    """Steps of each `finally` around a step: they ran for its documents, whatever failed."""
+    """Yield the steps of every `finally` around a step, which ran regardless of the failure."""
     for node in definition.all_steps():
         if stood_at.startswith(f"{node.path}/"):
             for step in node.paths.get("finally", ()):

@@ -1,8 +1,10 @@
-"""Blocks of steps: the paths of a step, `foreach`, `try`. Begun, ended child by child, failed.
+"""Start, advance and fail blocks of steps: the paths of a step, `foreach`, `repeat` and `try`.
 
-A block gets its documents when it begins and completes its step when its last child has ended. What
-must stay true: what is handed on stands in input order or in the one that a step inside gave it. It
-never depends on what ended first, but for a `foreach` with `ordered: false`.
+A block receives its documents when it starts, and completes its step when its last child sequence
+has ended.
+
+Invariant: the output is in input order, or in the order that a step inside produced. It never
+depends on which child ended first, except in a `foreach` with `ordered: false`.
 """
 
 from molecule.definition.calls import PROCESS, RETURNS
@@ -41,7 +43,7 @@ from molecule.engine.run import Run
 def begin(
     run: Run, sequence: Sequence, node: StepNode, inputs: DocumentList, passing: DocumentList
 ) -> None:
-    """Begin a block with `inputs`; `passing` go by it unchanged."""
+    """Start a block with `inputs`; the documents in `passing` bypass it unchanged."""
     fitting = gathering.check(run, sequence, node, inputs, passing)
     if fitting is None:
         return
@@ -79,7 +81,7 @@ def begin_paths(
     by_path: dict[str, DocumentList],
     passing: DocumentList,
 ) -> None:
-    """Send documents down the paths of a step, in the order in which the paths are written."""
+    """Send documents down the paths of a step, in the order in which the paths are defined."""
     waiting = {name: by_path[name] for name in node.paths if name in by_path}
     frame = Paths(sequence, node, sequence.documents, waiting, run.scope(), handed=passing)
     sequence.inner = frame
@@ -87,7 +89,7 @@ def begin_paths(
 
 
 def ended(run: Run, block: Scope, child: Sequence) -> None:
-    """A child has come to its end with the documents that it hands on."""
+    """Continue a block after one of its child sequences has ended."""
     match block:
         case Paths():
             if child.name not in block.node.spec.closed_paths:
@@ -104,7 +106,7 @@ def ended(run: Run, block: Scope, child: Sequence) -> None:
 
 
 def resume(run: Run, block: Scope) -> None:
-    """Go on after a restart."""
+    """Resume a block that was restored from a checkpoint."""
     if block.failing is not None:
         run.drain(block)
         return
@@ -115,14 +117,15 @@ def resume(run: Run, block: Scope) -> None:
             if not block.active:
                 branches.go_on(run, block)
             elif branches.leaves(block):
-                # Looked at when all of it is resumed: what is not known in there is met only then.
+                # Check the block only after all its frames have resumed, because its in-doubt
+                # effects are not discovered until then.
                 run.drain(block)
         case Paths() | Try() | Repeat():
-            pass  # their one child is resumed by itself
+            pass  # their only child is resumed separately
 
 
 def fill(run: Run, block: Foreach) -> None:
-    """Begin items as long as there are some and few enough are under way."""
+    """Start `foreach` iterations up to the concurrency limit; complete the block if none remain."""
     while len(block.active) < block.at_once and block.next < block.items:
         number = block.next
         block.next += 1
@@ -139,7 +142,7 @@ def fill(run: Run, block: Foreach) -> None:
 
 
 def failed(run: Run, block: Scope, failure: Failure) -> None:
-    """A step inside failed as a whole, and nothing is under way inside any more."""
+    """Handle the failure of a whole step inside the block, once nothing in it is in flight."""
     if isinstance(block, Try) and catching.is_each(block):
         undoing.hand_up(run, children(block))
         catching.take_all(run, block, failure)
@@ -235,7 +238,7 @@ def _stage_ended(run: Run, block: Try, child: Sequence) -> None:
             _begin_stage(run, block, *following, None)
             return
         if FINALLY in block.node.paths:
-            # Those set apart come to their own.
+            # Detached documents run `finally` on their own branch.
             here = DocumentList(item for item in block.inputs if item.id not in block.apart)
             _begin_stage(run, block, FINALLY, here, None)
             return
@@ -243,7 +246,7 @@ def _stage_ended(run: Run, block: Try, child: Sequence) -> None:
         _fail(run, block, block.failure)
         return
     if block.lost:
-        # What failed alone in `finally` had been handed on by the body.
+        # Remove documents that the body had output but that then failed individually in `finally`.
         handed = block.handed.items
         block.handed = DocumentList(
             item for item in handed if not block.lost.intersection(lineage(item.id))
@@ -253,7 +256,7 @@ def _stage_ended(run: Run, block: Try, child: Sequence) -> None:
 
 
 def _hand_uncaught(run: Run, block: Try) -> bool:
-    """What failed alone and was not caught ends as `on_error` says; False: the step fails."""
+    """Apply `on_error` to uncaught per-document failures; return False if the step fails."""
     handed = DocumentList()
     for document in _left(run, block) if block.uncaught else ():
         told = block.uncaught.find(document.id)
@@ -270,7 +273,7 @@ def _hand_uncaught(run: Run, block: Try) -> bool:
 
 
 def _hand_on(block: Try, documents: DocumentList) -> None:
-    """What a part of the block made, between what others did."""
+    """Merge the output of one stage into the block's output, in input order."""
     if documents:
         inputs = block.sequence.documents.items
         block.handed = DocumentList(merged(inputs, block.handed.items, documents.items))
@@ -292,11 +295,11 @@ def _complete(run: Run, block: Scope) -> None:
     if run.facts.part_of and block.sequence.parent is None:
         run.lost |= block.lost
     if _is_unordered(block):
-        run.progress.results += 1  # what ended first may be another for the next owner
+        run.progress.results += 1  # the next owner may see a different completion order
     if isinstance(block, Paths):
         run.complete_in_order(block.sequence, block.handed)
     elif len(block.inputs) == len(block.sequence.documents) or _is_unordered(block):
-        run.complete(block.sequence, block.handed)  # in the order that its steps gave
+        run.complete(block.sequence, block.handed)  # keep the order that its steps produced
     else:
         inputs = block.sequence.documents.items
         made = [one for one in block.handed if block.inputs.above(one.id) is not None]
@@ -319,23 +322,23 @@ def _fail(run: Run, block: Scope, failure: Failure) -> None:
         if going is None:
             return
         handed.extend(going)
-    # Documents that passed the block by go on, whatever became of the others.
+    # Documents that bypassed the block continue, whatever happened to the others.
     inputs = {document.id for document in block.inputs}
     handed.extend(item for item in block.sequence.documents if item.id not in inputs)
     run.complete_in_order(block.sequence, handed)
 
 
 def _is_all_handed_back(run: Run, block: Scope) -> bool:
-    """True when parts of each input were handed back: then no input is left to fail for the rest.
+    """Return True if every input has a descendant that left through `return`.
 
-    The failure goes further up, for it must not end in silence.
+    No input is then left to carry the failure, so it must propagate instead of being lost.
     """
     returned = returning.returned(run, block.sequence)
     return bool(returned) and all(returned.has_of(document.id) for document in block.inputs)
 
 
 def _left(run: Run, block: Scope) -> DocumentList:
-    """The inputs without those that failed alone, go on alone or were handed back."""
+    """Return the inputs that have not failed individually, been detached or been returned."""
     gone, returned = block.apart | block.lost, returning.returned(run, block.sequence)
     left = (item for item in block.inputs if item.id not in gone)
     return DocumentList(item for item in left if not returned.has_of(item.id))

@@ -1,8 +1,10 @@
-"""`branch` and `parallel`: the same documents down several paths, in order or at once.
+"""Run `branch` and `parallel`, which send the same documents down several paths.
 
-The block is done when as many paths as it waits for have ended; what is under way in the others is
-waited for, and nothing more begins in them. What must stay true: a document that was set apart in
-one path goes on behind the block once, when all of its paths are done.
+The block completes when the required number of paths has ended. In the other paths nothing new
+starts, and work in flight is awaited.
+
+Invariant: a document that was detached in one path continues after the block exactly once, when all
+of its paths are done.
 """
 
 from collections.abc import Iterable
@@ -21,7 +23,7 @@ from molecule.model.ids import DocumentId
 def begin(
     run: Run, sequence: Sequence, node: StepNode, inputs: DocumentList, passing: DocumentList
 ) -> None:
-    """Begin the first path, or all of them; `passing` go by the block unchanged."""
+    """Start the first path, or all paths; the documents in `passing` bypass the block."""
     frame = Branches(sequence, node, inputs, run.scope(), list(node.paths), handed=passing)
     frame.started_at_ms = run.now_ms
     sequence.inner = frame
@@ -29,7 +31,7 @@ def begin(
 
 
 def ended(run: Run, block: Branches, child: Sequence) -> None:
-    """A path has come to its end."""
+    """Record the output of a path that has ended, and continue the block."""
     del block.active[child.name]
     is_kept = child.name == block.node.component.take or gathering.field_of(block.node)
     handed = child.documents if is_kept else ()
@@ -38,7 +40,7 @@ def ended(run: Run, block: Branches, child: Sequence) -> None:
 
 
 def go_on(run: Run, block: Branches) -> None:
-    """Begin the next path, or hand on when enough of them have ended."""
+    """Start the next paths, or complete the block if enough paths have ended."""
     if block.is_copy and not block.active and _merged(run, block):
         return
     if len(block.ended) >= block.node.component.wanted and not block.is_copy:
@@ -60,22 +62,22 @@ def go_on(run: Run, block: Branches) -> None:
 
 
 def path_failed(run: Run, block: Branches, name: str, failure: Failure) -> None:
-    """A path failed that the block does without; it is left when nothing is under way in it."""
+    """Record a tolerated path failure; the path is removed once nothing in it is in flight."""
     block.failed[name] = failure
     run.drop([block.active[name]])
     run.drain(block)
 
 
 def leaves(block: Branches) -> list[str]:
-    """Paths in which nothing more begins: they failed, or enough others have ended.
+    """Return the paths that were dropped because they failed or enough others ended.
 
-    On a strand too: there the path was copied when it was left already.
+    This also applies to a detached branch, whose path may have been copied after it was dropped.
     """
     return [name for name, child in block.active.items() if child.dropped]
 
 
 def drained(run: Run, block: Branches) -> bool:
-    """Leave the paths in which nothing is under way any more; True when that were all."""
+    """Remove dropped paths with nothing in flight; return True if no dropped path remains."""
     for name in leaves(block):
         if not run.is_under_way([block.active[name]]):
             undoing.hand_up(run, [block.active[name]])
@@ -84,7 +86,7 @@ def drained(run: Run, block: Branches) -> bool:
 
 
 def _merged(run: Run, block: Branches) -> bool:
-    """A strand came to the end of its path: True when another goes on for its document."""
+    """Handle a detached branch that ended its path; True if another frame continues for it."""
     (document,) = block.inputs
     others = strands.copies_of(run, block, document.id)
     if others:
@@ -99,14 +101,14 @@ def _merged(run: Run, block: Branches) -> bool:
         return True
     if block.waiting:
         return False
-    # As long as the others are in the block, its other paths may have the document too.
+    # While the other documents are still in the block, its other paths may hold this one too.
     return any(not other.is_copy for other in strands.others(run, block))
 
 
 def _finish(run: Run, block: Branches) -> None:
     undoing.hand_up(run, block.active.values())
     if block.node.component.wanted < len(block.node.paths):
-        run.progress.results += 1  # which ended first may be others for the next owner
+        run.progress.results += 1  # other paths may end first for the next owner
     here: list[Document] = []
     given: list[Branches] = []
     for document in block.inputs:
@@ -131,7 +133,7 @@ def _finish(run: Run, block: Branches) -> None:
     if take:
         for parent in block.parents[take].listed if take in block.parents else ():
             run.split(block.sequence, parent)
-        # What a document handed on that is still under way elsewhere goes on with it.
+        # If an input is still in progress on another branch, its output continues there with it.
         ids = {document.id for document in here}
         taken = block.ended.get(take, DocumentList())
         handed.extend(item for item in taken if _descends(item, ids))
@@ -147,7 +149,7 @@ def _finish(run: Run, block: Branches) -> None:
 
 
 def _give(block: Branches, other: Branches, document: Document) -> None:
-    """From now on `other` has what became of the document on this block's paths."""
+    """Transfer this block's results and remaining paths for `document` to `other`."""
     for name, handed in block.ended.items():
         own = (item for item in handed if _descends(item, {document.id}))
         other.ended[name] = _joined(other, other.ended.get(name), own)
@@ -166,7 +168,7 @@ def _descends(document: Document, inputs: set[DocumentId]) -> bool:
 
 
 def _joined(block: Branches, before: DocumentList | None, more: Iterable[Document]) -> DocumentList:
-    """What a path handed on, when parts of it were in doubt and come one after the other."""
+    """Merge a path's outputs, which arrive in several batches if some were in doubt."""
     if not before:
         return DocumentList(more)
     return DocumentList(put_back(block.inputs.items, before.items, more))

@@ -1,8 +1,10 @@
-"""Who takes a failure: the block that does, with all of its documents or with the failed one alone.
+"""Decide which block catches a failure, and whether for all documents or only the failed one.
 
-A `try` with `each: true` lets a document that fails go to the catch by itself, when its body is
-done with the others. What must stay true: each document that came in is handed on once, or ends as
-its failure says. What was made of several fails for all, because nobody knows whose error it was.
+A `try` with `each: true` sends a failed document to its catch individually, after the body has
+finished with the other documents.
+
+Invariant: each input document is either output once or ends as its failure dictates. If a document
+combined from several inputs fails, all of them fail, because the error cannot be attributed to one.
 """
 
 from collections.abc import Iterator
@@ -32,9 +34,9 @@ from molecule.model.document import Document
 
 
 def takes(block: Scope, failure: Failure) -> bool:
-    """True when a failure inside goes no further up than to this block."""
+    """Return True if a failure inside this block stops propagating at it."""
     if isinstance(block, Streamed):
-        return False  # its step is `split`, and the one that failed stands behind that
+        return False  # its step is `split`, and the failed step comes after that
     if block.node.on_error is not OnError.FAIL or undoing.may_undo(block):
         return True
     if not isinstance(block, Try) or block.stage == FINALLY:
@@ -43,7 +45,10 @@ def takes(block: Scope, failure: Failure) -> bool:
 
 
 def catch_for(block: Try, failure: Failure) -> str | None:
-    """The path that handles this failure; a failing catch is not caught by its own `try`."""
+    """Return the name of the catch path for this failure, or None.
+
+    A failure inside a catch is not caught by the same `try`.
+    """
     if block.stage != BODY:
         return None
     path: str | None = block.node.component.catch_for(failure.error_class, failure.code)
@@ -51,7 +56,7 @@ def catch_for(block: Try, failure: Failure) -> str | None:
 
 
 def tolerates(block: Branches, name: str) -> bool:
-    """True when enough paths may still end although this one failed."""
+    """Return True if enough paths can still succeed although path `name` failed."""
     if block.is_copy or name in block.failed:
         return False
     left = len(block.ended) + len(block.active) + len(block.waiting)
@@ -60,14 +65,14 @@ def tolerates(block: Branches, name: str) -> bool:
 
 
 def is_each(block: Scope) -> bool:
-    """True for a `try` whose documents fail one by one here; in `finally` they do not."""
+    """Return True for a `try` with `each: true` that is not in its `finally` stage."""
     if not isinstance(block, Try) or block.stage == FINALLY:
         return False
     return bool(getattr(block.node.component, "each", False))
 
 
 def take_alone(run: Run, sequence: Sequence, document: Document, failure: Failure) -> bool:
-    """Let a document that failed leave the others for a catch; False: the step fails as a whole."""
+    """Divert one failed document to a catch; return False if the whole step must fail."""
     block = _keeper(sequence, document, failure)
     own = block.inputs.above(document.id) if block is not None else None
     if block is None or own is None:
@@ -78,13 +83,13 @@ def take_alone(run: Run, sequence: Sequence, document: Document, failure: Failur
     while isinstance(between, Scope) and between is not block:
         start = between.inputs.above(document.id)
         if start is not None:
-            between.lost.add(start.id)  # none of its other paths hands it on
+            between.lost.add(start.id)  # so that none of its other paths outputs the document
         between = between.sequence.parent
     return True
 
 
 def take_all(run: Run, block: Try, failure: Failure) -> None:
-    """All that this part of the block has left failed together."""
+    """Record the failure for every document that remains in the block's current stage."""
     for document in block.inputs:
         known = block.caught.find(document.id)
         if block.stage == BODY or (known is not None and _catch_of(block, known) == block.stage):
@@ -92,7 +97,7 @@ def take_all(run: Run, block: Try, failure: Failure) -> None:
 
 
 def leave_out(sequence: Sequence) -> None:
-    """Take documents from a list whose input failed meanwhile, in another part of its `try`."""
+    """Remove documents whose input has meanwhile failed elsewhere in an enclosing `try`."""
     for block in _around(sequence):
         gone = _gone(block)
         if gone is None:
@@ -104,13 +109,13 @@ def leave_out(sequence: Sequence) -> None:
 
 
 def is_out(sequence: Sequence, document: Document) -> bool:
-    """True when nothing more begins for a document here, because its input failed."""
+    """Return True if the document's input has failed in an enclosing `try`."""
     found = (_gone(block) for block in _around(sequence))
     return any(gone is not None and gone.above(document.id) is not None for gone in found)
 
 
 def next_catch(block: Try, left: DocumentList) -> tuple[str, DocumentList] | None:
-    """The next catch that has documents, and those of `left` that it handles."""
+    """Return the next catch that has documents, with those of `remaining` that it handles."""
     if not block.caught:
         return None
     names = [name for name in block.node.paths if name.startswith(CATCH)]
@@ -124,7 +129,7 @@ def next_catch(block: Try, left: DocumentList) -> tuple[str, DocumentList] | Non
 
 
 def _add(run: Run, block: Try, document: Document, failure: Failure) -> None:
-    """Note that an input failed; whatever of it was set apart goes on with it."""
+    """Record that an input failed, and rejoin any of its detached descendants."""
     strands.rejoin(run, block, document)
     told = Document(document.id, failure.bound())
     if block.stage == BODY and block.caught.find(document.id) is None:
@@ -144,7 +149,7 @@ def _catch_of(block: Try, told: Document) -> str | None:
 
 
 def _around(sequence: Sequence) -> Iterator[Scope]:
-    """The blocks around a place, the innermost first; none of those around a `verify` or `undo`."""
+    """Yield the enclosing blocks, innermost first, stopping at a `verify` or `undo`."""
     block = sequence.parent
     while isinstance(block, Scope):
         yield block
@@ -152,14 +157,14 @@ def _around(sequence: Sequence) -> Iterator[Scope]:
 
 
 def _gone(block: Scope) -> DocumentList | None:
-    """The inputs of a `try` that failed where it stands."""
+    """Return the inputs of a `try` that have failed in its current stage, or None."""
     if not isinstance(block, Try) or not block.caught or block.stage == FINALLY:
         return None
     return block.caught if block.stage == BODY else block.uncaught
 
 
 def _keeper(sequence: Sequence, document: Document, failure: Failure) -> Try | None:
-    """The `try` that a failed document leaves alone; None: its step fails as a whole."""
+    """Return the `try` that handles this document individually; None if its whole step fails."""
     is_one = f".{EMPTY}:" not in document.id
     step = sequence.steps[sequence.index]
     is_one = is_one and not (step.kind == "operation" and _joins(step))
@@ -180,18 +185,18 @@ def _keeper(sequence: Sequence, document: Document, failure: Failure) -> Try | N
 
 
 def _lets_go(block: Try, document: Document, failure: Failure) -> bool:
-    """True when somebody handles the failure of one, and there are others that go on."""
+    """Return True if the single failure is handled and other documents can continue."""
     if takes(block, failure) and block.stage == BODY:
         others = len(block.inputs) - len(block.lost) - len(block.caught)
         if others <= 1:
-            return False  # then nothing more needs to begin inside
+            return False  # nothing more needs to start inside the body
     if catch_for(block, failure) is not None or block.node.on_error is not OnError.FAIL:
         return True
     return _keeper(block.sequence, document, failure) is not None
 
 
 def _joins(step: StepNode) -> bool:
-    """True when a step may make one document of several that came into it."""
+    """Return True if a step may combine several input documents into one."""
     if step.spec.per == "block:each" and step.component.size == 1:
         return False
     if step.spec.per == "list":

@@ -1,7 +1,7 @@
-"""What a step sees besides its document, and the conditions and keys that the engine evaluates.
+"""Build the context in which a step runs, and evaluate `when` conditions and effect keys.
 
-What must stay true: everything here follows from the position and the execution's facts, so a
-repeat sees the same.
+Invariant: every value is derived from the position and the execution's facts, so a repeated step
+sees the same values.
 """
 
 from collections.abc import Iterable
@@ -34,13 +34,13 @@ from molecule.model.errors import StepError
 from molecule.model.ids import DocumentId, EffectKey
 
 ERROR_PROPERTY: Final = "error"
-"""The property in which a document carries the failure that it went on with."""
+"""The document property that holds the failure a document continued with."""
 EMPTY: Final = "empty"
 """The error code of `when_empty: fail`."""
 
 
 class Place:
-    """What is the same for all documents that stand at one place while a step begins with them."""
+    """Resolves expression variables for the documents at one step, caching what they share."""
 
     def __init__(self, run: Run, sequence: Sequence) -> None:
         undone = undoing_around(sequence)
@@ -53,7 +53,9 @@ class Place:
         self._caught = caught_at(sequence)
         self._result: object = None
         self._apart: dict[str, Document | None] = {}
-        """What `$parent` was for what is undone, when others of its id were split, too."""
+        """The original `$parent` of the effect being compensated, if other documents with the same
+        id were also split.
+        """
         if undone is not None:
             if "parent" in undone.current.value:
                 above = undone.current.id.rpartition(".")[0]
@@ -61,24 +63,24 @@ class Place:
             answer = undone.current.value["result"]
             self._result = NULL if answer is None else answer
         parents = (*parents_around(sequence), run.parents)
-        # What is undone was done before anything was split again.
+        # The effect being compensated happened before any document was split a second time.
         self._parents = [
             known.first if undone is not None else known.get for known in parents if known.listed
         ]
         self._last: Names | None = None
         self._above = ""
-        """The id of the last document's parent, and what `$parent` is for its parts."""
+        """The parent id of the last document; `_parent_value` caches the matching `$parent`."""
         self._value: object = None
 
     def names(self, document: Document | None) -> Names:
-        """The names that expressions see for this document; None: for a whole list."""
+        """Return the variables that expressions see for a document, or for a whole list if None."""
         trigger = document.properties.get(TRIGGER_PROPERTY) if document is not None else None
         parent = self._parent(document) if document is not None else None
         error = self._error(document)
         last = self._last
         is_last = last is not None and last.trigger is trigger and last.parent is parent
         if last is not None and is_last and last.error is error:
-            return last  # as for nearly all parts of one document
+            return last  # the usual case for documents split from one parent
         self._last = found = Names(
             trigger=trigger,
             execution=self._execution,
@@ -114,25 +116,25 @@ class Place:
                 found = known(name)
                 if found is not None:
                     return found.value
-        # A dead letter is kept without what it was split from.
+        # A dead letter is stored without the document it was split from.
         return NOT_KEPT if self._is_redrive else None
 
 
 def names(run: Run, sequence: Sequence, document: Document | None) -> Names:
-    """The names that expressions see for this document at this place; None: for a whole list."""
+    """Return the variables that expressions see for a document, or for a whole list if None."""
     return Place(run, sequence).names(document)
 
 
 def of_documents(
     run: Run, sequence: Sequence, node: StepNode, documents: Iterable[Document]
 ) -> tuple[StepContext, ...]:
-    """The context of each document at a step."""
+    """Return the step context of each document."""
     place, path, tables = Place(run, sequence), node.path, run.process.tables
     return tuple(StepContext(path, place.names(document), tables) for document in documents)
 
 
 def wanted(run: Run, sequence: Sequence, node: StepNode, document: Document) -> bool | Failure:
-    """False: the document passes the step unchanged."""
+    """Evaluate the step's `when` and `when_empty`; False means the document bypasses the step."""
     if node.when is None and node.when_empty is not WhenEmpty.FAIL:
         return True
     try:
@@ -140,20 +142,23 @@ def wanted(run: Run, sequence: Sequence, node: StepNode, document: Document) -> 
     except StepError as error:
         return failures.of_error(error).at(node.path)
     if holds and node.when_empty is WhenEmpty.FAIL and document.id.endswith(empty_name(node)):
-        message = "no document came to this step (when_empty: fail)"
+        message = "no document reached this step (when_empty: fail)"
         return Failure(ErrorClass.DATA, EMPTY, message, node.path)
     return holds
 
 
 def empty_name(node: StepNode) -> str:
-    """How the id of the empty document of a step ends; no other document's does."""
+    """Return the unique id suffix of the placeholder document for a step's empty input."""
     return f"{EMPTY}:{node.path.replace('/', ':')}"
 
 
 def effect_key(
     run: Run, sequence: Sequence, node: StepNode, document: Document
 ) -> EffectKey | Failure:
-    """The same on every attempt, retry and re-drive; `effect_key` replaces the document's part."""
+    """Return the effect key, which is the same on every attempt, retry and redrive.
+
+    A step's `effect_key` expression replaces the generated key.
+    """
     if node.effect_key is None:
         rounds = "".join(f"~{number}" for number in rounds_at(run, sequence))
         return EffectKey(f"{run.facts.origin}/{node.path}/{document.id}{rounds}")
@@ -164,14 +169,14 @@ def effect_key(
 
 
 def rounds_at(run: Run, sequence: Sequence) -> list[int]:
-    """The rounds of `repeat` that this place is part of, the innermost last."""
+    """Return the iteration number of each enclosing `repeat`, innermost last."""
     return [*run.above.rounds, *_rounds(rounds_around(sequence), undoing_around(sequence))]
 
 
 def caught_at(sequence: Sequence) -> dict[str, Any] | DocumentList | None:
-    """What the nearest catch around this place handles, within the process it is written in.
+    """Return the failure that the nearest enclosing catch handles, within the same process.
 
-    A list where each document has a failure of its own.
+    The result is a list if each document has its own failure.
     """
     at: Sequence | None = sequence
     while at is not None:
@@ -179,7 +184,7 @@ def caught_at(sequence: Sequence) -> dict[str, Any] | DocumentList | None:
         if at.error is not None:
             return at.error.bound()
         if isinstance(block, Paths) and at.name in block.node.spec.closed_paths:
-            return None  # `rejected`: there the document says why
+            return None  # in a `rejected` path the document itself carries the reason
         if isinstance(block, Try):
             if block.stage in {PROCESS, RETURNS}:
                 return None
@@ -191,15 +196,16 @@ def caught_at(sequence: Sequence) -> dict[str, Any] | DocumentList | None:
 
 
 def _error_of(document: Document | None) -> object:
-    """Why `validate` refused the document, or what a step with `on_error: continue` met."""
+    """Return the error that `validate` or `on_error: continue` attached to the document."""
     told = document.properties.get(ERROR_PROPERTY) if document is not None else None
     return told if isinstance(told, dict) and told.keys() >= {"class", "code", "message"} else None
 
 
 def _rounds(around: list[Repeat], undone: Undoing | None) -> list[int]:
-    """The rounds of `repeat` that this place is part of, the innermost last.
+    """Return the iteration number of each enclosing `repeat`, innermost last.
 
-    What is undone belongs to those in which it was done, also when they are over.
+    A compensation belongs to the iterations in which its effect happened, even after they have
+    ended.
     """
     if undone is not None:
         return list(undone.current.value["rounds"])

@@ -1,8 +1,9 @@
-"""Documents that wait for the end of executions which were started for them (`dispatch`).
+"""Wait for the executions that a `dispatch` step started, and read their results.
 
-They are started one after the other like every effect (`effects.py`), then waited for together like
-signals (`pauses.py`). What must stay true: which execution belongs to which document stands in the
-position as soon as the answer does.
+The executions are started one at a time like any effect (`effects.py`), then awaited together like
+signals (`waits.py`).
+
+Invariant: the mapping from documents to executions is in the position as soon as the reply is.
 """
 
 from typing import Any, Final
@@ -22,7 +23,7 @@ _CLASSES: Final = {one.value: one for one in ErrorClass}
 
 
 def waiting(frame: Effects) -> Paused:
-    """The documents of a step whose executions are all started: they go on as those end."""
+    """Return a paused frame in which each document waits for the execution it started."""
     documents = frame.sequence.documents
     paused = Paused(frame.sequence, frame.node, started_at_ms=frame.started_at_ms)
     paused.failed, paused.detail = frame.failed, frame.detail
@@ -39,15 +40,15 @@ def waiting(frame: Effects) -> Paused:
 
 
 def result_of(signal: SignalKept) -> tuple[Any, ...] | Failure:
-    """The values that the execution ended with; its failure when it did not complete."""
+    """Return the execution's result values, or a failure if it did not complete or was purged."""
     told = signal.value
     name, state = told["execution"], told["state"]
     if state != ExecutionState.COMPLETED:
         code = told.get("error_code") or state.lower()
         why = told.get("error") or told.get("reason") or "see its timeline"
         error_class = _CLASSES.get(code, ErrorClass.PERMANENT)
-        return Failure(error_class, code, f"{name}, which it started, is {state}: {why}")
+        return Failure(error_class, code, f"the dispatched execution {name} is {state}: {why}")
     if not signal.result and told["result"] in ("kept", "purged"):
-        message = f"the result of {name}, which it started, was purged before it was taken"
+        message = f"the result of the dispatched execution {name} was purged before it was read"
         return Failure(ErrorClass.LIMIT, PURGED, message)
     return tuple(document.value for document in signal.result)

@@ -1,7 +1,7 @@
-"""Lists of documents as the interpreter keeps and encodes them.
+"""Append-only document lists, their encoding, and helpers that restore input order.
 
-A list only grows at its end, so full blocks of it are encoded once and named by digest: saving a
-position again and again costs what is new. Order helpers keep "in input order" for blocks of steps.
+A list only grows at its end, so each full block is encoded once and referenced by digest. Saving a
+position repeatedly therefore costs only as much as the new documents.
 """
 
 import hashlib
@@ -18,18 +18,21 @@ from molecule.model.ids import Digest, DocumentId
 BLOCK_DOCUMENTS: Final = 256
 """Documents per encoded block; a full block is never encoded again."""
 _JOINED: Final = 16
-"""So many full blocks become one, while that is not too large."""
+"""The number of full blocks that are merged into one, unless the result would be too large."""
 _JOINED_BYTES_MAX: Final = 4 * 1024 * 1024
 BLOCK_BYTES_MAX: Final = 16 * 1024 * 1024
-"""Larger ones are divided: together, documents of some hundred KB are more than a store takes."""
+"""Larger blocks are divided, because a full block of documents of a few hundred KB each would
+exceed the store's size limit.
+"""
 INLINE_BYTES_MAX: Final = 2048
-"""A larger block is stored by digest, a smaller one stands in the position itself."""
+"""The largest block that is written inline in the position; larger ones are stored by digest."""
 
 
 class Block:
-    """Encoded documents; `reference` is None while they are small enough to stand inline.
+    """A run of encoded documents.
 
-    `holds` are parts of stored documents among them.
+    `reference` is None if the block is small enough to be inline. `holds` lists the chunks of any
+    stored documents in it.
     """
 
     __slots__ = ("_content", "documents", "holds", "reference")
@@ -45,31 +48,34 @@ class Block:
 
     @property
     def content(self) -> bytes:
-        """The bytes; encoded again when they were let go."""
+        """The encoded bytes, which are encoded again if they were released."""
         if self._content is None:
             return payload.encode_documents(self.documents, in_order=True)
         return self._content
 
     def let_go(self) -> None:
-        """They are stored, and nearly never asked for again."""
+        """Release the encoded bytes of a stored block, since they are rarely needed again."""
         if self.documents and self.reference is not None:
             self._content = None
 
 
 def block_of(content: bytes) -> Block:
-    """Encoded bytes, named by their digest when they are large."""
+    """Wrap encoded bytes in a block, with a digest reference if they are too large to inline."""
     if len(content) <= INLINE_BYTES_MAX:
         return Block(content, None)
     return Block(content, reference_of(content))
 
 
 def reference_of(content: bytes) -> DocumentRef:
-    """The name of these bytes in the document store."""
+    """Return the reference under which the document store holds these bytes."""
     return DocumentRef(Digest(hashlib.sha256(content).hexdigest()), len(content))
 
 
 def _encoded(documents: Sequence[Document]) -> list[Block]:
-    """Mostly one block; several when it would be too large, the same ones while the list grows."""
+    """Encode documents as one block, or as several if one would be too large.
+
+    The block boundaries stay the same as the list grows.
+    """
     content = payload.encode_documents(documents, in_order=True)
     if len(content) <= INLINE_BYTES_MAX:
         return [Block(content, None, documents)]
@@ -89,13 +95,13 @@ def _encoded(documents: Sequence[Document]) -> list[Block]:
 
 
 def _together(parts: Sequence[bytes], documents: Sequence[Document]) -> Block:
-    """A block of what is encoded already."""
+    """Build a block from already encoded fragments."""
     content = b"[" + b",".join(parts) + b"]"
     return Block(content, reference_of(content), documents)
 
 
 class DocumentList:
-    """Documents in order. Only its frame appends; nothing is ever taken out or changed."""
+    """An ordered, append-only list of documents. Only the frame that owns it appends to it."""
 
     __slots__ = (
         "_above",
@@ -114,13 +120,13 @@ class DocumentList:
         self._sealed: list[Block] = []
         self._sealed_until = 0
         self._rest: list[Block] = []
-        """What is in no full block, as long as nothing more is appended."""
+        """The encoded documents after the last full block, valid until the next append."""
         self._rest_until = 0
         self._by_id: dict[DocumentId, Document] = {}
-        """Made when somebody asks."""
+        """An index by document id, built on first use."""
         self._named_until = 0
         self._above: set[DocumentId] | None = None
-        """What they are or descend from; made when somebody asks."""
+        """The ids of the documents and all their ancestors, built on first use."""
         self._above_until = 0
 
     def __len__(self) -> int:
@@ -133,15 +139,15 @@ class DocumentList:
         return self.items[index]
 
     def append(self, document: Document) -> None:
-        """One more at the end."""
+        """Append one document."""
         self.items.append(document)
 
     def extend(self, documents: Iterable[Document]) -> None:
-        """More at the end."""
+        """Append several documents."""
         self.items.extend(documents)
 
     def find(self, name: DocumentId) -> Document | None:
-        """The document of this id; the first one when several have it."""
+        """Return the first document with this id, or None."""
         if self._named_until < len(self.items):
             for document in self.items[self._named_until :]:
                 self._by_id.setdefault(document.id, document)
@@ -149,7 +155,7 @@ class DocumentList:
         return self._by_id.get(name)
 
     def has_of(self, name: DocumentId) -> bool:
-        """True when one of them is this document, or descends from it."""
+        """Return True if the list contains this document or one of its descendants."""
         if self._above is None:
             self._above = set()
         if self._above_until < len(self.items):
@@ -159,11 +165,11 @@ class DocumentList:
         return name in self._above
 
     def above(self, name: DocumentId) -> Document | None:
-        """The document that one of this id is, or descends from."""
+        """Return the document with this id or its nearest ancestor in the list, or None."""
         return next((found for each in lineage(name) if (found := self.find(each))), None)
 
     def blocks(self) -> list[Block]:
-        """The whole list, encoded; only what is not in a full block is encoded anew."""
+        """Return the list as encoded blocks, reusing the full blocks encoded earlier."""
         full = len(self.items) // BLOCK_DOCUMENTS * BLOCK_DOCUMENTS
         while self._sealed_until < full:
             end = self._sealed_until + BLOCK_DOCUMENTS
@@ -178,7 +184,7 @@ class DocumentList:
         return [*self._sealed, *self._rest]
 
     def _join(self) -> None:
-        """Make one of the last blocks: each position names them all, so there must be few."""
+        """Merge the most recent blocks into one, because every position lists all blocks."""
         last = self._sealed[-_JOINED:]
         contents = [block.content[1:-1] for block in last]
         if sum(map(len, contents)) > _JOINED_BYTES_MAX:
@@ -188,10 +194,11 @@ class DocumentList:
 
 
 class Parents:
-    """Documents that were split, by id: what `$parent` is for those that descend from them.
+    """The documents that were split, by id, which supply `$parent` to their descendants.
 
-    One that comes again with another value, as behind a `call`, counts when it is split again.
-    `of_path`: what one path of `branch` or `parallel` split; the others have the same documents.
+    If an id reappears with a different value, for example after a `call`, the new value applies
+    once it is split again. `of_path` marks the registry of one path of `branch` or `parallel`,
+    whose other paths hold the same documents.
     """
 
     __slots__ = ("_by_id", "_first", "listed", "of_path")
@@ -199,14 +206,14 @@ class Parents:
     def __init__(self, items: Iterable[Document] = (), *, of_path: bool = False) -> None:
         self._by_id: dict[DocumentId, Document] = {}
         self._first: dict[DocumentId, Document] = {}
-        """Of those that were split again."""
+        """The first version of each document that was split more than once."""
         self.listed = DocumentList()
         self.of_path = of_path
         for document in items:
             self.add(document)
 
     def add(self, document: Document) -> None:
-        """Remember it, in place of one of its id."""
+        """Register a document, replacing any earlier one with the same id."""
         known = self._by_id.get(document.id)
         if known == document:
             return
@@ -216,20 +223,20 @@ class Parents:
         self.listed.append(document)
 
     def keep(self, document: Document) -> None:
-        """Remember it, unless one of its id is known."""
+        """Register a document unless one with the same id is already registered."""
         if document.id not in self._by_id:
             self.add(document)
 
     def get(self, name: DocumentId) -> Document | None:
-        """The document of this id, as it was split last."""
+        """Return the most recently split version of a document, or None."""
         return self._by_id.get(name)
 
     def first(self, name: DocumentId) -> Document | None:
-        """The same, as it was split first."""
+        """Return the first split version of a document, or None."""
         return self._first.get(name) or self._by_id.get(name)
 
     def keep_apart(self, document: Document) -> DocumentId:
-        """Remember it under a name of its own, which no other document of its id changes."""
+        """Register a document under a new unique id that is never replaced; return that id."""
         number = 1
         while True:
             name = DocumentId(f"{document.id}~{number}")
@@ -241,9 +248,9 @@ class Parents:
 
 
 def in_input_order(inputs: Sequence[Document], outputs: Sequence[Document]) -> Sequence[Document]:
-    """The outputs, ordered by the input that each descends from.
+    """Return the outputs, ordered by the input that each descends from.
 
-    One that descends from none (an aggregate, say) stays behind its predecessor.
+    An output that descends from no input, such as an aggregate, stays after its predecessor.
     """
     if len(inputs) < 2 or len(outputs) < 2:
         return outputs
@@ -263,10 +270,10 @@ def in_input_order(inputs: Sequence[Document], outputs: Sequence[Document]) -> S
 def put_between(
     inputs: Sequence[Document], passed: Sequence[Document], made: Sequence[Document]
 ) -> Sequence[Document]:
-    """Documents that went by a list step unchanged, put between those that it hands on.
+    """Interleave the documents that bypassed a list step with the step's output.
 
-    Each of both keeps its order, so what a step has sorted stays sorted; one that went by stands
-    before the first that descends from an input behind it.
+    Both lists keep their order, so sorted output stays sorted. A document that bypassed the step is
+    placed before the first output that descends from a later input.
     """
     if not passed or not made:
         return passed or made
@@ -285,9 +292,10 @@ def put_between(
 def merged(
     inputs: Sequence[Document], first: Sequence[Document], second: Sequence[Document]
 ) -> Sequence[Document]:
-    """Two lists as one in input order, but for a list that steps have put into another order.
+    """Merge two lists in input order.
 
-    It keeps that, and the documents of the other one are put between.
+    If steps have reordered one of the lists, it keeps its order and the other is interleaved with
+    it.
     """
     for own, other in ((second, first), (first, second)):
         if in_input_order(inputs, own) is not own:
@@ -298,9 +306,9 @@ def merged(
 def put_back(
     inputs: Sequence[Document], others: Sequence[Document], alone: Iterable[Document]
 ) -> list[Document]:
-    """Documents that went on alone for a while, each before the first one that comes behind it.
+    """Reinsert detached documents among the others, each before the first that follows it.
 
-    Parts of one input stand in the order in which they were made of it.
+    Documents split from the same input are placed in the order in which they were split.
     """
     places = {document.id: place for place, document in enumerate(inputs)}
     waiting = deque(sorted(alone, key=lambda document: _part(places, document.id)))
@@ -313,12 +321,12 @@ def put_back(
 
 
 def ancestor(inputs: DocumentList, document: Document) -> Document:
-    """The input that a document descends from; the document itself when none is known."""
+    """Return the input that a document descends from, or the document itself if there is none."""
     return inputs.above(document.id) or document
 
 
 def lineage(document: DocumentId) -> Iterator[DocumentId]:
-    """The id, its parent's, and so on: `7.2.0`, `7.2`, `7`."""
+    """Yield the id and then its ancestors' ids, for example `7.2.0`, `7.2`, `7`."""
     name = str(document)
     yield document
     while (cut := name.rfind(".")) > 0:
@@ -327,7 +335,7 @@ def lineage(document: DocumentId) -> Iterator[DocumentId]:
 
 
 def _part(places: dict[DocumentId, int], document: DocumentId) -> tuple[int, list[tuple[int, str]]]:
-    """The place of the input that it descends from, and the way down from there."""
+    """Return a sort key: the index of the document's input, then its id segments below that."""
     above = next((name for name in lineage(document) if name in places), document)
     below = document[len(above) :].split(".")[1:]
     return places.get(above, 0), [(int(n) if n.isdecimal() else 0, n) for n in below]

@@ -1,7 +1,7 @@
-"""The requests of an operation, as part of a position: to a tree and back.
+"""Convert an operation's frame to and from its part of the position tree.
 
-`positions.py` does the rest. What must stay true: the request of a `once` effect under way is in
-the position, so that a repeat sends the same; others are computed again.
+Invariant: the request of an in-flight `once` effect is stored in the position, so that a repeat
+sends the same request. Other requests are computed again.
 """
 
 from collections.abc import Callable, Mapping
@@ -23,7 +23,7 @@ def encode(
     documents: Callable[[DocumentList], list[Any]],
     block: Callable[[Block], dict[str, Any]],
 ) -> dict[str, Any]:
-    """The tree of a frame; `documents` encodes a list, `block` names or holds bytes."""
+    """Return the tree of a frame; `documents` encodes a list and `block` encodes raw bytes."""
     found: dict[str, Any] = {
         "next": frame.next,
         "outputs": documents(frame.outputs),
@@ -57,7 +57,7 @@ def restore(
     documents: Callable[[list[Any]], DocumentList],
     request: Callable[[Mapping[str, Any]], Request],
 ) -> Effects:
-    """The frame of such a tree; `documents` and `request` decode."""
+    """Rebuild a frame from its tree; `documents` and `request` are the decoders."""
     frame = Effects(sequence, node, tree["next"], documents(tree["outputs"]))
     frame.tries, frame.retries = tree["tries"], tree.get("retries", 0)
     frame.started_at_ms, frame.duration_us = tree.get("started", 0), tree.get("spent", 0)
@@ -75,13 +75,16 @@ def restore(
 
 
 def encode_request(request: Request | None) -> bytes:
-    """A request as bytes; the digest of an intent is of these."""
+    """Encode a request as the bytes from which its intent's digest is computed."""
     if request is None:
         return b""
     return payload.encode_value({"target": request.target, "body": request.body})
 
 
 def _was_not_answered(frame: Effects) -> bool:
-    """Of the last try of the current request: all that a position of 0.1.0 tells of it."""
+    """Return True if the last try of the current request ended with an unknown outcome.
+
+    Positions written by 0.1.0 record nothing else about whether the request may have happened.
+    """
     failed = frame.failed if frame.tries else None
     return failed is not None and failed.error_class is ErrorClass.TRANSIENT_UNKNOWN

@@ -1,6 +1,6 @@
-"""How far a step with effects has come: its documents, answers from outside, its line for people.
+"""Track an operation's progress: finished documents, external results and its timeline entry.
 
-When a request may leave is decided in `effects.py`.
+`effects.py` decides when a request may be sent.
 """
 
 from molecule.engine import dispatches, pauses
@@ -13,7 +13,7 @@ from molecule.model.effect import Effect
 
 
 def dealt_with(frame: Effects, going: list[Document]) -> None:
-    """The current document is done and hands on these."""
+    """Finish the current document with these outputs, and reset the frame for the next one."""
     frame.outputs.extend(going)
     frame.next += 1
     if frame.batch:
@@ -24,22 +24,22 @@ def dealt_with(frame: Effects, going: list[Document]) -> None:
 
 
 def count_result(run: Run, frame: Effects) -> None:
-    """One more answer from outside, which later effects may depend on."""
+    """Count one external result, which later effects may depend on."""
     run.progress.results += 1
     if frame.node.effect is not Effect.PURE:
         run.progress.effects = run.progress.results
 
 
 def is_remembered(frame: Effects) -> bool:
-    """True for a word to the cluster, which keeps its answer until it is confirmed."""
+    """Return True for a cluster operation, whose reply the cluster retains until confirmed."""
     return frame.node.spec.inside == "cluster" and frame.node.effect is not Effect.PURE
 
 
 def complete(run: Run, frame: Effects) -> None:
-    """Hand on what the step made; documents whose executions are waited for go on later."""
+    """Complete the step, or pause it until the executions that it dispatched have ended."""
     sequence = frame.sequence
     if frame.started:
-        # The step is told of when its documents go on.
+        # The timeline entry is written when the documents continue.
         sequence.inner = paused = dispatches.waiting(frame)
         pauses.resume(run, paused)
         return
@@ -51,7 +51,7 @@ def complete(run: Run, frame: Effects) -> None:
 
 
 def note(run: Run, frame: Effects) -> None:
-    """The step's line of the timeline."""
+    """Add the step's entry to the timeline."""
     failure = frame.failed
     run.note(
         frame.sequence,

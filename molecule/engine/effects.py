@@ -1,13 +1,13 @@
-"""Operations: a request per document, prepared, committed as its effect asks, sent, answered.
+"""Run operations: prepare a request per document, commit what it needs, send it, handle the reply.
 
-What may be sent when, by effect:
+When a request may be sent depends on its effect:
 
-    pure        once what earlier effects did is committed
-    idempotent  once every outside result that it may depend on is committed, so that a repeat sends
-                the same bytes; up to `effects_per_checkpoint_max` documents between two checkpoints
-    once        once its own intent is committed, together with all of that
+* `pure`: after the results of earlier effects are committed.
+* `idempotent`: after every external result it may depend on is committed, so that a repeat sends
+  the same bytes. Up to `effects_per_checkpoint_max` documents are sent between two checkpoints.
+* `once`: after its own intent is committed, together with all of the above.
 
-What must stay true: a `once` request is sent again only when it is known that it did not happen.
+Invariant: a `once` request is sent again only if it is known not to have happened.
 """
 
 from dataclasses import replace
@@ -45,7 +45,7 @@ from molecule.model.execution import WaitReason
 
 
 def proceed(run: Run, frame: Effects) -> None:
-    """Go on with the next document, or hand on what the step made when none is left."""
+    """Continue with the next document, or complete the step if none is left."""
     while True:
         if frame.sequence.dropped or frame.next >= len(frame.sequence.documents):
             break
@@ -69,7 +69,7 @@ def proceed(run: Run, frame: Effects) -> None:
 
 
 def resume(run: Run, frame: Effects) -> None:
-    """Go on after a restart: with the effect that was under way, or with the next document."""
+    """Resume a restored operation with its in-flight effect, or with the next document."""
     pauses.look_again(frame)
     known = run.open.get(frame.key) if frame.key else None
     if known is not None:
@@ -82,7 +82,7 @@ def resume(run: Run, frame: Effects) -> None:
 
 
 def prepared(run: Run, frame: Effects, event: RequestsPrepared) -> None:
-    """The requests of a batch are made; those that pass by stand between them already."""
+    """Fill the prepared requests into the batch, skipping documents that bypass the step."""
     found = iter(event.requests)
     frame.duration_us += event.duration_us
     for item in frame.batch:
@@ -93,7 +93,7 @@ def prepared(run: Run, frame: Effects, event: RequestsPrepared) -> None:
 
 
 def send(run: Run, frame: Effects) -> None:
-    """Let the current request leave as soon as all that must be committed before is."""
+    """Send the current request as soon as everything it depends on is committed."""
     if frame.due_ms > run.now_ms:
         pauses.hold(run, frame, until_ms=frame.due_ms, reason=frame.held_by)
         return
@@ -105,7 +105,7 @@ def send(run: Run, frame: Effects) -> None:
     frame.stage = Stage.WANTS_COMMIT
     frame.committing = 0
     run.waiting.append(frame)
-    # A word that is under way may hold all that was waited for.
+    # A commit that is already in flight may cover everything this request waits for.
     is_said = frame.node.effect is not Effect.ONCE and frame.needs <= run.progress.said
     run.wants_commit = run.wants_commit or not is_said
 
@@ -134,11 +134,11 @@ def perform(run: Run, frame: Effects) -> None:
 
 
 def _may_repeat(run: Run, frame: Effects) -> bool:
-    """Whether it may have happened before.
+    """Return True if this idempotent request may have been sent before.
 
-    What a lost owner sent behind its last checkpoint nobody knows. It did what runs side by side in
-    an order of its own, so all that is sent after it may be a repeat. So may what a new try of an
-    execution sends, and what one sends that was restored.
+    Requests that a lost owner sent after its last checkpoint are unknown. That owner ran concurrent
+    work in its own order, so every later request may be a repeat. The same holds for a retried
+    execution and for one restored from a backup.
     """
     facts = run.facts
     is_new_try = facts.origin != (facts.part_of or facts.execution)
@@ -147,16 +147,21 @@ def _may_repeat(run: Run, frame: Effects) -> bool:
 
 
 def _recall(run: Run, frame: Effects) -> None:
-    """It may have happened before a restore: as what a lost owner began and nobody knows."""
+    """Treat an effect that may have happened before a restore like one of a lost owner."""
     if run.facts.assume == "done":
         run.confirm(frame.key, "verified_done")
         _act_on(run, frame, Verdict.HAPPENED, "")
     elif not verification.ask(run, frame):
-        _act_on(run, frame, Verdict.UNKNOWN, "it may have happened before the cluster was restored")
+        _act_on(
+            run,
+            frame,
+            Verdict.UNKNOWN,
+            "the effect may have happened before the cluster was restored",
+        )
 
 
 def performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
-    """The target answered: the effect is done."""
+    """Handle a successful reply from the target system."""
     frame.duration_us += event.duration_us
     frame.detail = event.reply.detail
     effect_progress.count_result(run, frame)
@@ -164,10 +169,11 @@ def performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
         run.confirm(frame.key, "sent")
     undoing.note(run, frame, event.reply.values)
     if isinstance(event.reply, Taken) and event.reply.is_older and not run.facts.assume:
-        # The cluster remembers it for the next owners, who begin with it.
+        # The cluster stores this, so later owners start with the same assumption.
         run.facts = replace(run.facts, assume="verify")
     if frame.sequence.dropped:
-        effect_progress.dealt_with(frame, [])  # whatever the answer is worth: nothing goes on here
+        # the sequence was dropped, so the reply is not used
+        effect_progress.dealt_with(frame, [])
         return
     if event.reply.ends:
         outcomes.lose(frame.sequence, frame.sequence.documents[frame.next], is_wanted=True)
@@ -183,11 +189,11 @@ def performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
 
 
 def _take_values(run: Run, frame: Effects, values: tuple[object, ...] | None) -> None:
-    """The current document's effect is done, with these values; None when only that is known."""
+    """Finish the current document with the reply's values; None means the reply is unknown."""
     document = frame.sequence.documents[frame.next]
     going = outcomes.with_values(run, frame.sequence, document, values)
     if isinstance(going, Failure) and isinstance(frame.sequence.parent, Undoing):
-        going = [document]  # it is undone, whatever its answer is worth
+        going = [document]  # the compensation succeeded even if its reply is unusable
     if isinstance(going, Failure):
         if _refused(run, frame, document, going):
             proceed(run, frame)
@@ -197,7 +203,7 @@ def _take_values(run: Run, frame: Effects, values: tuple[object, ...] | None) ->
 
 
 def request_failed(run: Run, frame: Effects, event: RequestFailed) -> None:
-    """The target refused, or nobody knows: sent again, given up, or in doubt."""
+    """Handle a failed request: retry it, fail the document, or mark the effect as in doubt."""
     frame.duration_us += event.duration_us
     failure = retries.as_known(event.failure, sent=event.sent).at(frame.node.path)
     frame.failed = failure
@@ -222,29 +228,31 @@ def request_failed(run: Run, frame: Effects, event: RequestFailed) -> None:
     is_answered = failure.error_class is not ErrorClass.TRANSIENT_UNKNOWN or frame.sequence.dropped
     asks_anew = not is_once and is_answered and effect_progress.is_remembered(frame)
     if asks_anew:
-        # The cluster gives the same answer again until a checkpoint holds it. So it must where none
-        # came: it may have done what it was asked.
+        # The cluster returns the same reply until a checkpoint confirms it, so confirm it to get a
+        # fresh one. If no reply arrived, the cluster must keep it, because the request may have
+        # been applied.
         run.confirm(frame.key, "failed_definitely")
         effect_progress.count_result(run, frame)
         frame.needs = run.progress.results
     if frame.sequence.dropped:
         return
     frame.stage = Stage.BACKING_OFF
-    # Said now, so that a crash during the delay leaves no doubt about what did not happen.
+    # Commit now, so that a crash during the backoff does not leave the effect in doubt.
     run.wants_commit = run.wants_commit or is_once or asks_anew
     pauses.hold(run, frame, until_ms=run.now_ms + delay_ms, reason=WaitReason.RETRY)
 
 
 def request_held(run: Run, frame: Effects, event: RequestHeld) -> None:
-    """The gate of its connection is closed: the request waits before it, and no try is burnt."""
+    """Make the request wait at its closed connection gate, without using up a try."""
     if frame.node.effect is Effect.ONCE:
-        # It was about to leave; said, so that nobody asks later whether it did.
+        # The intent is already committed. Report that nothing was sent, so that the effect cannot
+        # become in doubt.
         run.confirm(frame.key, "failed_definitely")
         run.wants_commit = True
     if frame.sequence.dropped:
         return
     if verification.is_over(run, frame):
-        message = f"nobody may ask now: {event.reason.value}"
+        message = f"verify cannot send its request now: {event.reason.value}"
         failure = Failure(ErrorClass.TRANSIENT_DEFINITE, event.reason.value, message)
         run.fail_step(frame.sequence, failure.at(frame.node.path))
         return
@@ -254,21 +262,22 @@ def request_held(run: Run, frame: Effects, event: RequestHeld) -> None:
 
 
 def request_delayed(run: Run, frame: Effects) -> None:
-    """It did not leave while its intent covered it: announced anew, and no try is burnt."""
+    """Commit a new intent for a request whose intent expired unsent, without using up a try."""
     frame.delays += 1
     run.confirm(frame.key, "failed_definitely")
     if frame.sequence.dropped:
-        # Said at once, so that nobody asks later whether it happened.
+        # Commit immediately, so that the effect cannot become in doubt.
         run.wants_commit = True
     else:
         send(run, frame)
 
 
 def verified(run: Run, frame: Effects, child: Sequence) -> None:
-    """The steps of `verify` came to their end."""
+    """Act on the result of the `verify` steps."""
     verdict, why = verification.judge(run, frame, child)
     frame.verify = None
-    # What the cluster itself told needs no confirmation; what `verify` found out does.
+    # A result found by `verify` must be confirmed to the cluster, unlike a resolution that came
+    # from the cluster.
     if verdict is Verdict.HAPPENED:
         run.confirm(frame.key, "verified_done")
     elif verdict is Verdict.DID_NOT_HAPPEN:
@@ -277,18 +286,18 @@ def verified(run: Run, frame: Effects, child: Sequence) -> None:
 
 
 def not_verified(run: Run, frame: Effects, failure: Failure) -> None:
-    """The steps of `verify` failed: nothing is known."""
+    """Leave the effect in doubt because its `verify` steps failed."""
     frame.verify = None
     _act_on(run, frame, Verdict.UNKNOWN, failure.message)
 
 
 def _resolve(run: Run, frame: Effects, known: OpenIntent) -> None:
-    """Go on with an effect that an earlier owner began, by what is known of it."""
+    """Continue an effect that an earlier owner started, according to its resolution."""
     verdict = verification.known_of(known)
     if verdict is Verdict.UNKNOWN and verification.ask(run, frame):
         return
     run.open.pop(frame.key, None)
-    _act_on(run, frame, verdict, "an earlier owner began it and nobody knows how it ended")
+    _act_on(run, frame, verdict, "an earlier attempt started the effect and its outcome is unknown")
 
 
 def _act_on(run: Run, frame: Effects, verdict: Verdict, why: str) -> None:
@@ -312,9 +321,9 @@ def _act_on(run: Run, frame: Effects, verdict: Verdict, why: str) -> None:
 
 
 def _give_up(run: Run, frame: Effects) -> None:
-    """A person ended this document's way: kept for repair, whatever `on_error` says of errors."""
+    """Dead-letter a document whose effect an operator abandoned, regardless of `on_error`."""
     document = frame.sequence.documents[frame.next]
-    message = "given up while it was in doubt whether it had happened"
+    message = "abandoned while the effect was in doubt"
     failure = Failure(ErrorClass.TRANSIENT_UNKNOWN, "given_up", message, frame.node.path)
     run.dead_letter(document, failure, stood_at=frame.node.path, counts=True)
     outcomes.lose(frame.sequence, document)
@@ -323,8 +332,9 @@ def _give_up(run: Run, frame: Effects) -> None:
 
 
 def _doubt(run: Run, frame: Effects, *, is_fresh: bool) -> None:
-    """Nobody knows: this document waits, what is beside it goes on."""
-    # A later owner may know, and have the document among the others: none may leave before this.
+    """Mark the current document's effect as in doubt, and let the other documents continue."""
+    # A later owner may know the outcome and keep this document among the others, so no further
+    # request may be sent until this state is committed.
     effect_progress.count_result(run, frame)
     if not verification.set_apart(run, frame, is_fresh=is_fresh):
         return
@@ -380,7 +390,7 @@ def _begin(run: Run, frame: Effects, document: Document, request: Request) -> No
 
 
 def _refused(run: Run, frame: Effects, document: Document, failure: Failure) -> bool:
-    """Give the document up. False when the step fails as a whole, so nothing goes on here."""
+    """Apply `on_error` to a failed document; return False if the whole step fails."""
     frame.failed = failure.at(frame.node.path)
     going = outcomes.after_failure(run, frame.sequence, frame.node, document, failure)
     if going is None:

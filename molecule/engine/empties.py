@@ -1,8 +1,9 @@
-"""Lists that became empty, and the steps that care: `when_empty`.
+"""Apply `when_empty` when a sequence's document list becomes empty.
 
-A list is empty when all its documents ended as the process wanted it. While one of them failed
-alone, or is in doubt beside others, "nothing was found" would be a lie, and no step acts on it.
-What must stay true: the id of an empty document follows from the place alone, so a repeat gives the
+A list counts as empty only if all its documents ended as the process intended. If one failed
+individually or is in doubt, "nothing was found" would be false, and no step acts on it.
+
+Invariant: the id of the placeholder document depends only on its location, so a repeat produces the
 same effect keys.
 """
 
@@ -21,7 +22,7 @@ _ASKS: Final = (WhenEmpty.RUN, WhenEmpty.FAIL)
 
 
 def meet(run: Run, sequence: Sequence) -> None:
-    """Put one empty document before the next step that asks for it; else the list stays empty."""
+    """Skip to the next step that handles empty input, if any, and give it a placeholder."""
     for place in range(sequence.index, len(sequence.steps) if sequence.first else 0):
         node = sequence.steps[place]
         if node.when_empty not in _ASKS:
@@ -33,7 +34,10 @@ def meet(run: Run, sequence: Sequence) -> None:
 
 
 def _empty(run: Run, sequence: Sequence, node: StepNode) -> Document:
-    """It descends from the first document of the list, so `$parent` and blocks around know it."""
+    """Create the placeholder as a descendant of the list's first document.
+
+    This lets `$parent` and the enclosing blocks attribute it to an input.
+    """
     told = run.inputs[0].properties.get(TRIGGER_PROPERTY) if run.inputs else None
     properties = {} if told is None else {TRIGGER_PROPERTY: told}
     name = f"{sequence.first}.{contexts.empty_name(node)}"

@@ -1,7 +1,7 @@
-"""Events: what happened to one execution. The shell makes them, the interpreter handles them.
+"""Events that the shell reports to the interpreter about one execution.
 
-One frozen class each. Instants are cluster time in milliseconds; `call` and `timer` are numbers
-that the instruction carried. Results may come in any order, each at most once.
+Each event is a frozen class. Timestamps are cluster time in milliseconds. `call` and `timer` are
+the numbers from the matching instruction. Results may arrive in any order, each at most once.
 """
 
 from collections.abc import Mapping
@@ -18,16 +18,16 @@ from molecule.model.execution import WaitReason
 from molecule.model.ids import Digest, EffectKey, SignalId
 
 Outcome = tuple[Emit, ...] | EndExecution | Pause | Failure
-"""What a local step made of one document."""
+"""The result of a local step for one document."""
 
 
 @dataclass(frozen=True, slots=True)
 class OpenIntent:
-    """An effect of an earlier owner that is not behind the last checkpoint.
+    """An effect that an earlier owner started and that the last checkpoint does not cover.
 
-    `resolution` is empty or `ask` while nobody knows whether it happened, else `done`, `not_done`,
-    or `fail` when a person gave the document up. The cluster hands an execution on only after no
-    late request of the earlier owner can be under way, so `verify` may be asked at once.
+    `resolution` is empty or `ask` while the outcome is unknown. Otherwise it is `done`, `not_done`,
+    or `fail` if an operator abandoned the document. The cluster reassigns an execution only when no
+    request of the earlier owner can still be in flight, so `verify` may run immediately.
     """
 
     effect_key: EffectKey
@@ -37,23 +37,23 @@ class OpenIntent:
 
 @dataclass(frozen=True, slots=True)
 class SignalKept:
-    """A signal that came before this owner began and that no position has taken yet."""
+    """A signal that arrived before this attempt started and that no checkpoint has consumed."""
 
     id: SignalId
     awaited: Awaited
     value: Any
     at_ms: int = 0
-    """When it was accepted."""
+    """The time at which the cluster accepted the signal."""
     result: tuple[Document, ...] = ()
-    """Of the execution whose end it tells."""
+    """The result documents, if the signal reports the completion of another execution."""
 
 
 @dataclass(frozen=True, slots=True)
 class Started:
-    """The attempt begins: the input, and what earlier owners left.
+    """The attempt starts, with the input and the state left by earlier owners.
 
-    `position` is empty at the first attempt; `blobs` holds the content of every digest that
-    `positions.references` names in it.
+    `position` is empty on the first attempt. `blobs` holds the content of every digest that
+    `positions.references` finds in it.
     """
 
     at_ms: int
@@ -63,22 +63,22 @@ class Started:
     sequence: int = 0
     open_intents: tuple[OpenIntent, ...] = ()
     parts: Mapping[int, tuple[Document, ...]] = field(default_factory=dict)
-    """What `positions.unread` asked for, by its number."""
+    """The streamed records that must be read again to restore the position, by block number."""
     deadline_in_ms: int = 0
-    """0: the execution has no deadline."""
+    """The time left until the deadline; 0 if the execution has none."""
     signals: tuple[SignalKept, ...] = ()
-    """In the order in which they came."""
+    """The unconsumed signals, in order of arrival."""
     is_cancelled: bool = False
-    """Somebody cancelled it: what it did is undone, and nothing else begins."""
+    """Whether the execution was cancelled: its effects are compensated and nothing else starts."""
     may_repeat: bool = False
-    """What an earlier owner sent behind the last checkpoint is not known."""
+    """Whether an earlier owner may have sent requests after the last checkpoint."""
 
 
 @dataclass(frozen=True, slots=True)
 class StepRan:
-    """`RunStep` is done: one outcome per document; for a list step one for the whole list.
+    """`RunStep` finished, with one outcome per document, or a single one for a list step.
 
-    `notes` are lines that the step logged.
+    `notes` holds the lines that the step logged.
     """
 
     call: int
@@ -87,12 +87,12 @@ class StepRan:
     outcomes: tuple[Outcome, ...]
     notes: tuple[str, ...] = ()
     answers: tuple[Answer, ...] = ()
-    """What the step told the HTTP caller."""
+    """The responses that the step produced for the HTTP caller."""
 
 
 @dataclass(frozen=True, slots=True)
 class PartsRead:
-    """`ReadParts` is done."""
+    """`ReadParts` finished, with the records or a failure."""
 
     call: int
     at_ms: int
@@ -102,7 +102,7 @@ class PartsRead:
 
 @dataclass(frozen=True, slots=True)
 class RequestsPrepared:
-    """`PrepareRequests` is done: one request or failure per document."""
+    """`PrepareRequests` finished, with one request or failure per document."""
 
     call: int
     at_ms: int
@@ -122,7 +122,7 @@ class RequestPerformed:
 
 @dataclass(frozen=True, slots=True)
 class RequestFailed:
-    """`PerformRequest` failed. `sent` is False when certainly no byte of it left."""
+    """`PerformRequest` failed. `sent` is False if it is certain that nothing was sent."""
 
     call: int
     at_ms: int
@@ -133,21 +133,21 @@ class RequestFailed:
 
 @dataclass(frozen=True, slots=True)
 class RequestHeld:
-    """`PerformRequest` was not begun: its connection takes no calls now. No byte of it left.
+    """`PerformRequest` sent nothing, because a connection gate is closed.
 
-    `reason` is that of a gate.
+    `reason` names the cause: a circuit breaker, rate limit, concurrency limit or paused connection.
     """
 
     call: int
     at_ms: int
     reason: WaitReason
     gate: str = ""
-    """Which one: that of its connection, or of a `guard`."""
+    """The name of the closed gate, which belongs to the connection or to a `guard`."""
 
 
 @dataclass(frozen=True, slots=True)
 class RequestDelayed:
-    """`PerformRequest` was too slow to leave while its intent covered it. No byte of it left."""
+    """`PerformRequest` sent nothing, because its intent expired before it could be sent."""
 
     call: int
     at_ms: int
@@ -155,7 +155,7 @@ class RequestDelayed:
 
 @dataclass(frozen=True, slots=True)
 class Committed:
-    """`Commit` is in the log of a majority."""
+    """A `Commit` has been replicated to a majority."""
 
     number: int
     at_ms: int
@@ -163,7 +163,7 @@ class Committed:
 
 @dataclass(frozen=True, slots=True)
 class TimerFired:
-    """The time that `StartTimer` asked for is over."""
+    """The delay requested by `StartTimer` has elapsed."""
 
     timer: int
     at_ms: int

@@ -1,7 +1,9 @@
-"""What went wrong in a step, as a value, and what its process says becomes of the document.
+"""Represent step errors as values, and classify and match them.
 
-Retries are decided in `retries.py`; this file knows classes and matching. What must stay true: an
-effect counts as "certainly not done" only when nothing was sent or the error's class says so.
+`operations/retries.py` decides about retries.
+
+Invariant: an effect counts as certainly not done only if nothing was sent or the error class
+guarantees it.
 """
 
 from collections.abc import Iterable, Mapping
@@ -19,38 +21,38 @@ CERTAINLY_NOT_DONE: Final = frozenset(
         ErrorClass.RAISED,
     }
 )
-"""Classes by which the target itself, or we before sending, refused the effect."""
+"""Error classes which mean that the effect was rejected, by the target system or before sending."""
 
 MAY_PASS: Final = frozenset(
     {ErrorClass.LIMIT, ErrorClass.TRANSIENT_DEFINITE, ErrorClass.TRANSIENT_UNKNOWN}
 )
-"""Classes of errors that another owner may not meet: it has more time, or more room."""
+"""Error classes that may not recur for another owner, which may have more time or capacity."""
 
 
 @dataclass(frozen=True, slots=True)
 class Failure:
-    """An error of one document at one step, after the step gave up or before a retry."""
+    """An error of one document at one step, either final or about to be retried."""
 
     error_class: ErrorClass
     code: str
     message: str
     step: str = ""
     after_ms: int = 0
-    """For so long the target wants to be left alone."""
+    """The delay that the target system requested before the next try."""
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "message", readable(self.message))
 
     def at(self, step: str) -> "Failure":
-        """The same failure, told of `step` unless it already names one."""
+        """Return this failure attributed to `step`, unless it already names a step."""
         return self if self.step else replace(self, step=step)
 
     def matches(self, wanted: Iterable[str]) -> bool:
-        """True when one of the classes or codes is this failure's."""
+        """Return True if this failure's class or code is in `wanted`."""
         return any(name in (self.error_class.value, self.code) for name in wanted)
 
     def bound(self) -> dict[str, Any]:
-        """What expressions see as `$error`."""
+        """Return the value that expressions see as `$error`."""
         return {
             "class": self.error_class.value,
             "code": self.code,
@@ -60,12 +62,12 @@ class Failure:
 
 
 def readable(text: str) -> str:
-    """The text as checkpoints and the log can hold it, whatever bytes a library kept in it."""
+    """Escape invalid characters so that checkpoints and the log can store `text`."""
     return text if text.isascii() else text.encode(errors="backslashreplace").decode()
 
 
 def of_error(error: StepError) -> Failure:
-    """The failure that a component raised; one that it raises again names the step it came from."""
+    """Convert a component's error to a failure; a re-raised error keeps its original step."""
     step = str(error.facts.get("failed_step", ""))
     after = error.facts.get("retry_after_ms")
     after_ms = after if isinstance(after, int) else 0
@@ -73,5 +75,5 @@ def of_error(error: StepError) -> Failure:
 
 
 def of_bound(bound: Mapping[str, Any]) -> Failure:
-    """The failure that `Failure.bound` told."""
+    """Rebuild a failure from the result of `Failure.to_dict`."""
     return Failure(ErrorClass(bound["class"]), bound["code"], bound["message"], bound["step"])

@@ -1,10 +1,14 @@
-"""The state of an execution: a tree of frames, each one thing that is under way.
+"""The state of an execution as a tree of frames, each for one piece of work in progress.
 
-A `Sequence` walks a list of steps; inside it stands at most one frame of the step it is at:
-`Local` (a pure step is running), `Effects` (requests of an operation, one document after the
-other), `Paused` (documents wait for a time or a signal), or a block: `Paths`, `Foreach`, `Try`,
-`Repeat`, `Branches`. What must stay true: only the interpreter changes frames, and each holds all
-that `positions.py` needs to begin again behind the last effect.
+A `Sequence` walks a list of steps and holds at most one frame for its current step:
+
+* `Local`: a pure step is running.
+* `Effects`: an operation sends requests, one document at a time.
+* `Paused`: documents wait for a time or a signal.
+* A block: `Paths`, `Foreach`, `Try`, `Repeat` or `Branches`.
+
+Invariant: only the interpreter changes frames, and each frame holds everything that
+`checkpoints/positions.py` needs to resume after the last effect.
 """
 
 from collections import deque
@@ -31,15 +35,16 @@ DELAY: Final = "delay"
 BODY: Final = "body"
 UNDO: Final = "undo"
 CATCH: Final = "catch."
-"""How the names of catches begin; a number follows."""
+"""The prefix of catch path names, which is followed by a number."""
 FINALLY: Final = "finally"
 
 
 @dataclass(slots=True, eq=False)
 class Sequence:
-    """Documents on their way through a list of steps. `parent` is None for a root.
+    """A list of documents moving through a list of steps.
 
-    `name` tells which of the parent's paths it is; `error` is what a catch handles.
+    `parent` is None for a root. `name` identifies the parent's path that this sequence runs.
+    `error` is the failure that a catch handles.
     """
 
     steps: tuple[StepNode, ...]
@@ -50,12 +55,16 @@ class Sequence:
     error: Failure | None = None
     inner: "Inner | None" = None
     dropped: bool = False
-    """Its scope failed: what is under way inside is waited for, nothing more begins."""
+    """Whether its scope has failed, so that work in flight is awaited and nothing new starts."""
     first: DocumentId | None = None
-    """The first document that it began with. `NOBODY`: it had none, or one of them is missing: it
-    failed alone or went on alone. Then no step may say that the list is empty (`empties.py`)."""
+    """The id of the first document it started with. `NO_DOCUMENT` if it had none, or if a document
+    failed individually or was detached; no step may then treat the list as empty
+    (`flow/empty_lists.py`).
+    """
     lacks: bool = False
-    """One failed or went on alone, here or before: the list is not whole (`missing.py`)."""
+    """Whether a document failed or was detached, here or earlier, so that the list is incomplete
+    (`flow/missing_documents.py`).
+    """
 
     def __post_init__(self) -> None:
         self.lacks = self.lacks or (self.parent is not None and self.parent.sequence.lacks)
@@ -65,18 +74,18 @@ class Sequence:
 
 @dataclass(slots=True, eq=False)
 class Local:
-    """A pure step is running with those documents for which `when` holds."""
+    """The frame of a pure step that is running on the documents for which `when` is true."""
 
     sequence: Sequence
     node: StepNode
     chosen: list[int] = field(default_factory=list)
-    """Places of the documents that are given to the step; the others pass unchanged."""
+    """The indexes of the documents given to the step; the others bypass it unchanged."""
     refused: dict[int, Failure] = field(default_factory=dict)
-    """Documents whose `when` could not be evaluated."""
+    """The failures of documents whose `when` could not be evaluated, by index."""
 
 
 class Stage(StrEnum):
-    """What an operation's current document waits for."""
+    """The processing stage of an operation's current document."""
 
     IDLE = "idle"
     PREPARING = "preparing"
@@ -85,12 +94,12 @@ class Stage(StrEnum):
     BACKING_OFF = "backing_off"
     VERIFYING = "verifying"
     IN_DOUBT = "in_doubt"
-    """Its effect may have happened; it waits for a later owner or a person."""
+    """The effect may have happened; a later owner or an operator must resolve it."""
 
 
 @dataclass(slots=True)
 class Prepared:
-    """A document of the current batch: its request, or why it has none. None: it passes by."""
+    """A document of the current batch, with its request, a failure, or None to bypass the step."""
 
     document: Document
     request: Request | Failure | None
@@ -98,7 +107,7 @@ class Prepared:
 
 @dataclass(slots=True, eq=False)
 class Effects:
-    """The documents of one operation, one after the other. `next` counts those dealt with."""
+    """The frame of an operation, which handles one document at a time; `next` is its index."""
 
     sequence: Sequence
     node: StepNode
@@ -108,26 +117,28 @@ class Effects:
     stage: Stage = Stage.IDLE
     key: EffectKey = NO_KEY
     request: Request | None = None
-    """What is being sent; for `once` part of the position, so that a repeat sends the same."""
+    """The current request. For `once` it is stored in the position, so a repeat sends the
+    same one.
+    """
     is_fresh: bool = False
-    """In doubt, and it was this owner that sent it."""
+    """Whether the in-doubt request was sent by this owner."""
     tries: int = 0
     may_be_done: bool = False
-    """A try of the current request was sent, and nobody heard what became of it."""
+    """Whether a try of the current request was sent and its outcome is unknown."""
     due_ms: int = 0
-    """Cluster time before which the current request may not leave; 0: it may."""
+    """The cluster time before which the current request must not be sent; 0 for no delay."""
     held_by: WaitReason = WaitReason.RETRY
-    """Why it may not."""
+    """The reason why the current request is delayed."""
     held_at: str = ""
-    """The gate that is closed; empty: that of the connection."""
+    """The name of the closed gate; empty for the connection's own gate."""
     needs: int = 0
-    """The outside results that must be committed before the current request may leave."""
+    """The number of external results that must be committed before the request is sent."""
     committing: int = 0
-    """Number of the commit that holds the intent."""
+    """The number of the commit that holds the intent."""
     delays: int = 0
-    """How often the current request was too slow to leave: its next intent covers more time."""
+    """How often the intent expired before the request was sent; each new intent lasts longer."""
     is_known: bool = False
-    """It is certain that the current request did not happen before."""
+    """Whether it is certain that the current request has not happened before."""
     verify: Sequence | None = None
     started_at_ms: int = 0
     duration_us: int = 0
@@ -135,16 +146,17 @@ class Effects:
     failed: Failure | None = None
     detail: str = ""
     failing: Failure | None = None
-    """The steps of `verify` failed, and something of them is still under way."""
+    """The failure of the `verify` steps, held while some of their work is still in flight."""
     started: dict[DocumentId, str] = field(default_factory=dict)
-    """Executions for whose end documents will wait, when all documents are dealt with."""
+    """The dispatched execution of each document, awaited once all documents are handled."""
 
 
 @dataclass(slots=True, eq=False)
 class Paused:
-    """Documents of one step by their places: those that wait, and what became of the others.
+    """The frame of a step whose documents wait for a time or a signal.
 
-    A place that is in neither passes the step unchanged.
+    `pending` holds the waiting documents and `outputs` the results of the finished ones, both by
+    input index. A document in neither bypasses the step unchanged.
     """
 
     sequence: Sequence
@@ -154,17 +166,17 @@ class Paused:
     started_at_ms: int = 0
     failed: Failure | None = None
     detail: str = ""
-    """What the timeline tells of the step besides."""
+    """Extra text for the step's timeline entry."""
 
     @property
     def is_part(self) -> bool:
-        """It waits for the end of a part, which is awaited whatever fails around it."""
+        """Whether the frame waits for a child execution, which is awaited even after a failure."""
         return self.node.spec is PART
 
 
 @dataclass(slots=True, eq=False)
 class Paths:
-    """Documents that a step sent down its paths; one path after the other."""
+    """The frame of a step that routed documents to its paths, which run one at a time."""
 
     sequence: Sequence
     node: StepNode
@@ -174,21 +186,24 @@ class Paths:
     handed: DocumentList = field(default_factory=DocumentList)
     inner: Sequence | None = None
     failing: Failure | None = None
-    """It failed and waits until what is under way inside has ended; so for every block."""
+    """The failure held until the work in flight inside has ended. All blocks have this field."""
     apart: set[DocumentId] = field(default_factory=set)
-    """Inputs that were set apart inside and go on alone; so for every block."""
+    """The inputs that continue on a detached branch. All blocks have this field."""
     lost: set[DocumentId] = field(default_factory=set)
-    """Inputs that failed alone inside and go on nowhere; so for every block."""
+    """The inputs that failed individually inside and do not continue. All blocks have this
+    field.
+    """
     is_copy: bool = False
-    """On a strand, with one document; so for every block."""
+    """Whether this is a single-document copy on a detached branch. All blocks have this field."""
 
 
 @dataclass(slots=True, eq=False)
 class Foreach:
-    """Items (batches of documents), at most `at_once` of them under way; parts, if `is_spread`.
+    """The frame of a `foreach`, which runs at most `at_once` items (document batches) at a time.
 
-    `handed` is what the items before `done` handed on; `early` what later ones did already. With
-    `ordered: false` it is what those handed on that ended, and `done` their number.
+    If `is_spread` is set, each item runs as a child execution. `outputs` holds the output of the
+    items before `done`, and `early` that of later items that have already ended. With `ordered:
+    false`, `outputs` holds the output of all ended items and `done` counts them.
     """
 
     sequence: Sequence
@@ -215,16 +230,16 @@ class Foreach:
 
     @property
     def items(self) -> int:
-        """How many items there are in all."""
+        """The total number of items."""
         return -(-len(self.inputs) // self.size)
 
 
 @dataclass(slots=True, eq=False)
 class Try:
-    """A body, then perhaps one of its catches, then its `finally`; `stage` is the path it is in.
+    """The frame of a `try`: the body, possibly a catch, then `finally`.
 
-    For `call` the stages are `process` and `returns`. Behind a body that failed comes `undo`, when
-    there is something to undo.
+    `stage` is the current path. For `call` the stages are `process` and `returns`. A failed body is
+    followed by `undo` if there is anything to compensate.
     """
 
     sequence: Sequence
@@ -234,16 +249,16 @@ class Try:
     stage: str = "body"
     handed: DocumentList = field(default_factory=DocumentList)
     failure: Failure | None = None
-    """What goes on failing after `finally`."""
+    """The failure that propagates after `finally`."""
     inner: Sequence | None = None
     returned: DocumentList = field(default_factory=DocumentList)
-    """What was handed back by `return` inside of a called process."""
+    """The documents that left a called process through `return`."""
     done: DocumentList = field(default_factory=DocumentList)
-    """What the body did and can be undone; see `undoing.py`."""
+    """The body's effects that can be compensated; see `flow/compensation.py`."""
     caught: DocumentList = field(default_factory=DocumentList)
-    """With `each`: the inputs that failed in the body, with their failures as values."""
+    """With `each`, the inputs that failed in the body, with their failures as values."""
     uncaught: DocumentList = field(default_factory=DocumentList)
-    """The same of those that no catch handles, or that failed in theirs."""
+    """With `each`, the inputs that no catch handles or whose catch failed, with their failures."""
     failing: Failure | None = None
     apart: set[DocumentId] = field(default_factory=set)
     lost: set[DocumentId] = field(default_factory=set)
@@ -253,9 +268,9 @@ class Try:
 
 @dataclass(slots=True, eq=False)
 class Branches:
-    """The same documents down several paths; it is done when `wanted` of them have ended.
+    """The frame of `branch` or `parallel`, which completes when `wanted` paths have ended.
 
-    `ended` holds what a path handed on, as far as the step hands on any of it.
+    `ended` holds each finished path's output, if the step uses that output.
     """
 
     sequence: Sequence
@@ -263,14 +278,14 @@ class Branches:
     inputs: DocumentList
     scope: int
     waiting: list[str]
-    """Paths that have not begun."""
+    """The paths that have not started."""
     handed: DocumentList = field(default_factory=DocumentList)
     active: dict[str, Sequence] = field(default_factory=dict)
     ended: dict[str, DocumentList] = field(default_factory=dict)
     failed: dict[str, Failure] = field(default_factory=dict)
-    """Paths that failed while enough others may still end."""
+    """The paths that failed while enough others could still succeed."""
     parents: dict[str, Parents] = field(default_factory=dict)
-    """What each path has split; documents of the others have the same ids."""
+    """The documents that each path has split, kept separate because all paths use the same ids."""
     failing: Failure | None = None
     apart: set[DocumentId] = field(default_factory=set)
     lost: set[DocumentId] = field(default_factory=set)
@@ -280,7 +295,7 @@ class Branches:
 
 @dataclass(slots=True, eq=False)
 class Repeat:
-    """Rounds of the same steps with the same documents, and delays between them."""
+    """The frame of a `repeat`, which reruns its steps on the same documents after a delay."""
 
     sequence: Sequence
     node: StepNode
@@ -289,9 +304,9 @@ class Repeat:
     round: int = 1
     handed: DocumentList = field(default_factory=DocumentList)
     inner: Sequence | None = None
-    """The round, or the delay before the next one (`DELAY`)."""
+    """The current iteration, or the delay before the next one (`DELAY`)."""
     parents: Parents = field(default_factory=Parents)
-    """What this round has split; documents of other rounds have the same ids."""
+    """The documents split in this iteration, kept separate because iterations reuse ids."""
     failing: Failure | None = None
     apart: set[DocumentId] = field(default_factory=set)
     lost: set[DocumentId] = field(default_factory=set)
@@ -299,39 +314,39 @@ class Repeat:
     started_at_ms: int = 0
 
     def steps(self, name: str) -> tuple[StepNode, ...]:
-        """The steps of a child of this name; in a delay the block itself is what waits."""
+        """Return the steps of the named child; during a delay, the block's own step."""
         return (self.node,) if name == DELAY else self.node.paths["steps"]
 
 
 @dataclass(slots=True, eq=False)
 class Undoing:
-    """What steps did is taken back, the last first; see `undoing.py`.
+    """The frame that compensates effects in reverse order; see `flow/compensation.py`.
 
-    It stands in a sequence without steps. Nothing that fails around it stops it.
+    It belongs to a sequence without steps. Failures around it do not stop it.
     """
 
     sequence: Sequence
     entries: DocumentList
     left: int
-    """So many are still to be undone."""
+    """The number of entries that still have to be compensated."""
     inner: Sequence | None = None
     stuck: Failure | None = None
-    """The steps of the current one failed: a person must help."""
+    """The failure of the current compensation, which needs an operator's intervention."""
 
     @property
     def current(self) -> Document:
-        """What is being undone."""
+        """The entry that is being compensated."""
         return self.entries[self.left - 1]
 
 
 Scope = Paths | Foreach | Try | Repeat | Branches | Streamed
-"""Blocks have a number, `scope`; a copy on a strand shares it, because it is the same scope."""
+"""A block with a `scope` number, which its copies on detached branches share."""
 Block = Scope | Effects | Undoing
 Inner = Local | Effects | Paused | Undoing | Scope
 
 
 def children(inner: Inner) -> Iterator[Sequence]:
-    """The sequences directly inside."""
+    """Yield the sequences directly inside a frame."""
     match inner:
         case Paths() | Try() | Repeat() | Streamed() | Undoing():
             if inner.inner is not None:
@@ -346,7 +361,7 @@ def children(inner: Inner) -> Iterator[Sequence]:
 
 
 def within(sequence: Sequence) -> Iterator[Sequence]:
-    """The sequence and all those inside it."""
+    """Yield the sequence and all sequences nested in it."""
     waiting = [sequence]
     while waiting:
         found = waiting.pop()
@@ -356,7 +371,7 @@ def within(sequence: Sequence) -> Iterator[Sequence]:
 
 
 def rounds_around(sequence: Sequence) -> list[Repeat]:
-    """The `repeat` blocks that this place is inside of, the innermost first."""
+    """Return the enclosing `repeat` blocks, innermost first."""
     found = []
     block = sequence.parent
     while block is not None:
@@ -367,7 +382,7 @@ def rounds_around(sequence: Sequence) -> list[Repeat]:
 
 
 def parents_around(sequence: Sequence) -> list[Parents]:
-    """What was split in the blocks around that keep it for themselves, the innermost first."""
+    """Return the parent registries of the enclosing blocks that have one, innermost first."""
     found = []
     at = sequence
     while (block := at.parent) is not None:
@@ -380,7 +395,7 @@ def parents_around(sequence: Sequence) -> list[Parents]:
 
 
 def undoing_around(sequence: Sequence) -> Undoing | None:
-    """What is being undone at this place; None in all steps but those of `undo`."""
+    """Return the enclosing compensation frame, or None outside `undo` steps."""
     block = sequence.parent
     while block is not None and not isinstance(block, Undoing):
         block = block.sequence.parent
@@ -388,7 +403,7 @@ def undoing_around(sequence: Sequence) -> Undoing | None:
 
 
 def root_of(sequence: Sequence) -> Sequence:
-    """The root above a sequence."""
+    """Return the root of the tree that contains a sequence."""
     while sequence.parent is not None:
         sequence = sequence.parent.sequence
     return sequence

@@ -1,7 +1,7 @@
-"""`into` of blocks: what their steps made of a document becomes a field of that document.
+"""Implement `into` for blocks: store a block's result in a field of each input document.
 
-What must stay true: each document that came in goes on once, as it was but for that field; one that
-can have no field is refused before anything in the block begins.
+Invariant: each input continues exactly once, unchanged except for that field. An input that is not
+an object is rejected before anything in the block starts.
 """
 
 from collections.abc import Iterable, Mapping
@@ -19,14 +19,17 @@ from molecule.model.ids import DocumentId
 
 
 def field_of(node: StepNode) -> str:
-    """The field that a block fills; empty for blocks that hand on documents."""
+    """Return the block's `into` field, or an empty string if it outputs documents directly."""
     return getattr(node.component, "into", None) or ""
 
 
 def check(
     run: Run, sequence: Sequence, node: StepNode, inputs: DocumentList, passing: DocumentList
 ) -> DocumentList | None:
-    """The inputs that can have the field; others go into `passing` if at all. None: it failed."""
+    """Return the inputs that can hold the `into` field, or None if the whole step failed.
+
+    `on_error` is applied to the other inputs, and any that continue are added to `passing`.
+    """
     name = field_of(node)
     if not name or all(document.fields is not None for document in inputs):
         return inputs
@@ -35,7 +38,7 @@ def check(
         if document.fields is not None:
             fitting.append(document)
             continue
-        message = f"into {name} needs an object, the document is none"
+        message = f"into {name} requires an object, but the document is not one"
         failure = Failure(ErrorClass.DATA, ErrorClass.DATA.value, message, node.path)
         going = outcomes.after_failure(run, sequence, node, document, failure)
         if going is None:
@@ -45,9 +48,9 @@ def check(
 
 
 def one_result(block: Try, left: Iterable[Document]) -> DocumentList:
-    """What passed the block by, and each input that is `left` with what was made of it.
+    """Return the documents that bypassed the block, and each remaining input with its result.
 
-    That is a value, a list of several, or null for nothing.
+    The result is a single value, a list of several values, or null if there are none.
     """
     inputs = {document.id for document in block.inputs}
     passing = [one for one in block.handed if inputs.isdisjoint(lineage(one.id))]
@@ -60,9 +63,9 @@ def one_result(block: Try, left: Iterable[Document]) -> DocumentList:
 def by_path(
     node: StepNode, inputs: Iterable[Document], made: Mapping[str, Iterable[Document]]
 ) -> list[Document]:
-    """Each input with an object that has the result of each path by its name, as they are written.
+    """Return each input with an object that maps path names to their results.
 
-    Which path ended first may be another one for the next owner.
+    The paths are in definition order, because their completion order may differ for the next owner.
     """
     listed = list(inputs)
     paths = {name: _by_input(listed, made[name]) for name in node.paths if name in made}

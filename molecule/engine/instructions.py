@@ -1,7 +1,8 @@
-"""Instructions: what must be done next for one execution. The interpreter gives, a shell obeys.
+"""Instructions that the interpreter returns and the shell carries out for one execution.
 
-One frozen class each; the shell has one `match` over `Instruction`. What must stay true: a
-request of effect `once` is performed only after the `Commit` that holds its intent was answered.
+Each instruction is a frozen class, and the shell has one `match` over `Instruction`.
+
+Invariant: a `once` request is performed only after the `Commit` with its intent was acknowledged.
 """
 
 from dataclasses import dataclass, field
@@ -24,12 +25,12 @@ class Awaited:
     name: str
     correlation: str = ""
     notify: str = field(default="", compare=False)
-    """Of an approval: the route by which people are told that it waits."""
+    """For an approval, the notification route that announces it."""
 
 
 @dataclass(frozen=True, slots=True)
 class StepNote:
-    """One run of a step, for the timeline."""
+    """The timeline entry for one run of a step."""
 
     step: str
     type: str
@@ -45,9 +46,9 @@ class StepNote:
 
 @dataclass(frozen=True, slots=True)
 class FailedDocument:
-    """A document for the dead letters: as it was when the step `stood_at` got it.
+    """A document to dead-letter, as it was when the step `stood_at` received it.
 
-    The failure may come from a step inside of that one.
+    The failure may come from a step nested inside that one.
     """
 
     document: Document
@@ -57,7 +58,7 @@ class FailedDocument:
 
 @dataclass(frozen=True, slots=True)
 class Blob:
-    """Bytes to be stored under their digest before the word that names it is said."""
+    """Bytes that must be stored under their digest before a command refers to them."""
 
     digest: Digest
     content: bytes
@@ -65,10 +66,10 @@ class Blob:
 
 @dataclass(frozen=True, slots=True)
 class Checkpoint:
-    """A place from which the execution resumes.
+    """A point from which the execution can resume.
 
-    `blobs` are those this owner did not store before; `refers_to` names all that it needs;
-    `consumed` names the signals that went into it since the one before.
+    `blobs` holds the blobs that this owner has not stored yet. `refers_to` lists all blobs that the
+    position needs. `consumed` lists the signals consumed since the previous checkpoint.
     """
 
     sequence: int
@@ -77,17 +78,19 @@ class Checkpoint:
     refers_to: tuple[DocumentRef, ...]
     consumed: tuple[SignalId, ...] = ()
     undo: str = ""
-    """`registered` while something would have to be undone if the execution failed, `running` while
-    it is undone because it did."""
+    """`registered` if a failure of the execution would require compensation, `running` while that
+    compensation runs, and otherwise empty.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class PlannedIntent:
-    """An effect about to be sent. `request` is None when it is small: it stands in the position.
+    """The intent for an effect that is about to be sent.
 
-    `leaves_within_ms`: so long after the word with it was first said the request may still leave.
-    `under_way_ms`: so long something of it may be under way, in the cluster's time and beside a
-    lease.
+    `request` is None if the request is small enough to be inline in the position.
+    `leaves_within_ms` is how long after the commit was first sent the request may still be sent.
+    `under_way_ms` is how long the request may be in flight, in cluster time and excluding one lease
+    duration.
     """
 
     effect_key: EffectKey
@@ -103,7 +106,7 @@ class PlannedIntent:
 
 @dataclass(frozen=True, slots=True)
 class Confirmed:
-    """What became of an effect: `sent | verified_done | verified_not_done | failed_definitely`."""
+    """An effect's outcome: `sent`, `verified_done`, `verified_not_done` or `failed_definitely`."""
 
     effect_key: EffectKey
     how: str
@@ -111,9 +114,9 @@ class Confirmed:
 
 @dataclass(frozen=True, slots=True)
 class RunStep:
-    """Run a local step: `process` with each document and its context, or `process_list` with all.
+    """Run a local step: `process` for each document and its context, or `process_list` for all.
 
-    For a list step `contexts` has one item.
+    For a list step, `contexts` has one item.
     """
 
     call: int
@@ -124,7 +127,7 @@ class RunStep:
 
 @dataclass(frozen=True, slots=True)
 class ReadParts:
-    """Split a stored document further, from the cursor on: a multiple of `size` records."""
+    """Read the next records of a stored document from the cursor, in a multiple of `size`."""
 
     call: int
     step: StepNode
@@ -145,9 +148,9 @@ class PrepareRequests:
 
 @dataclass(frozen=True, slots=True)
 class PerformRequest:
-    """Send it, within `timeout_ms`.
+    """Send a request, with a timeout of `timeout_ms`.
 
-    Lease, token and the age of its intent are checked directly before the bytes leave.
+    The lease, the fencing token and the age of the intent are checked immediately before sending.
     """
 
     call: int
@@ -157,14 +160,14 @@ class PerformRequest:
     timeout_ms: int
     retry: int
     may_repeat: bool = False
-    """It may have happened before, and nobody heard of it."""
+    """Whether the request may have been sent before without its outcome being recorded."""
 
 
 @dataclass(frozen=True, slots=True)
 class Commit:
-    """Say all of it as one word, confirmations first, and answer when it is committed.
+    """Commit all fields as one command, confirmations first, and reply with `Committed`.
 
-    At most one is under way; a word that was refused ends the execution here without an answer.
+    At most one commit is in flight. If the command is rejected, the attempt ends without a reply.
     """
 
     number: int
@@ -178,7 +181,7 @@ class Commit:
 
 @dataclass(frozen=True, slots=True)
 class StartTimer:
-    """Answer with `TimerFired` after this long."""
+    """Reply with `TimerFired` after `delay_ms`."""
 
     timer: int
     delay_ms: int
@@ -186,14 +189,17 @@ class StartTimer:
 
 @dataclass(frozen=True, slots=True)
 class Finish:
-    """The attempt is over, and nothing follows.
+    """End the attempt; no further instructions follow.
 
-    COMPLETED, FAILED, CANCELLED, IN_DOUBT, WAITING or COMPENSATION_FAILED.
+    `state` is COMPLETED, FAILED, CANCELLED, IN_DOUBT, WAITING or COMPENSATION_FAILED.
 
-    WAITING: for `wait_ms`, until the cluster time `wait_until_ms`, or until one of `awaited` comes,
-    whichever is first; without all three until the leader lets it go on. `checkpoint` stands when
-    the execution goes on later; `documents_failed` counts those of this attempt. `gate` names the
-    connection that takes no calls now: the leader may let it go on at any time.
+    WAITING lasts for `wait_ms`, until the cluster time `wait_until_ms`, or until a signal in
+    `awaited` arrives, whichever is first. If none is set, it lasts until the leader resumes the
+    execution. `gate` names the connection whose gate is closed; the leader may then resume the
+    execution at any time.
+
+    `checkpoint` is set if the execution continues later. `documents_failed` counts only this
+    attempt.
     """
 
     state: ExecutionState

@@ -1,8 +1,11 @@
-"""The interpreter of one execution: `handle(event)` gives the instructions that follow from it.
+"""Interpret one execution: `handle(event)` returns the instructions that follow from an event.
 
-It walks the process as a tree of frames (`frames.py`) and decides what is committed before what
-is sent (`effects.py`, `words.py`); the shell only obeys. What must stay true: no event makes it
-repeat a step whose checkpoint is committed, nor send a `once` request whose intent is not.
+The interpreter walks the process as a tree of frames (`state/frames.py`) and decides what must be
+committed before each request (`operations/effects.py`, `checkpoints/commits.py`). The shell only
+carries out the instructions.
+
+Invariant: no event makes the interpreter repeat a step whose checkpoint is committed, or send a
+`once` request whose intent is not committed.
 """
 
 from collections import deque
@@ -64,15 +67,15 @@ from molecule.model.execution import ExecutionState
 from molecule.model.ids import DocumentId
 
 _PASSED_MS = 1
-"""What is left to an execution whose deadline has passed: nothing begins."""
+"""The `deadline_in_ms` value which means that the deadline has passed, so nothing starts."""
 _NO_INPUT = DocumentId("0")
-"""What an empty document descends from when nothing was submitted."""
+"""The ancestor of `when_empty` placeholder documents if the execution has no input."""
 
 
 class Interpreter:
-    """One attempt at one execution. Mutable: changed by `handle` only, one event at a time.
+    """Interprets one attempt of one execution, one event at a time.
 
-    After `Finish` it gives no more instructions.
+    It is mutable, and returns no more instructions after `Finish`.
     """
 
     def __init__(self, process: RunnableProcess, facts: ExecutionFacts, limits: Limits) -> None:
@@ -81,11 +84,11 @@ class Interpreter:
 
     @property
     def is_finished(self) -> bool:
-        """True after `Finish`."""
+        """Whether `Finish` has been returned."""
         return self._speaker.is_finished
 
     def handle(self, event: Event) -> list[Instruction]:
-        """What must be done next."""
+        """Apply an event and return the instructions that follow from it."""
         run = self._run
         if self.is_finished:
             return []
@@ -124,10 +127,11 @@ class Interpreter:
         return given
 
     def pause(self) -> list[Instruction]:
-        """The word that keeps all that was done so far, when the attempt is to end before its time.
+        """Return a commit that saves all progress, so that the attempt can end early.
 
-        Its intents need not be said: nothing that waits for them was sent. None while another word
-        is under way. What is asked for and not done is done again by the next owner.
+        The caller may omit its intents, because none of their requests was sent. The result is
+        empty while another commit is in flight. The next owner repeats any instruction that has not
+        finished.
         """
         run = self._run
         if self.is_finished:
@@ -161,15 +165,15 @@ class Interpreter:
         run.later = run.roots[1:]
         if event.is_cancelled:
             run.is_cancelled = True
-            run.close(Failure(ErrorClass.PERMANENT, "cancelled", "somebody cancelled it"))
+            run.close(Failure(ErrorClass.PERMANENT, "cancelled", "the execution was cancelled"))
         if event.deadline_in_ms == _PASSED_MS:
             _time_out(run)
         for sequence in list(within(run.roots[0])) if run.roots else ():
             _resume(run, sequence)
 
     def _resume_strands(self) -> None:
-        # A scope that is still under way could fail and take the document of a strand with it, so
-        # strands wait until nothing else is.
+        # A scope that is still running could fail and take a detached document with it, so detached
+        # branches wait until nothing else is running.
         run = self._run
         strands, run.later = run.later, []
         for root in strands:
@@ -189,7 +193,7 @@ class Interpreter:
     ) -> None:
         run = self._run
         frame = run.calls.pop(event.call, None)
-        invariant(frame is not None, "an answer to a call that was not made", call=event.call)
+        invariant(frame is not None, "received a result for an unknown call", call=event.call)
         if not isinstance(event, RequestHeld | RequestDelayed):
             run.worked(event.duration_us)
         match event, frame:
@@ -210,7 +214,7 @@ class Interpreter:
             case RequestDelayed(), Effects():
                 effects.request_delayed(run, frame)
             case _:
-                invariant(False, "an answer of another kind than its call", call=event.call)
+                invariant(False, "the result type does not match its call", call=event.call)
 
     def _wake(self, event: TimerFired) -> None:
         run = self._run
@@ -220,7 +224,7 @@ class Interpreter:
         frame = run.timers.pop(event.timer, None)
         if frame is None:
             return
-        # The timer of a worker is the clock of this attempt, whatever it adds up to.
+        # The worker's timer is authoritative for this attempt, even if the event's time is earlier.
         run.now_ms = max(run.now_ms, run.paused.pop(frame))
         match frame:
             case Effects():
@@ -255,7 +259,7 @@ def _resume(run: Run, sequence: Sequence) -> None:
             if sequence.inner.inner is None and not run.is_closing and not sequence.dropped:
                 streams.go_on(run, sequence.inner)
         case Undoing():
-            pass  # its one child is resumed by itself
+            pass  # its only child is resumed separately
         case Paths() | Foreach() | Try() | Repeat() | Branches():
             if not run.is_closing and not sequence.dropped:
                 blocks.resume(run, sequence.inner)
@@ -264,14 +268,14 @@ def _resume(run: Run, sequence: Sequence) -> None:
 
 
 def _time_out(run: Run) -> None:
-    """Begin nothing new; what became of effects that were sent is still found out."""
+    """Start nothing new, but still determine the outcome of effects that were already sent."""
     run.is_late = True
     message = "the execution took longer than its time-out"
     run.close(Failure(ErrorClass.LIMIT, "timeout", message))
 
 
 def _check_ids(run: Run) -> None:
-    # Documents of one id would share their effect keys, so one effect would stand for both.
+    # Documents with the same id would share effect keys, so two effects would count as one.
     if len({document.id for document in run.inputs}) != len(run.inputs):
-        message = "two documents of the input have the same id"
+        message = "two input documents have the same id"
         run.close(Failure(ErrorClass.DATA, "duplicate_document", message))

@@ -1,7 +1,7 @@
-"""Documents that are missing in a list: they failed, go on alone, or the process let them end.
+"""Track lists that lack a document because it failed, was detached, or was ended on purpose.
 
-What must stay true: no step may say of such a list that it is empty (`empties.py`); and none may
-take it for whole, unless all that is missing ended as the process wanted it (`whole_lists.py`).
+Invariant: no step treats such a list as empty (`empty_lists.py`). No step treats it as complete
+either, unless every missing document ended as the process intended (`whole_lists.py`).
 """
 
 from collections.abc import Callable
@@ -15,9 +15,9 @@ def miss_one(
     *,
     is_wanted: bool = False,
 ) -> None:
-    """A document is missing in this list and in those around it, up to where it `comes_back`.
+    """Mark this list and the enclosing ones as lacking a document, up to where it `comes_back`.
 
-    `is_wanted`: its way ended here because the process says so.
+    `is_wanted` means that the process ended the document on purpose.
     """
     at: Sequence | None = sequence
     while at is not None:

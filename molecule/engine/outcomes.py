@@ -1,6 +1,6 @@
-"""What becomes of a document after a step: its result put in place, or its failure dealt with.
+"""Apply a step's `output` and `on_error` settings to a document.
 
-`output` and `on_error` mean the same for every step; this is where they are obeyed.
+Both settings mean the same for every step type, and are implemented only here.
 """
 
 from collections.abc import Sequence as SequenceOf
@@ -18,16 +18,16 @@ from molecule.model.document import Document, Stored
 from molecule.model.effect import ErrorClass
 
 NO_PLACE = "output"
-"""The code of a step that is done and whose result has no place in the document."""
+"""The error code of a step that succeeded but whose result cannot be stored in the document."""
 
 
 def with_values(
     run: Run, sequence: Sequence, document: Document, values: SequenceOf[Any] | None
 ) -> list[Document] | Failure:
-    """The documents that go on after an operation answered with `values`.
+    """Return the documents that continue after an operation replied with `values`.
 
-    None: it is known to have happened and nothing more. No values are an answer, after which
-    nothing goes on; no answer must not end a document's way.
+    None means that the effect happened but its reply is unknown, which must not end the document.
+    An empty sequence is a real reply, and may leave nothing to continue.
     """
     node = sequence.steps[sequence.index]
     if values is None:
@@ -35,7 +35,9 @@ def with_values(
         return _enriched(node, document, None) if into else [document]
     reads = node.component.default_output == "replace" if node.kind == "operation" else False
     if reads and not values and node.when_empty is WhenEmpty.FAIL:
-        return Failure(ErrorClass.DATA, EMPTY, "it found nothing (when_empty: fail)", node.path)
+        return Failure(
+            ErrorClass.DATA, EMPTY, "the step found nothing (when_empty: fail)", node.path
+        )
     match node.output.mode:
         case OutputMode.KEEP:
             return [document]
@@ -45,7 +47,8 @@ def with_values(
         case OutputMode.REPLACE:
             if not values and node.when_empty is WhenEmpty.HAND_ON:
                 return [document]
-            if node.spec.per != "list":  # else each would carry the whole list along
+            # otherwise each result would carry the whole list as its parent
+            if node.spec.per != "list":
                 run.split(sequence, document)
             return [document.child(place, value) for place, value in enumerate(values)]
 
@@ -53,7 +56,7 @@ def with_values(
 def with_documents(
     node: StepNode, document: Document, emitted: list[Document]
 ) -> list[Document] | Failure:
-    """The documents that go on after a local step made `emitted` of one document."""
+    """Return the documents that continue after a local step emitted `emitted` for one document."""
     match node.output.mode:
         case OutputMode.KEEP:
             return [document]
@@ -63,7 +66,7 @@ def with_documents(
         case OutputMode.REPLACE:
             if len({item.id for item in emitted}) == len(emitted):
                 return emitted
-            # Two documents of one id would share their effect keys.
+            # Documents with the same id would share their effect keys.
             return [
                 replace(item, id=document.child(place, None).id)
                 for place, item in enumerate(emitted)
@@ -73,10 +76,10 @@ def with_documents(
 def after_failure(
     run: Run, sequence: Sequence, node: StepNode, document: Document, failure: Failure
 ) -> list[Document] | None:
-    """The documents that go on although the step failed; None when the step fails as a whole."""
+    """Apply `on_error`; return the documents that continue, or None if the whole step fails."""
     failure = failure.at(node.path)
     if failure.error_class in MAY_PASS:
-        run.progress.results += 1  # committed before an effect that depends on it
+        run.progress.results += 1  # must be committed before any effect that depends on it
     match node.on_error:
         case OnError.FAIL:
             if catching.take_alone(run, sequence, document, failure):
@@ -97,9 +100,9 @@ def after_failure(
 
 
 def lose(sequence: Sequence, document: Document, *, is_wanted: bool = False) -> None:
-    """A document failed alone here: no block around hands it on from another of its paths.
+    """Record that a document ended here, so that no enclosing block outputs it from another path.
 
-    `is_wanted`: it ended here because the process says so.
+    `is_wanted` means that the process ended the document on purpose.
     """
     miss_one(sequence, is_wanted=is_wanted)
     block = sequence.parent
@@ -112,10 +115,12 @@ def lose(sequence: Sequence, document: Document, *, is_wanted: bool = False) -> 
 def _enriched(node: StepNode, document: Document, found: Any) -> list[Document] | Failure:
     name = node.output.into
     if isinstance(found, Stored):
-        message = f"output into {name}: stored bytes are a whole document, never a part of one"
+        message = (
+            f"output into {name}: stored bytes can only be a whole document, not a field of one"
+        )
         return Failure(ErrorClass.DATA, NO_PLACE, message, node.path)
     fields = document.fields
     if fields is None:
-        message = f"output into {name} needs an object, the document is none"
+        message = f"output into {name} requires an object, but the document is not one"
         return Failure(ErrorClass.DATA, NO_PLACE, message, node.path)
     return [document.with_value({**fields, name: found})]

@@ -1,4 +1,4 @@
-"""What stands in place of the steps of a round that becomes a part, and what the part walks."""
+"""Synthetic steps that run a `foreach` iteration as a child execution (a part)."""
 
 from dataclasses import replace
 from typing import Final
@@ -14,11 +14,11 @@ _RETRY: Final = RetryPolicy(
     30_000,
     (ErrorClass.TRANSIENT_DEFINITE.value, ErrorClass.TRANSIENT_UNKNOWN.value),
 )
-"""An execution that was accepted does not fail because the cluster takes nothing new."""
+"""Retry indefinitely: an accepted execution must not fail because the cluster rejects new work."""
 
 
 def outside(node: StepNode) -> tuple[StepNode, ...]:
-    """In the execution: one operation, which begins the part."""
+    """Return the parent's steps for one iteration: a single operation that starts the child."""
     part = replace(
         node,
         spec=PART,
@@ -37,5 +37,5 @@ def outside(node: StepNode) -> tuple[StepNode, ...]:
 
 
 def inside(node: StepNode) -> tuple[StepNode, ...]:
-    """In the part: the `foreach` alone; what becomes of an error is told by the execution."""
+    """Return the child's steps: only the `foreach`, since the parent applies `on_error`."""
     return (replace(node, when=None, when_empty=None, on_error=OnError.FAIL),)

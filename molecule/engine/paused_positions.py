@@ -1,7 +1,6 @@
-"""Documents that wait, as part of a position: to a tree and back.
+"""Convert a paused frame to and from its part of the position tree.
 
-`positions.py` does the rest. What must stay true: instants are cluster time, so they mean the same
-to every owner.
+Invariant: timestamps are in cluster time, so they mean the same to every owner.
 """
 
 from collections.abc import Callable, Mapping
@@ -16,7 +15,7 @@ from molecule.engine.pending import Pending
 
 
 def encode(frame: Paused, documents: Callable[[DocumentList], list[Any]]) -> dict[str, Any]:
-    """The tree of a paused frame; `documents` encodes a list."""
+    """Return the tree of a paused frame; `documents` encodes a list."""
     return {
         "pending": {
             str(place): {
@@ -41,7 +40,7 @@ def restore(
     tree: Mapping[str, Any],
     documents: Callable[[list[Any]], DocumentList],
 ) -> Paused:
-    """The frame of such a tree; `documents` decodes a list."""
+    """Rebuild a paused frame from its tree; `documents` decodes a list."""
     frame = Paused(sequence, node, started_at_ms=tree["started"])
     frame.detail = tree.get("detail", "")
     frame.failed = failures.of_bound(tree["failure"]) if tree["failure"] else None

@@ -1,8 +1,10 @@
-"""What only time, a signal or the leader ends: delays of retries, `wait`, `await`, a closed gate.
+"""Handle waits that end by time, signal or leader: retry delays, `wait`, `await`, closed gates.
 
-A short pause stays in the worker; when nothing else is under way and the next instant is further
-off, the attempt ends as WAITING and holds no slot (`words.py`). What must stay true: a paused frame
-is in the position, so that its instant and its count of tries outlive every owner.
+A short wait stays in the worker. If nothing else is in flight and the next deadline is further
+away, the attempt ends as WAITING and releases its slot (`checkpoints/commits.py`).
+
+Invariant: a paused frame is stored in the position, so its due time and try count survive a change
+of owner.
 """
 
 from collections.abc import Iterable, Mapping
@@ -31,27 +33,28 @@ _AT_GATES: Final = (
     WaitReason.CONNECTION_PAUSED,
 )
 _OTHER_GATE: Final = 10
-"""So many times as long as a pause in the worker."""
+"""The delay before other gates are checked again, as a multiple of `wait_in_worker_ms_max`."""
 TIMEOUT_CODE = "await_timeout"
-"""The error code of a document whose signal did not come in time."""
+"""The error code of a document whose signal did not arrive in time."""
 
 
 def hold(run: Run, frame: Effects, *, until_ms: int, reason: WaitReason) -> None:
-    """Let an operation wait before its current request; 0: until the leader lets it go on.
+    """Delay an operation's current request until `until_ms`, or if 0 until the leader resumes it.
 
-    The request, or for what is not `once` the document, and the count of tries go with the
-    position. A later owner calls `effects.resume`, which comes back here while it is too early.
+    The position stores the try count and the request (only the document, unless the effect is
+    `once`). A later owner calls `effects.resume`, which calls this function again if it is still
+    too early.
     """
     frame.due_ms, frame.held_by = until_ms, reason
     run.pause(frame, until_ms)
 
 
 def hold_at_gate(run: Run, frame: Effects, *, reason: WaitReason) -> None:
-    """Let an operation wait before a closed gate, and the attempt end when nothing else goes on.
+    """Make an operation wait at a closed gate, and let the attempt end if nothing else runs.
 
-    While something does, it asks again now and then; only who stands in line is let through. All
-    that are held ask at the same instants. If one did while others wait, and they while it
-    does, this attempt would never end, and a breaker that nobody waits at never closes.
+    While other work continues, the operation polls the gate; only a request in the gate's queue is
+    admitted. All held operations poll at the same instants. If they took turns, the attempt would
+    never end, and a circuit breaker with no queued execution never closes.
     """
     step_ms = run.limits.gate_asked_again_ms
     hold(run, frame, until_ms=(run.now_ms // step_ms + 2) * step_ms, reason=reason)
@@ -60,24 +63,25 @@ def hold_at_gate(run: Run, frame: Effects, *, reason: WaitReason) -> None:
         return
     run.timers = {timer: of for timer, of in run.timers.items() if of not in held}
     for one in held:
-        # It stands in one line only: whether another gate has opened is looked at again.
+        # The execution can queue at only one gate, so the other gates are polled later.
         later_ms = run.now_ms + _OTHER_GATE * run.limits.wait_in_worker_ms_max
         is_same = _gate(one) == _gate(frame)
         one.due_ms = run.paused[one] = 0 if is_same else later_ms
 
 
 def look_again(frame: Effects) -> None:
-    """Let a later owner ask at once at the gate that was closed, whenever that was to be.
+    """Make a new owner check a closed gate immediately, whatever the stored due time.
 
-    It may be there because this gate let it through: to wait on would bring it back to the line,
-    and again here, until that time. Nor may one gate that opens often keep it from another.
+    The execution may have been resumed because this gate admitted it. Waiting longer would return
+    it to the queue repeatedly until the due time. This also stops a gate that opens often from
+    starving the check of another gate.
     """
     if frame.held_by in _AT_GATES:
         frame.due_ms = 0
 
 
 def begin(run: Run, frame: Local, results: Mapping[int, Outcome]) -> None:
-    """Let the documents wait for which the step asked it; what became of the others is kept."""
+    """Pause the documents for which the step requested it, and keep the results of the others."""
     paused = Paused(frame.sequence, frame.node, started_at_ms=run.now_ms)
     for place, document in enumerate(frame.sequence.documents):
         found = results.get(place)
@@ -99,7 +103,7 @@ def begin(run: Run, frame: Local, results: Mapping[int, Outcome]) -> None:
 
 
 def resume(run: Run, frame: Paused) -> None:
-    """Take the signals that are there, let go whose time has come, and wait for the rest."""
+    """Consume available signals, release the documents that are due, and wait for the rest."""
     if frame.is_part:
         spreading.wait(run, frame)
         return
@@ -117,7 +121,10 @@ def resume(run: Run, frame: Paused) -> None:
         return
     if len(frame.pending) > run.limits.awaited_per_execution_max:
         allowed = run.limits.awaited_per_execution_max
-        message = f"{len(frame.pending)} documents wait at once (awaited_per_execution_max)"
+        message = (
+            f"{len(frame.pending)} documents are waiting at once, over the limit "
+            "(awaited_per_execution_max)"
+        )
         run.close(Failure(ErrorClass.LIMIT, "awaited", f"{message}: {allowed}", frame.node.path))
         return
     here = (one for one in frame.pending.values() if not _is_for_later(run, one))
@@ -125,15 +132,16 @@ def resume(run: Run, frame: Paused) -> None:
 
 
 def _is_for_later(run: Run, pending: Pending) -> bool:
-    """True when its time came during this attempt, which does not know what was told meanwhile.
+    """Return True if a signal wait expired during this attempt and a later one must decide it.
 
-    An accepted signal counts: only an attempt that begins behind that time can say there was none.
+    This attempt does not know about signals accepted since it started. Only an attempt that starts
+    after the due time can conclude that no signal arrived.
     """
     return pending.awaited is not None and run.began_ms < pending.due_ms <= run.now_ms
 
 
 def awaited(frames: Iterable[Effects | Paused]) -> tuple[Awaited, ...]:
-    """The signals that these wait for, each once."""
+    """Return the distinct signals that these frames wait for."""
     found = [
         replace(pending.awaited, notify=pending.question.notify)
         if pending.question is not None
@@ -147,9 +155,9 @@ def awaited(frames: Iterable[Effects | Paused]) -> tuple[Awaited, ...]:
 
 
 def gate_of(frames: Iterable[Effects | Paused]) -> str:
-    """The connection whose closed gate one of these waits at; empty when none does."""
+    """Return the name of a closed gate that one of the frames waits at, or an empty string."""
     at_gates = [one for one in frames if isinstance(one, Effects) and one.held_by in _AT_GATES]
-    # One that no time ends before others, which look at theirs again by themselves.
+    # Prefer a frame without a due time, because the others poll their gates themselves.
     return next((_gate(one) for one in sorted(at_gates, key=lambda one: one.due_ms)), "")
 
 
@@ -158,12 +166,12 @@ def _gate(frame: Effects) -> str:
 
 
 def due_ms(run: Run, frame: Effects | Paused) -> int:
-    """When it goes on at the latest, here or at a later owner; 0: no time ends it."""
+    """Return the latest time at which the frame continues, or 0 if it has no due time."""
     return run.paused[frame] if isinstance(frame, Effects) else _earliest(frame.pending.values())
 
 
 def reason_of(frame: Effects | Paused) -> WaitReason:
-    """Why this frame waits."""
+    """Return the reason why the frame is waiting."""
     if isinstance(frame, Effects):
         return frame.held_by
     if any(pending.question is not None for pending in frame.pending.values()):
@@ -190,19 +198,19 @@ def _pending(run: Run, frame: Local, document: Document, asked: Pause) -> Pendin
 def _time_came(run: Run, frame: Paused, place: int) -> None:
     pending, question = frame.pending[place], frame.pending[place].question
     if pending.awaited is not None:
-        # That nobody told it is known from outside, and somebody may tell the next owner.
+        # The absence of a signal is an external result: the next owner could still receive one.
         run.progress.results += 1
     if question is not None and question.on_timeout:
-        frame.detail = f"nobody decided in time: {question.on_timeout}"
+        frame.detail = f"the approval timed out: {question.on_timeout}"
         _go(run, frame, place, (approvals.by_itself(question, pending),))
         return
     if pending.awaited is None or not pending.fails:
         _go(run, frame, place, None)
         return
     document = frame.sequence.documents[place]
-    code, message = TIMEOUT_CODE, f"no signal {pending.awaited.name} came in time"
+    code, message = TIMEOUT_CODE, f"timed out waiting for signal {pending.awaited.name}"
     if question is not None:
-        code, message = approvals.TIMEOUT_CODE, "nobody decided in time"
+        code, message = approvals.TIMEOUT_CODE, "the approval timed out without a decision"
     failure = Failure(ErrorClass.LIMIT, code, message, frame.node.path)
     del frame.pending[place]
     frame.failed = failure
@@ -223,7 +231,7 @@ def _brought(pending: Pending, signal: SignalKept) -> tuple[object, ...] | Failu
 
 
 def _go(run: Run, frame: Paused, place: int, values: tuple[object, ...] | Failure | None) -> None:
-    """The document goes on: with what the signal brought, or as it was."""
+    """Let a waiting document continue with the signal's values, or unchanged if there are none."""
     document = frame.sequence.documents[place]
     going: list[Document] | Failure | None = [document]
     if isinstance(values, Failure):
@@ -254,7 +262,7 @@ def _complete(run: Run, frame: Paused) -> None:
 
 def _note(run: Run, frame: Paused) -> None:
     if frame.node.spec.per.startswith("block"):
-        return  # the delay of a `repeat`, which tells of itself when it is done
+        return  # the delay of a `repeat`, which writes its own entry when it ends
     failure = frame.failed
     run.note(
         frame.sequence,

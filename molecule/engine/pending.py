@@ -1,4 +1,4 @@
-"""What a document of a paused step waits for; the step is a frame (`frames.py`)."""
+"""The wait state of one document in a paused frame (`frames.py`)."""
 
 from dataclasses import dataclass
 
@@ -8,11 +8,11 @@ from molecule.engine.instructions import Awaited
 
 @dataclass(slots=True)
 class Pending:
-    """A document that waits: until `due_ms` (0: no time ends it), or for a signal before that."""
+    """A document that waits for a signal or until `due_ms`, where 0 means no time limit."""
 
     due_ms: int
     awaited: Awaited | None = None
     fails: bool = False
-    """No signal in time is an error of the document."""
+    """Whether the document fails if no signal arrives in time."""
     question: Question | None = None
-    """What a person is asked, whose decision comes as the signal."""
+    """The approval question, if the awaited signal is a user's decision."""

@@ -1,7 +1,7 @@
-"""Frames of an execution, made from the tree of its position; `positions.py` makes that tree.
+"""Rebuild an execution's frames from the position tree that `positions.py` writes.
 
-What must stay true: trees that earlier releases wrote are read, so what is new in one has a
-default here.
+Invariant: trees written by earlier releases remain readable, so every newer field has a default
+here.
 """
 
 from collections.abc import Mapping
@@ -34,7 +34,7 @@ from molecule.model.ids import Digest, DocumentId
 
 
 class Reader:
-    """Makes frames from one tree."""
+    """Rebuilds frames from one position tree."""
 
     def __init__(
         self,
@@ -45,7 +45,7 @@ class Reader:
         self._blobs, self._run, self._parts = blobs, run, parts or {}
 
     def documents(self, blocks: list[Any]) -> DocumentList:
-        """A list from its blocks."""
+        """Decode a document list from its blocks."""
         found = DocumentList()
         for block in blocks:
             found.extend(payload.decode_documents(self._content(block)))
@@ -59,7 +59,7 @@ class Reader:
         name: str = "",
         documents: DocumentList | None = None,
     ) -> Sequence:
-        """A sequence with all that is inside of it."""
+        """Decode a sequence and all frames nested in it."""
         error = tree.get("error")
         sequence = Sequence(
             steps,
@@ -119,7 +119,7 @@ class Reader:
             block.caught = self.documents(tree.get("caught", []))
             block.uncaught = self.documents(tree.get("uncaught", []))
             if child is not None:
-                steps = node.paths.get(block.stage, ())  # none while it is undone
+                steps = node.paths.get(block.stage, ())  # no steps during compensation
                 block.inner = self.sequence(child, steps, block, block.stage)
             return block
         if per == "block:rounds":
@@ -174,7 +174,7 @@ class Reader:
         return {name: self.documents(part) for name, part in pairs}
 
     def request(self, block: Mapping[str, Any]) -> Request:
-        """A request as it was sent."""
+        """Decode a request exactly as it was sent."""
         stored = payload.decode_value(self._content(block))
         return Request(stored["target"], stored["body"])
 
@@ -185,5 +185,5 @@ class Reader:
             return self._blobs[Digest(block["digest"])]
         except KeyError:
             raise DamagedData(
-                f"the position names {block['digest']}, which was not given"
+                f"the checkpoint position refers to blob {block['digest']}, which was not provided"
             ) from None

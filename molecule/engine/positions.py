@@ -1,8 +1,9 @@
-"""Positions: the frames of an execution as bytes, from which another owner goes on.
+"""Serialize an execution's frames as a position, from which another owner can resume.
 
-JSON with a version. Lists of documents stand inline while they are small, else by digest. A pure
-step that was running is left out: it runs again from its documents. What must stay true:
-`restore` of `encode` gives frames that lead to the same requests.
+A position is versioned JSON. Small document lists are inline, and larger ones are referenced by
+digest. A running pure step is omitted, because it runs again from its input documents.
+
+Invariant: restoring an encoded position yields frames that produce the same requests.
 """
 
 from collections.abc import Collection, Mapping
@@ -41,13 +42,15 @@ from molecule.model.errors import DamagedData
 from molecule.model.ids import Digest, DocumentId, EffectKey
 
 VERSION: Final = 2
-"""Version 1 had paths by name in a mapping, and neither blocks that fail nor those set apart."""
+"""The format version. Version 1 stored paths in a mapping by name, and had neither failing blocks
+nor detached documents.
+"""
 _READ: Final = (1, VERSION)
 
 
 @dataclass(frozen=True, slots=True)
 class Encoded:
-    """A position, the blobs it names that were not stored before, and the names of all."""
+    """An encoded position, its blobs that are not yet stored, and references to all its blobs."""
 
     content: bytes
     blobs: tuple[Blob, ...]
@@ -55,7 +58,7 @@ class Encoded:
 
 
 def encode(run: Run, stored: Collection[Digest] = ()) -> Encoded:
-    """The position of an execution as it stands; the cluster has what is `stored`."""
+    """Encode the execution's current position; `stored` lists blobs the cluster already has."""
     writer = _Writer(stored)
     roots = [
         writer.sequence(root)
@@ -71,7 +74,8 @@ def encode(run: Run, stored: Collection[Digest] = ()) -> Encoded:
         "returned": writer.documents(run.returned),
         "documents_failed": run.documents_failed,
         "told_failed": run.told_failed,
-        # The cluster may forget what is resolved at a checkpoint; what was not met yet needs it.
+        # The cluster may forget resolved intents at a checkpoint, but steps that have not reached
+        # them yet still need the resolution.
         "resolved": {
             key: {"step": known.step, "resolution": known.resolution}
             for key, known in run.open.items()
@@ -92,7 +96,7 @@ def encode(run: Run, stored: Collection[Digest] = ()) -> Encoded:
 
 
 def references(position: bytes) -> list[Digest]:
-    """Digests whose contents `restore` needs."""
+    """Return the digests of the blobs that `restore` needs."""
     found: list[Digest] = []
     waiting: list[Any] = [_tree(position)]
     while waiting:
@@ -108,9 +112,9 @@ def references(position: bytes) -> list[Digest]:
 
 
 def requests(position: bytes, blobs: Mapping[Digest, bytes]) -> dict[EffectKey, Request]:
-    """Requests of `once` effects under way or in doubt, by effect key, for people who must decide.
+    """Return the requests of in-flight or in-doubt `once` effects by key, for an operator.
 
-    A large one is left out unless `blobs` holds it.
+    A large request is omitted unless `blobs` contains it.
     """
     found: dict[EffectKey, Request] = {}
     reader = Reader(blobs)
@@ -127,7 +131,7 @@ def requests(position: bytes, blobs: Mapping[Digest, bytes]) -> dict[EffectKey, 
 
 
 def unread(position: bytes, blobs: Mapping[Digest, bytes]) -> list[Unread]:
-    """Records that `restore` needs, of documents that are split while a `foreach` goes on."""
+    """Return the ranges of streamed records that must be read again for `restore`."""
     return stream_positions.unread(_tree(position)["roots"], Reader(blobs).documents)
 
 
@@ -137,7 +141,7 @@ def restore(
     blobs: Mapping[Digest, bytes],
     parts: Mapping[int, tuple[Document, ...]] | None = None,
 ) -> None:
-    """Put the frames of a position into a run that has none yet."""
+    """Load the frames of a position into a run that has none yet."""
     tree = _tree(position)
     reader = Reader(blobs, run, parts or {})
     run.done, run.undoable = reader.documents(tree.get("done", [])), tree.get("undoable", 0)
@@ -159,7 +163,7 @@ def restore(
 
 
 def _goes_on(root: Sequence) -> bool:
-    """True for a strand that was dropped while an effect of it is not known, or not undone."""
+    """Return True if a dropped root still has an open effect, child execution or compensation."""
     return any(_is_kept(part.inner) for part in within(root))
 
 
@@ -174,15 +178,18 @@ def _tree(position: bytes) -> dict[str, Any]:
         tree = orjson.loads(position)
         version = tree["version"]
     except (orjson.JSONDecodeError, KeyError, TypeError) as error:
-        raise DamagedData(f"this is no position: {error}") from None
+        raise DamagedData(f"the checkpoint position cannot be parsed: {error}") from None
     if version not in _READ:
-        raise DamagedData(f"a position of version {version}; this software knows {VERSION}")
+        raise DamagedData(
+            f"the checkpoint position has version {version}, but this release supports up to "
+            f"{VERSION}"
+        )
     found: dict[str, Any] = tree
     return found
 
 
 class _Writer:
-    """Makes one tree; gathers the blobs that it names."""
+    """Builds one position tree and collects the blobs that it refers to."""
 
     def __init__(self, stored: Collection[Digest]) -> None:
         self._stored = stored
@@ -289,7 +296,7 @@ class _Writer:
         return found
 
     def _named(self, lists: Mapping[str, DocumentList]) -> list[list[Any]]:
-        # Pairs: a name of the user's choice as a key could be taken for one of ours.
+        # Use pairs, because a user-chosen name used as a key could be mistaken for a format key.
         return [[name, self.documents(part)] for name, part in lists.items()]
 
     def _branches(self, sequence: Sequence, block: Branches) -> dict[str, Any]:

@@ -1,6 +1,7 @@
-"""Questions of approvals as positions keep them: to a tree and back, and all that wait in one.
+"""Encode approval questions in positions, and list the approvals that a position waits for.
 
-Apart from what asks them (`approvals.py`), for the node process reads positions and runs nothing.
+This is separate from `operations/approvals.py` because the node process reads positions but runs no
+steps.
 """
 
 from collections.abc import Mapping
@@ -15,24 +16,24 @@ from molecule.model import approvals
 
 @dataclass(frozen=True, slots=True)
 class Asked:
-    """One approval as a committed position has it."""
+    """An open approval, as recorded in a committed position."""
 
     step: str
     question: Question
     since_ms: int
     until_ms: int
-    """Cluster time at which it is decided by itself; 0: never."""
+    """The cluster time at which the approval times out; 0 for never."""
 
 
 def encode(question: Question) -> dict[str, Any]:
-    """A question as part of a position."""
+    """Return a question's part of the position tree."""
     told = asdict(question)
     kept = {name: told[name] for name in ("choices", "show", "on_timeout")}
     return {**kept, "notify": question.notify} if question.notify else kept
 
 
 def restore(tree: Mapping[str, Any]) -> Question:
-    """The question of such a part."""
+    """Rebuild a question from its part of the position tree."""
     return Question(
         choices=tuple(tree["choices"]),
         show=tree["show"],
@@ -42,7 +43,7 @@ def restore(tree: Mapping[str, Any]) -> Question:
 
 
 def asked(position: bytes) -> dict[str, Asked]:
-    """The approvals that wait at this position, by their correlation."""
+    """Return the approvals that a position waits for, by correlation id."""
     found: dict[str, Asked] = {}
     waiting: list[Any] = [orjson.loads(position)]
     while waiting:

@@ -1,8 +1,9 @@
-"""How long a request may take, and how long nobody may believe that it did not happen.
+"""Compute request timeouts, and how long a request may remain in flight.
 
-Whoever asks a target about a `once` request must not race it. What must stay true: after
-`under_way_ms` and a lease in the cluster's time nothing of a request is on its way, for the worker
-lets it leave within `leaves_within_ms` only.
+A check of whether a `once` request happened must not race with the request itself.
+
+Invariant: after `under_way_ms` plus one lease, in cluster time, no part of a request is in flight,
+because the worker sends it only within `leaves_within_ms`.
 """
 
 from typing import Final
@@ -13,20 +14,23 @@ from molecule.model import cluster_time
 from molecule.model.gate import NO_GATE
 
 _DOUBLINGS_MAX: Final = 5
-"""Half a minute of the shortest time-out; no commit takes longer while there is a leader."""
+"""Gives half a minute even with the shortest timeout; no commit takes longer while there is a
+leader.
+"""
 
 
 def timeout_ms(run: Run, frame: Effects) -> int:
-    """How long the current request may take."""
+    """Return the timeout of the current request."""
     return frame.node.timeout_ms or run.limits.step_timeout_ms
 
 
 def leaves_within_ms(run: Run, frame: Effects) -> int:
-    """How long after its intent the current request may still leave.
+    """Return how long after its intent the current request may still be sent.
 
-    Nearly all leave at once, so whoever has to ask about them need not wait for those that do not:
-    one that was too slow gets its whole time-out more the next time, and twice as long each time
-    after. While disks are slow, a commit alone may take longer than a short time-out.
+    Nearly all requests are sent immediately, so the first window is short and keeps verification
+    from waiting long. If a request misses it, the next window is extended by the request's whole
+    timeout, and doubles each time after that. On slow disks a commit alone can exceed a short
+    timeout.
     """
     connection = run.process.connections.get(frame.node.connection or "")
     gates = (frame.node.guard, connection.gate if connection is not None else NO_GATE)
@@ -39,19 +43,19 @@ def leaves_within_ms(run: Run, frame: Effects) -> int:
 
 
 def under_way_ms(run: Run, frame: Effects) -> int:
-    """How long after its intent something of the request may be under way, in the cluster's time.
+    """Return how long after its intent the request may be in flight, in cluster time.
 
-    Between the last look and the first byte its worker may be stopped for as long as a lease
-    lasts. The cluster adds the lease itself, as it knows the longest.
+    Between the last lease check and the first byte, the worker may be frozen for up to one lease.
+    The cluster adds that lease itself, because it knows the longest one.
     """
     settle_ms = run.facts.settle_ms
     return answers_within_ms(run, frame, left_ms=leaves_within_ms(run, frame)) - settle_ms
 
 
 def answers_within_ms(run: Run, frame: Effects, *, left_ms: int = 0) -> int:
-    """How long to wait, in the cluster's time, until `verify` can tell what became of a request.
+    """Return how long to wait, in cluster time, before `verify` can determine the outcome.
 
-    `left_ms`: how much later than now it may have left.
+    `left_ms` is how much later than now the request may have been sent.
     """
     after_ms = frame.node.verify.after_ms if frame.node.verify is not None else 0
     real_ms = left_ms + run.facts.settle_ms + timeout_ms(run, frame) + after_ms

@@ -1,9 +1,9 @@
-"""Whether a failed request is sent again, and after how long.
+"""Decide whether to retry a failed request, and after what delay.
 
-Pure decisions. A step that declares no `retry` has the default of its effect, because passing
-failures of a target are common and an error is like a crash, after which it would be repeated too;
-`retry: {max: 0}` switches it off. What must stay true: a `once` request is retried only when it
-certainly did not happen.
+A step without `retry` gets the default policy for its effect. Transient failures are common, and
+the step would be repeated after a crash anyway. `retry: {max: 0}` disables retries.
+
+Invariant: a `once` request is retried only if it certainly did not happen.
 """
 
 from dataclasses import replace
@@ -16,24 +16,25 @@ from molecule.model.effect import Effect, ErrorClass
 
 
 def is_certain(failure: Failure, *, sent: bool) -> bool:
-    """True when the effect certainly did not happen."""
+    """Return True if the effect certainly did not happen."""
     return not sent or failure.error_class in failures.CERTAINLY_NOT_DONE
 
 
 def as_known(failure: Failure, *, sent: bool) -> Failure:
-    """The failure with the class that fits what is known: what was never sent did not happen."""
+    """Reclassify an unknown outcome as a definite failure if the request was never sent."""
     if sent or failure.error_class is not ErrorClass.TRANSIENT_UNKNOWN:
         return failure
     definite = ErrorClass.TRANSIENT_DEFINITE
-    # An error without a code of its own has that of its class, and handlers match both.
+    # An error without its own code uses its class as the code, and handlers match on both.
     code = definite.value if failure.code == failure.error_class.value else failure.code
     return replace(failure, error_class=definite, code=code)
 
 
 def delay_ms(node: StepNode, failure: Failure, *, tries: int, limits: Limits) -> int | None:
-    """How long to wait before the next try after `tries` failed ones; None: give up.
+    """Return the delay before the next try after `tries` failures, or None to stop retrying.
 
-    Never shorter than the target asks for, within a bound, whatever the step says.
+    The delay is at least what the target system requested, up to `retry_after_ms_max`, regardless
+    of the step's policy.
     """
     policy = node.retry or _default(node, limits)
     if tries > policy.max_ or not _is_listed(node, policy, failure):

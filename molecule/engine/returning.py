@@ -1,6 +1,6 @@
-"""`return`: documents leave the called process that they are in, or the execution.
+"""Implement `return`, by which documents leave the called process or the execution.
 
-What must stay true: what was handed back is no part of any list on its way any more.
+Invariant: a returned document is no longer in any list that is still being processed.
 """
 
 from collections.abc import Iterable
@@ -15,13 +15,13 @@ from molecule.model.document import Document
 
 
 def hand_back(run: Run, sequence: Sequence, documents: Iterable[Document]) -> None:
-    """Documents leave the called process that `sequence` is part of, or the execution."""
+    """Return documents from the called process that contains `sequence`, or from the execution."""
     returned(run, sequence).extend(documents)
     miss_one(sequence, comes_back=_is_called, is_wanted=True)
 
 
 def returned(run: Run, sequence: Sequence) -> DocumentList:
-    """What was handed back in the called process around this place, or outside of any."""
+    """Return the documents returned so far by the enclosing called process or the execution."""
     block = sequence.parent
     while block is not None:
         if _is_called(block):

@@ -1,8 +1,9 @@
-"""`repeat`: the same steps with the same documents, until a condition holds for what they hand on.
+"""Run `repeat`: rerun the same steps on the same documents until a condition holds.
 
-`blocks.py` begins and ends it; here is decided whether there is another round, and when. What must
-stay true: what is kept of an execution does not grow with its rounds, and each round has effect
-keys of its own (`contexts.py`).
+`blocks.py` starts and ends the block. This module decides whether and when another iteration runs.
+
+Invariant: an execution's stored state does not grow with the number of iterations, and each
+iteration has its own effect keys (`flow/step_contexts.py`).
 """
 
 from molecule.engine import contexts, failures, pauses
@@ -20,14 +21,14 @@ _ROUND = "round"
 
 
 def begin(run: Run, block: Repeat, documents: DocumentList) -> None:
-    """Begin the round that `block.round` tells with these of its documents."""
+    """Start iteration `block.round` with these documents."""
     block.parents = Parents()
     block.inner = Sequence(block.steps(_ROUND), documents, block, _ROUND)
     run.ready.append(block.inner)
 
 
 def is_done(run: Run, block: Repeat, child: Sequence) -> bool | Failure:
-    """Whether what a round handed on is what was waited for; it must have handed on something."""
+    """Return whether an iteration's output is non-empty and all of it satisfies `until`."""
     until = block.node.component.until
     try:
         each = (until.is_true(item, contexts.names(run, child, item)) for item in child.documents)
@@ -37,22 +38,25 @@ def is_done(run: Run, block: Repeat, child: Sequence) -> bool | Failure:
 
 
 def rest(run: Run, block: Repeat, documents: DocumentList) -> Failure | None:
-    """Wait for the next round, or give up.
+    """Wait for the next iteration, or return a failure if `max` or `timeout` is reached.
 
-    When its time is over there is a last round, also when nobody could look for longer than that.
+    One last iteration runs at the timeout, even if the execution resumes only later.
     """
     component, timeout_ms = block.node.component, block.node.timeout_ms
     due_ms = run.now_ms + component.delay_ms(block.round)
     if block.round >= component.max:
-        message = f"not done after {block.round} rounds (max)"
+        message = f"the `until` condition was not met after {block.round} iterations (max)"
         return Failure(ErrorClass.LIMIT, MAX_CODE, message, block.node.path)
     if timeout_ms is not None:
         over_ms = block.started_at_ms + timeout_ms
         if run.now_ms >= over_ms:
-            message = f"not done in time, after {block.round} rounds (timeout)"
+            message = (
+                f"the `until` condition was not met in time, after {block.round} iterations "
+                "(timeout)"
+            )
             return Failure(ErrorClass.LIMIT, TIMEOUT_CODE, message, block.node.path)
         due_ms = min(due_ms, over_ms)
-    # One document stands for all: they come from the block again.
+    # One document waits on behalf of all; the next iteration takes them from the block again.
     delay = Sequence(block.steps(DELAY), DocumentList(documents.items[:1]), block, DELAY)
     waits = Paused(delay, block.node, {0: Pending(due_ms)}, started_at_ms=run.now_ms)
     delay.inner, block.inner = waits, delay

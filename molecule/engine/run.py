@@ -1,7 +1,8 @@
-"""The shared state of one execution while its interpreter runs, and the verbs that all parts use.
+"""The shared state of one execution during interpretation, and the operations on it.
 
-Sequences, blocks, effects and words are each in a file of their own and meet only here. What must
-stay true: it changes inside `Interpreter.handle` only.
+The modules for sequences, blocks, effects and commits share state only through `Run`.
+
+Invariant: the state changes only inside `Interpreter.handle`.
 """
 
 from collections import deque
@@ -52,9 +53,9 @@ from molecule.model.ids import DocumentId, EffectKey, ExecutionId, SignalId
 
 @dataclass(frozen=True, slots=True)
 class ExecutionFacts:
-    """What does not change between attempts, besides the process itself.
+    """The properties of an execution that are the same for every attempt, apart from its process.
 
-    `settle_ms`: lease plus margin, after which nothing of an owner that stopped can leave any more.
+    `settle_ms` is the lease plus a margin, after which a stopped owner can no longer send anything.
     """
 
     execution: ExecutionId
@@ -63,52 +64,53 @@ class ExecutionFacts:
     seed: int
     settle_ms: int
     begins_at: str = ""
-    """The step at which the input stands; empty: the first one."""
+    """The step at which the input starts; empty for the first step."""
     part_of: ExecutionId | None = None
-    """This one is a part of that; see `spreading.py`."""
+    """The parent, if this is a child execution; see `operations/child_executions.py`."""
     part_step: str = ""
-    """The `foreach` that it is a round of."""
+    """The `foreach` step of which this child execution runs one iteration."""
     spreads: bool = False
-    """Its rounds may become parts; else each runs in its place."""
+    """Whether `foreach` iterations may run as child executions instead of locally."""
     assume: str = ""
-    """Of `once` effects that it may have had before a restore: `done`, or `verify` each of them."""
+    """How to treat `once` effects that may have happened before a restore: `done` or `verify`."""
 
 
 @dataclass(frozen=True, slots=True)
 class Above:
-    """What a part knows of the place where its round stands."""
+    """The context that a child execution inherits from its `foreach` in the parent."""
 
     rounds: tuple[int, ...] = ()
-    """Of each `repeat` around, the innermost last."""
+    """The iteration number of each enclosing `repeat`, innermost last."""
     error: Failure | None = None
     letters: int = 0
-    """How many dead letters there were when it began."""
+    """The parent's number of dead letters when the child started."""
     not_kept: bool = False
-    """What documents came from is not known, for they were a dead letter."""
+    """Whether the documents' parents are unknown because they come from a dead letter."""
 
 
 @dataclass(slots=True)
 class Unsaid:
-    """What the next word will say."""
+    """The updates that the next command will send to the cluster."""
 
     confirmations: list[Confirmed] = field(default_factory=list)
     notes: list[StepNote] = field(default_factory=list)
     dead_letters: list[FailedDocument] = field(default_factory=list)
     consumed: list[SignalId] = field(default_factory=list)
     answer: Answer | None = None
-    """For the HTTP caller; only the first of an execution counts."""
+    """The response for the HTTP caller; only an execution's first response counts."""
 
 
 @dataclass(slots=True)
 class Progress:
-    """Counts of outside results, by which it is known what a commit covers.
+    """Counters of external results, which show what each commit covers.
 
-    `results` counts answers from outside, `effects` is that count at the last one with an effect,
-    `said` the count that the last checkpoint holds, `committed` that of the last committed one.
+    `results` counts all external results. `effects` is its value at the last result with an effect,
+    `checkpointed` its value in the last checkpoint, and `committed` its value in the last committed
+    checkpoint.
     """
 
     spent_us: int = 0
-    """How long the steps took that no checkpoint holds yet."""
+    """The time spent in steps since the last checkpoint."""
     results: int = 0
     effects: int = 0
     said: int = 0
@@ -116,12 +118,14 @@ class Progress:
 
 
 class Run:
-    """One execution under interpretation."""
+    """The mutable state of one execution while it is interpreted."""
 
     is_late = False
-    """Its deadline has passed: nobody waits for who cannot tell now what became of an effect."""
+    """Whether the deadline has passed, so that `verify` no longer waits for an unavailable
+    target.
+    """
     may_repeat = False
-    """What an earlier owner sent behind its last checkpoint is not known."""
+    """Whether an earlier owner may have sent requests after its last checkpoint."""
 
     def __init__(self, process: RunnableProcess, facts: ExecutionFacts, limits: Limits) -> None:
         self.process = process
@@ -129,7 +133,7 @@ class Run:
         self.limits = limits
         self.now_ms = 0
         self.began_ms = 0
-        """When this attempt began: signals that came later are not known to it."""
+        """The start time of this attempt, which does not know about signals that arrived later."""
         self.above = Above()
         self.steps = _steps(process, facts)
         self.inputs: tuple[Document, ...] = ()
@@ -139,45 +143,47 @@ class Run:
         self.calls: dict[int, Local | Effects | Streamed] = {}
         self.timers: dict[int, Effects | Paused] = {}
         self.paused: dict[Effects | Paused, int] = {}
-        """What only time, a signal or the leader ends, with its instant; 0: no time ends it."""
+        """The frames waiting for a time, a signal or the leader, with their due time or 0
+        for none.
+        """
         self.signals: dict[Awaited, deque[SignalKept]] = {}
-        """Signals that nobody took yet, oldest first."""
+        """The unconsumed signals, oldest first."""
         self.deadline_timer = 0
         self.waiting: list[Effects] = []
-        """Operations whose request may leave after the next commit."""
+        """The operations whose request may be sent after the next commit."""
         self.behind: list[Effects] = []
-        """Operations that wait for another effect under the same key; see `alike.py`."""
+        """The operations waiting for another effect with the same key."""
         self.drains: list[Scope | Effects] = []
-        """Blocks in which nothing more begins, at least in a path: what is under way is awaited."""
+        """The blocks with dropped sequences, which are waiting for their in-flight work to end."""
         self.roots: list[Sequence] = []
-        """First the execution itself, then strands of documents set apart from it."""
+        """The execution's main sequence, followed by the roots of its detached branches."""
         self.later: list[Sequence] = []
-        """Strands of earlier attempts; they go on when the rest is done."""
+        """The detached branches of earlier attempts, which resume when everything else is done."""
         self.doubts: list[Effects] = []
-        """Operations whose one document waits to be known, each the last thing under its root."""
+        """The operations with an in-doubt effect, each the innermost frame under its root."""
         self.open: dict[EffectKey, OpenIntent] = {}
-        """Effects of earlier owners that this one has not met yet."""
+        """The intents of earlier owners that this owner has not reached yet."""
         self.done = DocumentList()
-        """What can be undone and belongs to no `try`; see `undoing.py`."""
+        """The compensable effects that belong to no `try`; see `flow/compensation.py`."""
         self.undoable = 0
-        """How many effects that can be undone there were."""
+        """The total number of compensable effects so far."""
         self.stuck: list[Undoing] = []
-        """What could not be undone."""
+        """The compensations that failed."""
         self.parents = Parents()
         self.returned = DocumentList()
-        """What was handed back by `return` outside of every called process."""
+        """The documents that left through `return` outside any called process."""
         self.lost: set[DocumentId] = set()
-        """In a part: inputs that failed alone."""
+        """In a child execution, the inputs that failed individually."""
         self.unsaid = Unsaid()
         self.progress = Progress()
         self.sequence, self.wants_commit = 0, False
         self.said_notes, self.said_dead_letters = 0, 0
         self.documents_failed = 0
         self.told_failed = 0
-        """How many of them earlier ends of attempts have told."""
+        """The number of failed documents that earlier attempts have already reported."""
         self.failure: Failure | None = None
         self.has_ended = False
-        """A step ended the execution early."""
+        """Whether a step ended the execution early."""
         self.is_cancelled = False
         self.bound_execution = _bound_execution(process, facts)
         self.bound_environment = process.environment.bound
@@ -186,32 +192,32 @@ class Run:
 
     @property
     def is_busy(self) -> bool:
-        """True while something is under way, about to leave, or paused for a short while only."""
+        """Whether any work is in flight, about to be sent, or paused only briefly."""
         return bool(self.calls or self.waiting) or self.goes_on_soon()
 
     @property
     def is_closing(self) -> bool:
-        """True when nothing new begins: it failed or was ended."""
+        """Whether the execution has failed or was ended early, so that nothing new starts."""
         return self.failure is not None or self.has_ended
 
     @property
     def is_redrive(self) -> bool:
-        """True when nobody knows what its documents came from."""
+        """Whether the documents come from a dead letter, so that their parents are unknown."""
         return bool(self.facts.begins_at) or self.above.not_kept
 
     def worked(self, duration_us: int) -> None:
-        """A step took so long; enough of it is worth a checkpoint, whatever its effect."""
+        """Add a step's duration, and request a checkpoint once enough work has accumulated."""
         self.progress.spent_us += duration_us
         if self.progress.spent_us > self.limits.work_per_checkpoint_ms_max * 1_000:
             self.wants_commit = True
 
     def number(self) -> int:
-        """A new number for a call, timer or commit."""
+        """Return a new number for a call, timer or commit."""
         self._number += 1
         return self._number
 
     def scope(self) -> int:
-        """A new number for a block; never used twice in an execution."""
+        """Return a new block number, unique within the execution."""
         self.scopes += 1
         return self.scopes
 
@@ -220,12 +226,12 @@ class Run:
         frame: Local | Effects | Streamed,
         instruction: RunStep | ReadParts | PrepareRequests | PerformRequest,
     ) -> None:
-        """Give an instruction whose event is for `frame`."""
+        """Emit an instruction whose result event is delivered to `frame`."""
         self.calls[instruction.call] = frame
         self.instructions.append(instruction)
 
     def pause(self, frame: Effects | Paused, until_ms: int) -> None:
-        """Have `frame` called again at an instant, here or by a later owner; 0: by a later one."""
+        """Pause `frame` until `until_ms`; if that is 0, only a later owner resumes it."""
         self.paused[frame] = until_ms
         if until_ms:
             timer = self.number()
@@ -233,12 +239,12 @@ class Run:
             self.instructions.append(StartTimer(timer, max(1, until_ms - self.now_ms)))
 
     def goes_on_soon(self, but: Collection[Effects] = ()) -> bool:
-        """True while one of those that wait, `but` these, does so for a short while only."""
+        """Return True if a paused frame other than those in `but` is due soon."""
         latest_ms = self.now_ms + self.limits.wait_in_worker_ms_max
         return any(0 < due <= latest_ms and of not in but for of, due in self.paused.items())
 
     def answer(self, answer: Answer) -> bool:
-        """Tell the HTTP caller with the next word, which is said at once; False: it was told."""
+        """Queue the HTTP response for immediate commit; return False if one is already queued."""
         if self.unsaid.answer is not None:
             return False
         self.unsaid.answer = answer
@@ -246,7 +252,7 @@ class Run:
         return True
 
     def take_signal(self, awaited: Awaited) -> SignalKept | None:
-        """The oldest such signal, which is said to be taken with the next checkpoint."""
+        """Consume the oldest matching signal, if any; the next checkpoint records this."""
         kept = self.signals.get(awaited)
         if not kept:
             return None
@@ -255,23 +261,23 @@ class Run:
         return signal
 
     def complete(self, sequence: Sequence, documents: DocumentList) -> None:
-        """The step that `sequence` stands at is done and hands on `documents`."""
+        """Complete the sequence's current step with `documents` as its output."""
         sequence.documents = documents
         sequence.index += 1
         sequence.inner = None
         self.ready.append(sequence)
 
     def complete_in_order(self, sequence: Sequence, documents: DocumentList) -> None:
-        """The same, with the documents put in the order of the inputs that they descend from."""
+        """Complete the sequence's current step, with its output sorted into input order."""
         inputs = sequence.documents.items
         self.complete(sequence, DocumentList(in_input_order(inputs, documents.items)))
 
     def fail_step(self, sequence: Sequence, failure: Failure) -> None:
-        """The step that `sequence` stands at fails as a whole."""
+        """Fail the sequence's current step as a whole."""
         self.raised.append((sequence, failure))
 
     def close(self, failure: Failure | None) -> None:
-        """Begin nothing new: the execution fails, or ends early when `failure` is None."""
+        """Start nothing new: fail the execution, or end it early if `failure` is None."""
         if self.is_closing:
             return
         self.failure = failure
@@ -280,10 +286,11 @@ class Run:
         self.drop(self.roots)
 
     def drop(self, sequences: Iterable[Sequence]) -> None:
-        """Let nothing begin inside any more.
+        """Stop anything new from starting inside these sequences.
 
-        What waits in doubt stays as it is, and a `verify` goes on asking: what was sent must be
-        known. So must what a part came to. What is being undone goes on.
+        In-doubt effects stay in doubt, and `verify` steps continue, because the outcome of every
+        sent request must be determined. Child executions are still awaited, and compensation
+        continues.
         """
         frames: set[Effects | Local | Paused] = set()
         waiting = list(sequences)
@@ -301,7 +308,7 @@ class Run:
         self.paused = {frame: due for frame, due in self.paused.items() if frame not in frames}
 
     def is_under_way(self, sequences: Iterable[Sequence]) -> bool:
-        """True while an answer, a commit or a timer is awaited inside, or something is undone."""
+        """Return True if the sequences await a reply, commit or timer, or are compensating."""
         inside = {part for top in sequences for part in within(top)}
         if any(isinstance(part.inner, Undoing) for part in inside):
             return True
@@ -310,12 +317,12 @@ class Run:
         return any(frame.sequence in inside for frame in busy)
 
     def drain(self, block: Scope | Effects) -> None:
-        """Have the block looked at again when what is under way inside has ended."""
+        """Schedule the block to be checked again when its in-flight work has ended."""
         if block not in self.drains:
             self.drains.append(block)
 
     def split(self, sequence: Sequence, document: Document) -> None:
-        """Remember it as `$parent` of what descends from it; in a `repeat` for this round."""
+        """Register a document as `$parent` of its descendants; in a `repeat`, per iteration."""
         remember = Parents.add
         for known in (*parents_around(sequence), self.parents):
             if not known.of_path:
@@ -323,16 +330,17 @@ class Run:
                 return
             if self.process.definition.reads_parent:
                 known.add(document)
-                # What is undone behind the path, or by an earlier release, looks further out.
+                # Compensations that run after the path, or under an earlier release, search the
+                # outer registries.
                 remember = Parents.keep
 
     def confirm(self, key: EffectKey, how: str) -> None:
-        """Say with the next word what became of an effect."""
+        """Queue an effect's outcome for the next command."""
         self.unsaid.confirmations.append(Confirmed(key, how))
         self.open.pop(key, None)
 
     def note(self, sequence: Sequence, node: StepNode, note: StepNote) -> None:
-        """Tell the timeline; silent beyond the bound, which the last row says."""
+        """Queue a timeline entry, unless a limit is exceeded; the last row reports that."""
         told_max = self.limits.rounds_told_max
         is_late = any(block.round > told_max for block in rounds_around(sequence))
         undone = undoing_around(sequence)
@@ -342,20 +350,21 @@ class Run:
             told = f"{TAKES_BACK}{undone.current.value['step']}"
             note = replace(note, detail="\n".join(filter(None, (told, note.detail))))
         self.said_notes += 1
-        # What was taken back must be found: nobody may try it again under the same keys.
+        # Compensations are always recorded, so that the work is not retried with the same effect
+        # keys.
         if self.said_notes <= self.limits.timeline_rows_per_execution_max or undone is not None:
             self.unsaid.notes.append(note)
 
     def dead_letter(
         self, document: Document, failure: Failure, *, stood_at: str, counts: bool
     ) -> None:
-        """Keep a failed document for repair. Beyond the bound the execution fails instead."""
+        """Queue a dead letter, or fail the execution if that would exceed the limit."""
         if self.has_room_for_letters(1, failure.step):
             self.unsaid.dead_letters.append(FailedDocument(document.told(), failure, stood_at))
             self.documents_failed += counts
 
     def has_room_for_letters(self, count: int, step: str) -> bool:
-        """Count so many more dead letters; False when the execution fails because of them."""
+        """Add to the dead letter count; over the limit, fail the execution and return False."""
         self.said_dead_letters += count
         allowed = self.limits.dead_letters_per_execution_max
         if self.said_dead_letters <= allowed:
@@ -366,17 +375,21 @@ class Run:
 
 
 def _steps(process: RunnableProcess, facts: ExecutionFacts) -> tuple[StepNode, ...]:
-    """What it walks: the steps of the process, or the `foreach` of which it is a part."""
+    """Return the steps to run: those of the process, or a child execution's `foreach`."""
     if facts.part_of is None:
         return process.definition.steps
     every = process.definition.all_steps()
     found = next((step for step in every if step.path == facts.part_step), None)
-    invariant(found is not None, "a part of a step that is not there", step=facts.part_step)
+    invariant(
+        found is not None,
+        "the child execution refers to a step that does not exist",
+        step=facts.part_step,
+    )
     return inside(found) if found is not None else ()
 
 
 def _bound_execution(process: RunnableProcess, facts: ExecutionFacts) -> dict[str, Any]:
-    # The attempt is not among them: a request that told it would differ when it is repeated.
+    # The attempt number is omitted, because a request that contained it would differ when repeated.
     started = datetime.fromtimestamp(facts.submitted_at_ms / 1000, UTC)
     return {
         "id": facts.part_of or facts.execution,

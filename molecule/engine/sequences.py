@@ -1,8 +1,9 @@
-"""Documents go from step to step: the next step of a sequence is begun, its end is handed upwards.
+"""Move documents from step to step, and report the end of a sequence to its parent frame.
 
-Blocks (`blocks.py`) and operations (`effects.py`) do their own part. What must stay true: nothing
-begins in a sequence that was dropped, or in an execution that is closing, but for the steps of
-`verify` and `undo`.
+Blocks are handled in `blocks.py` and operations in `operations/effects.py`.
+
+Invariant: nothing starts in a dropped sequence or a closing execution, except the steps of `verify`
+and `undo`.
 """
 
 from typing import Final
@@ -42,11 +43,11 @@ from molecule.engine.run import Run
 from molecule.engine.streamed import Streamed
 from molecule.model.document import Document
 
-ANSWERED: Final = "the caller has its answer already: this one is ignored"
+ANSWERED: Final = "the caller has already received a response, so this one is ignored"
 
 
 def advance(run: Run, sequence: Sequence) -> None:
-    """Begin the step that the sequence stands at, or hand on what came through."""
+    """Start the sequence's current step, or end the sequence if no step or document is left."""
     if sequence.inner is not None or not may_go_on(run, sequence):
         return
     catching.leave_out(sequence)
@@ -85,11 +86,11 @@ def advance(run: Run, sequence: Sequence) -> None:
 
 
 def ran(run: Run, frame: Local, event: StepRan) -> None:
-    """A pure step is done with its documents."""
+    """Handle the outcomes of a pure step."""
     if not may_go_on(run, frame.sequence):
         return
     if any(isinstance(found, Pause) for found in event.outcomes):
-        # The step is told of when its documents go on.
+        # The timeline entry is written when the documents continue.
         pauses.begin(run, frame, _by_place(frame, event.outcomes))
         return
     told = [run.answer(answer) for answer in event.answers]
@@ -102,7 +103,7 @@ def ran(run: Run, frame: Local, event: StepRan) -> None:
 
 
 def _tell(run: Run, frame: Local, event: StepRan | None, detail: str = "") -> None:
-    """A line of the timeline; its error is the first one, also of a `when` that told nothing."""
+    """Add the step's timeline entry with its first error, which may come from `when`."""
     results = event.outcomes if event is not None else ()
     duration_us = event.duration_us if event is not None else 0
     found = (*results, *frame.refused.values())
@@ -122,9 +123,9 @@ def _tell(run: Run, frame: Local, event: StepRan | None, detail: str = "") -> No
 
 
 def may_go_on(run: Run, sequence: Sequence) -> bool:
-    """False when its scope failed or the execution is closing.
+    """Return False if the sequence was dropped or the execution is closing.
 
-    A `verify` still runs then, and what is to be undone is.
+    The steps of `verify` and `undo` still run in a closing execution.
     """
     if sequence.dropped:
         return False
@@ -146,7 +147,7 @@ def _run_step(run: Run, frame: Local) -> None:
 
 
 def _take(run: Run, frame: Local, results: tuple[Outcome, ...]) -> None:
-    """Hand on what became of each document: given to the step, passed by, or refused by `when`."""
+    """Route each document onward, whether it ran, bypassed the step, or failed in `when`."""
     sequence, node = frame.sequence, frame.node
     onward = DocumentList()
     by_path: dict[str, DocumentList] = {}
@@ -158,7 +159,7 @@ def _take(run: Run, frame: Local, results: tuple[Outcome, ...]) -> None:
         if is_plain and isinstance(found, tuple) and len(found) == 1:
             (only,) = found
             if only.path is None and only.document.id == document.id:
-                onward.append(only.document)  # the common case, without what others need
+                onward.append(only.document)  # fast path for the common case
                 continue
         if found is None and place not in chosen:
             onward.append(document)
@@ -193,7 +194,7 @@ def _by_place(frame: Local, results: tuple[Outcome, ...]) -> dict[int, Outcome]:
     if frame.node.spec.per != "list":
         found.update(zip(frame.chosen, results, strict=False))
     elif results and isinstance(results[0], Failure):
-        # A list step fails for all that it was given: none of them can be told apart.
+        # A list step fails for all its documents, because the error cannot be attributed to one.
         found.update(dict.fromkeys(frame.chosen, results[0]))
     return found
 
@@ -205,7 +206,7 @@ def _hand_on(
     onward: DocumentList,
     by_path: dict[str, DocumentList],
 ) -> Failure | None:
-    """Put what a step made of one document on its way; without such a path, to the next step."""
+    """Route the documents emitted for one input to their paths, or else to the next step."""
     here: list[Document] = []
     for emit in emitted:
         if emit.path is not None and emit.path in node.paths:
@@ -225,7 +226,7 @@ def _end(run: Run, sequence: Sequence) -> None:
     block = sequence.parent
     match block:
         case None:
-            strands.look_again(run, sequence)  # it is at its end: words.py finds it so
+            strands.look_again(run, sequence)  # a root has ended, which the committer detects
         case Effects():
             effects.verified(run, block, sequence)
         case Undoing():

@@ -1,8 +1,10 @@
-"""Parts: rounds of a `foreach` that run as executions of their own, on any node.
+"""Run the iterations of a distributed `foreach` as child executions (parts) on any node.
 
-A part walks the `foreach` alone, with the documents of its round; what it came to is told to who
-waits for it. What must stay true: steps inside see the same, and effects have the same keys, as if
-the round had run in its place; and nothing goes on behind a `foreach` of which a part goes on.
+A child runs only the `foreach`, with the documents of its iteration, and reports its result to the
+waiting parent.
+
+Invariant: the steps inside see the same values, and effects have the same keys, as if the iteration
+had run in the parent. Nothing continues after a `foreach` while one of its children is running.
 """
 
 from collections.abc import Iterator
@@ -34,12 +36,12 @@ from molecule.model.effect import ErrorClass
 from molecule.model.ids import DocumentId
 
 HEAD: Final = DocumentId("part")
-"""The first document that a part gets and gives: what is to be known beside the others."""
+"""The id of the header document that comes first in a child's input and in its result."""
 _READ_AT_ONCE_MAX: Final = 10_000
 
 
 def read_at_once(run: Run, node: StepNode) -> int:
-    """How many records of a stored document a `foreach` wants at a time, or a multiple of it."""
+    """Return the batch size, or its unit, in which a `foreach` reads a stored document."""
     size: int = node.component.size
     if not run.facts.spreads or not node.component.spread:
         return size
@@ -48,7 +50,7 @@ def read_at_once(run: Run, node: StepNode) -> int:
 
 
 def begin(run: Run, block: Foreach, item: DocumentList, name: str) -> Sequence:
-    """The sequence of a round that becomes a part."""
+    """Return the parent's sequence for an iteration that runs as a child execution."""
     sequence = block.sequence
     caught = contexts.caught_at(sequence)
     head = {
@@ -64,7 +66,7 @@ def begin(run: Run, block: Foreach, item: DocumentList, name: str) -> Sequence:
 
 
 def enter(run: Run, documents: SequenceOf[Document]) -> tuple[Document, ...]:
-    """In a part: take what is to be known from its input; the documents of its round."""
+    """In a child, load the context from the input header and return the iteration's documents."""
     head, rest = documents[0].value, documents[1:]
     error = failures.of_bound(head["error"]) if head["error"] else None
     letters = run.said_dead_letters = head["letters"]
@@ -75,7 +77,7 @@ def enter(run: Run, documents: SequenceOf[Document]) -> tuple[Document, ...]:
 
 
 def result(run: Run, handed: SequenceOf[Document], failure: Failure | None) -> tuple[Document, ...]:
-    """In a part: what it tells to who waits for its end."""
+    """In a child, return the result documents for the parent, starting with the header."""
     given = {document.id for document in run.inputs}
     parents = run.parents.listed if run.process.definition.reads_parent else ()
     own = [one for one in parents if not given.isdisjoint(lineage(one.id))]
@@ -85,7 +87,8 @@ def result(run: Run, handed: SequenceOf[Document], failure: Failure | None) -> t
         "returned": len(run.returned),
         "lost": sorted(run.lost),
         "missing": any(root.first == NOBODY for root in run.roots),
-        # Not what its roots say: who went on alone in here comes back with the others.
+        # Not taken from the roots, because documents detached inside the child are returned with
+        # the others.
         "lacks": letters > 0,
         "failed": run.documents_failed,
         "letters": letters,
@@ -96,20 +99,20 @@ def result(run: Run, handed: SequenceOf[Document], failure: Failure | None) -> t
 
 
 def begun(run: Run, frame: Effects, reply: Started) -> None:
-    """The cluster has the part: wait for its end, also when the `foreach` has failed meanwhile."""
+    """Wait for a child that the cluster has accepted, even if the `foreach` has since failed."""
     run.progress.results += 1
     run.progress.effects = run.progress.results
     run.confirm(frame.key, "sent")
     sequence, awaited = frame.sequence, Awaited(dispatched.signal_of(reply.execution))
     paused = Paused(sequence, frame.node, {0: Pending(0, awaited)})
-    # The cluster has its documents now.
+    # The cluster now stores the child's documents, so the position no longer needs them.
     sequence.documents = DocumentList([sequence.documents[0].with_value(None)])
     sequence.inner = paused
     wait(run, paused)
 
 
 def wait(run: Run, frame: Paused) -> None:
-    """Go on with what the part came to, or wait for it."""
+    """Continue with the child's result, or keep waiting for it."""
     (pending,) = frame.pending.values()
     signal = run.take_signal(pending.awaited) if pending.awaited else None
     if signal is None:
@@ -129,10 +132,10 @@ def wait(run: Run, frame: Paused) -> None:
 
 
 def _took(run: Run, sequence: Sequence, signal: SignalKept) -> DocumentList | Failure:
-    """What a part handed on; counts what it lost and failed."""
+    """Return a child's output or failure, and account for its lost and failed documents."""
     if not signal.result:
         found = dispatches.result_of(signal)
-        message = "what a part came to was purged before it was taken"
+        message = "the result of a child execution was purged before it was read"
         purged = Failure(ErrorClass.LIMIT, dispatches.PURGED, message)
         return found if isinstance(found, Failure) else purged
     told, rest = signal.result[0].value, list(signal.result[1:])
@@ -156,7 +159,7 @@ def _took(run: Run, sequence: Sequence, signal: SignalKept) -> DocumentList | Fa
 
 
 def _parents(run: Run, sequence: Sequence, item: DocumentList) -> Iterator[Document]:
-    """What `$parent` is for these documents, when any expression asks for it."""
+    """Yield the `$parent` documents of an item, if any expression uses `$parent`."""
     if not run.process.definition.reads_parent:
         return
     around = (*parents_around(sequence), run.parents)

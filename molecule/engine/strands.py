@@ -1,8 +1,8 @@
-"""Strands: a document in doubt goes on alone, on a copy of the way down to where it stands.
+"""Detach an in-doubt document, so that it continues separately on a copy of its frames.
 
-What must stay true: each block on the way knows which of its inputs were set apart, so that no
-document goes through what follows a block twice. And a sum is one sum: a step of the process that
-takes the whole list waits for those that went on alone before it.
+Invariant: every enclosing block knows which of its inputs were detached, so no document runs the
+steps after a block twice. A top-level step that takes the whole list waits for the documents
+detached before it, so that an aggregate is computed only once.
 """
 
 from itertools import chain
@@ -33,21 +33,21 @@ from molecule.model.ids import DocumentId
 
 
 def strand(sequence: Sequence, document: Document) -> Sequence:
-    """A copy of `sequence` and of the way down to it, with one document alone on it.
+    """Return a copy of `sequence` and its enclosing frames that holds only `document`.
 
-    The document goes on there without the others: through the rest of these steps, then through
-    what follows the blocks around them.
+    The document continues there without the others: through the rest of these steps, then through
+    the steps after each enclosing block.
     """
     copy = _alone(sequence, document)
     block = sequence.parent
     if block is None:
         return copy
     if not isinstance(block, Scope):
-        raise BrokenInvariant("a document of verify or undo would go on alone")
+        raise BrokenInvariant("a document inside verify or undo cannot be detached")
     start = ancestor(block.inputs, document)
     above = strand(block.sequence, start)
     if not copy.first:
-        # Others of this list go on elsewhere.
+        # Other documents of this list continue elsewhere.
         miss_one(above, is_wanted=not copy.lacks)
     alone = DocumentList([start])
     inner: Scope
@@ -62,7 +62,7 @@ def strand(sequence: Sequence, document: Document) -> Sequence:
             inner.started_at_ms = block.started_at_ms
             inner.caught = _of(block.caught, start)
             inner.uncaught = _of(block.uncaught, start)
-            # In `finally`, what the body handed on of it waits with it.
+            # In `finally`, the body's output for this document moves to the detached branch too.
             own = [item for item in block.handed if start.id in lineage(item.id)]
             if own:
                 inner.handed = DocumentList(own)
@@ -111,15 +111,15 @@ def _alone(sequence: Sequence, document: Document) -> Sequence:
 
 
 def tell(run: Run, block: Scope, handed: int, failure: Failure | None = None) -> None:
-    """A line of the timeline for a block that is done; each strand of it has its own.
+    """Add the timeline entry of a finished block; each detached copy gets its own entry.
 
-    A step that chooses paths told what it chose when it did.
+    A step that chooses paths has already written its entry when it chose them.
     """
     if isinstance(block, Paths):
         return
     detail = f"rounds: {block.round}" if isinstance(block, Repeat) else ""
     if isinstance(block, Try) and block.caught:
-        detail = f"failed alone: {len(block.caught)}"
+        detail = f"failed individually: {len(block.caught)}"
     started_at_ms = block.started_at_ms or run.now_ms
     inputs = sum(item.id not in block.apart for item in block.inputs)
     passing = len(block.sequence.documents) - len(block.inputs)
@@ -138,7 +138,7 @@ def tell(run: Run, block: Scope, handed: int, failure: Failure | None = None) ->
 
 
 def others(run: Run, block: Scope) -> list[Scope]:
-    """The frames of this scope on other roots, as long as they are not dropped."""
+    """Return the frames of the same scope under other roots, excluding dropped ones."""
     own = root_of(block.sequence)
     return [
         part.inner
@@ -150,7 +150,7 @@ def others(run: Run, block: Scope) -> list[Scope]:
 
 
 def copies_of(run: Run, block: Scope, document: DocumentId) -> list[Scope]:
-    """The copies on other roots on which this input of the block is under way."""
+    """Return the detached copies of the block that are processing this input."""
     return [
         found
         for found in others(run, block)
@@ -159,17 +159,17 @@ def copies_of(run: Run, block: Scope, document: DocumentId) -> list[Scope]:
 
 
 def drop_with(run: Run, block: Scope) -> None:
-    """The block failed: what was set apart from its inputs ends where it stands.
+    """Drop the detached branches of a failed block's inputs.
 
-    These documents failed with the rest: what became of their effects must still be known, but they
-    go on here, not on their strands.
+    These documents failed with the rest. The outcome of their effects must still be determined, but
+    they continue from this block, not on their detached branches.
     """
     for document in block.inputs:
         rejoin(run, block, document)
 
 
 def rejoin(run: Run, block: Scope, document: Document) -> None:
-    """An input goes on from this block, whatever of it was set apart inside."""
+    """Drop an input's detached branches, so that the input continues from this block."""
     found = copies_of(run, block, document.id)
     if not found:
         return
@@ -185,7 +185,7 @@ def rejoin(run: Run, block: Scope, document: Document) -> None:
 
 
 def hand_back(ours: Block | None, theirs: Block | None) -> None:
-    """What a `try` in its `finally` gave along with a strand goes on with the others again."""
+    """Move back the output that a `try` in its `finally` had transferred to a detached branch."""
     while isinstance(ours, Scope) and isinstance(theirs, Scope):
         if isinstance(ours, Try) and isinstance(theirs, Try) and ours.handed:
             inputs = theirs.inputs.items
@@ -195,9 +195,9 @@ def hand_back(ours: Block | None, theirs: Block | None) -> None:
 
 
 def waits(run: Run, sequence: Sequence) -> bool:
-    """True when the next step takes the whole list, and others of it are still on their way here.
+    """Return True if the next step takes the whole list and must wait for detached documents.
 
-    They go on together: the last one to come brings them into one list.
+    The last branch to arrive merges all documents into one list, which then continues.
     """
     if len(run.roots) == 1 or sequence.parent is not None:
         return False
@@ -218,17 +218,17 @@ def waits(run: Run, sequence: Sequence) -> bool:
 
 
 def look_again(run: Run, ended: Sequence) -> None:
-    """A way has come to its end: who waited for it may wait no longer.
+    """Wake the roots that may have been waiting for the root that just ended.
 
-    Strands of earlier attempts look by themselves when they are resumed; begun before, they would
-    be resumed in the middle of an effect, which would be sent twice.
+    Detached branches of earlier attempts check for themselves when they resume. If they were
+    started earlier, they would be resumed in the middle of an effect and send it twice.
     """
     if len(run.roots) == 1:
         return
     rest = [root for root in run.roots if root is not ended and _goes_on(root)]
     waiting = [root for root in rest if root.inner is None and root not in run.later]
     if waiting:
-        # The others stand beside it and go on with it, or wait for it.
+        # The other roots are either at the same step and merge with this one, or wait for it.
         run.ready.append(min(waiting, key=lambda root: root.index))
 
 
@@ -239,7 +239,7 @@ def _goes_on(root: Sequence) -> bool:
 
 
 def _takes_all(step: StepNode) -> bool:
-    """True for what makes something of the list as a whole, also deep inside; not of one round."""
+    """Return True if the step, or one nested in it outside a `foreach`, takes the whole list."""
     if step.spec.per == "list":
         return step.kind != "operation" and not getattr(step.component, "sees_each", False)
     inside = () if step.spec.per == "block:each" else chain(*step.paths.values())

@@ -1,7 +1,8 @@
-"""Documents that are split while a `foreach` goes on, as part of a position: to a tree and back.
+"""Convert a streaming frame to and from its part of the position tree.
 
-The records at hand are not in it: they are read again from their place. What must stay true: the
-same records come again, whatever number another release reads at a time.
+The current batch of records is not stored, but read again from its cursor.
+
+Invariant: the same records are read again, even by a release with a different batch size.
 """
 
 from collections.abc import Callable, Mapping
@@ -17,7 +18,7 @@ from molecule.model.document import Document
 
 @dataclass(frozen=True, slots=True)
 class Unread:
-    """Records to be read again: of a document, from the cursor to the number `until`."""
+    """A range of a document's records to read again, from `cursor` to record number `until`."""
 
     number: int
     step: str
@@ -27,7 +28,7 @@ class Unread:
 
 
 def encode(block: Streamed) -> dict[str, Any]:
-    """The tree of a frame, without its documents."""
+    """Return the tree of a streaming frame, without its documents."""
     return {
         "streamed": block.node.path,
         "next": block.next,
@@ -39,14 +40,14 @@ def encode(block: Streamed) -> dict[str, Any]:
 
 
 def restore(block: Streamed, tree: Mapping[str, Any]) -> None:
-    """Put a tree into a frame that has just been made."""
+    """Load a tree into a newly created frame."""
     block.next, block.is_last, block.told = tree["next"], tree["last"], tree["told"]
     block.cursor = _cursor_of(tree["cursor"])
     block.began = _cursor_of(tree["began"]) if tree["began"] is not None else None
 
 
 def unread(roots: list[Any], documents: Callable[[list[Any]], DocumentList]) -> list[Unread]:
-    """What `restore` needs besides the tree of a position."""
+    """Return the record ranges that must be read again to restore a position."""
     found = []
     waiting = list(roots)
     while waiting:

@@ -1,4 +1,4 @@
-"""The frame of stored documents that are split while a `foreach` goes on; see `frames.py`."""
+"""The frame for stored documents that are streamed into a `foreach`; see `frames.py`."""
 
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
@@ -15,10 +15,11 @@ if TYPE_CHECKING:
 
 @dataclass(slots=True, eq=False)
 class Streamed:
-    """Stored documents, split while the `foreach` behind goes on; see `streams.py`.
+    """The frame of a step that splits stored documents while the following `foreach` runs.
 
-    `next` counts those dealt with, `told` what the `foreach` got. The records in `inner` are those
-    from `began` to `cursor`; None: they are no records, or not all of them.
+    `next` counts the finished inputs, and `emitted` the documents passed to the `foreach`. `inner`
+    holds the records from `batch_start` to `cursor`. `batch_start` is None if `inner` holds
+    something other than exactly those records. See `control/streaming.py`.
     """
 
     sequence: "Sequence"

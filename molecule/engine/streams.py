@@ -1,8 +1,9 @@
-"""Stored documents that are larger than memory: split while the `foreach` behind goes on.
+"""Stream stored documents that are larger than memory into the following `foreach`.
 
-Some records are read, the `foreach` does its rounds with them, then the next are read. What must
-stay true: a document has the id that it would have if all had been split at once, and a position
-names the records at hand by their place, so neither memory nor checkpoints grow with the file.
+A batch of records is read, the `foreach` processes it, and then the next batch is read.
+
+Invariant: each document has the id it would have if the file were split at once. A position refers
+to the current batch by its cursor, so neither memory nor checkpoints grow with the file.
 """
 
 from molecule.component.parts import START, splits
@@ -23,7 +24,7 @@ BAD_RECORD = "bad_record"
 
 
 def is_met(sequence: Sequence) -> bool:
-    """True where the next step is to split stored documents for a `foreach` behind it."""
+    """Return True if the next step splits stored documents for a following `foreach`."""
     node = sequence.steps[sequence.index]
     if not node.spec.streams or node.output.mode is not OutputMode.REPLACE:
         return False
@@ -32,7 +33,7 @@ def is_met(sequence: Sequence) -> bool:
 
 
 def begin(run: Run, sequence: Sequence) -> None:
-    """Begin with the first document."""
+    """Start streaming the first document."""
     node = sequence.steps[sequence.index]
     sequence.inner = block = Streamed(sequence, node, sequence.documents, run.scope())
     block.started_at_ms = run.now_ms
@@ -40,7 +41,7 @@ def begin(run: Run, sequence: Sequence) -> None:
 
 
 def go_on(run: Run, block: Streamed) -> None:
-    """Read on, or hand on what the `foreach` did when nothing is left."""
+    """Read the next batch, or complete with the output of the `foreach` if nothing is left."""
     while block.next < len(block.inputs) and _is_out(block):
         block.is_last = True
         _turn(block)
@@ -62,7 +63,7 @@ def go_on(run: Run, block: Streamed) -> None:
 
 
 def read(run: Run, block: Streamed, event: PartsRead) -> None:
-    """Some records are there."""
+    """Handle a batch of records that has been read."""
     if run.is_closing or block.sequence.dropped:
         return
     document, found = block.inputs[block.next], event.parts
@@ -71,7 +72,7 @@ def read(run: Run, block: Streamed, event: PartsRead) -> None:
         return
     for bad in found.bad:
         failure = Failure(ErrorClass.DATA, BAD_RECORD, bad.reason, block.node.path)
-        # Mended, it goes on as the others did.
+        # Once corrected and redriven, the record continues at the `foreach` like the others.
         run.dead_letter(bad.document, failure, stood_at=_foreach(block).path, counts=True)
         outcomes.lose(block.sequence, bad.document)
     block.began, block.cursor, block.is_last = block.cursor, found.cursor, found.is_last
@@ -83,7 +84,7 @@ def read(run: Run, block: Streamed, event: PartsRead) -> None:
 
 
 def ended(run: Run, block: Streamed, child: Sequence) -> None:
-    """The `foreach` is done with these records."""
+    """Continue after the `foreach` has finished the current batch."""
     block.inner = None
     _turn(block)
     block.handed.extend(child.documents)
@@ -99,14 +100,14 @@ def _is_out(block: Streamed) -> bool:
 
 
 def _turn(block: Streamed) -> None:
-    """The records at hand are done with."""
+    """Discard the current batch, and move to the next document if it was the last batch."""
     block.began = None
     if block.is_last:
         block.next, block.cursor, block.is_last = block.next + 1, START, False
 
 
 def _pass(run: Run, block: Streamed, going: list[Document] | None) -> None:
-    """The current document is not split: it goes to the `foreach` as it is, or nowhere."""
+    """Pass the current document to the `foreach` unsplit, or skip it if nothing continues."""
     if going is None:
         return
     block.is_last = True
@@ -139,5 +140,5 @@ def _complete(run: Run, block: Streamed) -> None:
     )
     run.note(sequence, block.node, note)
     if block.told:
-        sequence.index += 1  # the foreach had them
+        sequence.index += 1  # skip the `foreach`, which has already processed the records
     run.complete(sequence, block.handed)

@@ -1,9 +1,11 @@
-"""`undo`: what steps did is taken back when the body of their `try`, or the execution, fails.
+"""Implement `undo` (saga compensation) for a failed `try` body or a failed execution.
 
-An effect is noted here when it is known to have happened, in the same position that confirms it,
-so it outlives its owner. It belongs to the innermost `try` whose body it was done in; when that
-has ended well, or was left, to what is around it. What must stay true: nothing is undone before it
-is known of every effect in there whether it happened, and each one is undone once.
+An effect is registered when it is known to have happened, in the same position that confirms it, so
+the entry survives a change of owner. The entry belongs to the innermost `try` whose body ran the
+effect. When that body succeeds or is left, the entry moves to the enclosing scope.
+
+Invariant: compensation starts only when the outcome of every effect in the scope is known, and each
+effect is compensated once.
 """
 
 from collections.abc import Iterable
@@ -37,7 +39,7 @@ _OPEN: Final = (Stage.PERFORMING, Stage.VERIFYING, Stage.IN_DOUBT)
 
 
 def note(run: Run, frame: Effects, values: tuple[Any, ...] | None) -> None:
-    """The effect of the current document happened; None: its answer is not known."""
+    """Register the current document's effect for compensation; `values` is None if unknown."""
     if not frame.node.undo:
         return
     run.undoable += 1
@@ -55,12 +57,15 @@ def note(run: Run, frame: Effects, values: tuple[Any, ...] | None) -> None:
     _list_at(run, frame.sequence).append(replace(document, value=told))
     if run.undoable > run.limits.undo_per_execution_max:
         allowed = run.limits.undo_per_execution_max
-        message = f"more than {allowed} effects that can be undone (undo_per_execution_max)"
+        message = f"more than {allowed} compensable effects (undo_per_execution_max)"
         run.close(Failure(ErrorClass.LIMIT, "undo", message, frame.node.path))
 
 
 def _parent_apart(run: Run, sequence: Sequence, document: Document) -> str:
-    """The name of its `$parent`, kept apart where its `undo` could find another one of that id."""
+    """Store the document's `$parent` under a unique id if `undo` could find another version.
+
+    Returns that id, or an empty string if none is needed.
+    """
     if not run.process.definition.reads_parent:
         return ""
     around = (*parents_around(sequence), run.parents)
@@ -74,7 +79,7 @@ def _parent_apart(run: Run, sequence: Sequence, document: Document) -> str:
 
 
 def hand_up(run: Run, sequences: Iterable[Sequence]) -> None:
-    """What was done in here belongs to what is around it from now on."""
+    """Move the compensation entries inside these sequences to their enclosing scopes."""
     if not run.undoable:
         return
     for sequence in sequences:
@@ -82,14 +87,14 @@ def hand_up(run: Run, sequences: Iterable[Sequence]) -> None:
 
 
 def keep_dropped(run: Run) -> None:
-    """Strands that were dropped are in no position; what they did is."""
+    """Move the entries of dropped detached branches to the run, since positions omit those."""
     for root in run.roots[1:] if run.undoable else ():
         if root.dropped:
             run.done.extend(_taken(root))
 
 
 def begin(run: Run, block: Try, failure: Failure) -> bool:
-    """Undo what the body did, before anybody handles its failure; False: there is nothing."""
+    """Start compensating a failed body before any catch runs; False if there is nothing to do."""
     if block.stage != BODY or not block.done:
         return False
     entries, block.done = in_order(block.done), DocumentList()
@@ -99,14 +104,14 @@ def begin(run: Run, block: Try, failure: Failure) -> bool:
 
 
 def begin_with(run: Run, block: Try, entries: DocumentList) -> None:
-    """Undo these, which the body did."""
+    """Start compensating these entries of the block's body."""
     block.stage = UNDO
     block.inner = Sequence((), DocumentList(), block, UNDO)
     _begin(run, block.inner, entries)
 
 
 def of_caught(block: Try) -> DocumentList:
-    """What the body did for documents that failed alone; from now on it is the caller's."""
+    """Remove and return the body's entries for documents that failed individually."""
     if not block.caught or not block.done:
         return DocumentList()
     found = [entry for entry in block.done if block.caught.above(entry.id) is not None]
@@ -116,7 +121,7 @@ def of_caught(block: Try) -> DocumentList:
 
 
 def begin_rest(run: Run, failure: Failure) -> bool:
-    """The execution is about to fail: undo all that it did; False: there is nothing left."""
+    """Start compensating all effects of a failing execution; False if there are none left."""
     found = [*run.done, *(item for root in run.roots for item in _taken(root))]
     if not found:
         return False
@@ -129,13 +134,13 @@ def begin_rest(run: Run, failure: Failure) -> bool:
 
 
 def ended(run: Run, block: Undoing) -> None:
-    """One is undone: the next, or on with what is around."""
+    """Continue with the next entry, or with the enclosing frame, after one compensation."""
     block.left -= 1
     _next(run, block)
 
 
 def failed(run: Run, block: Undoing, failure: Failure) -> None:
-    """It stays where it is, until a person lets it go on; then the step that failed runs again."""
+    """Halt a failed compensation until an operator resumes it, which reruns the failed step."""
     block.stuck = failure
     frame = block.inner.inner if block.inner is not None else None
     if isinstance(frame, Effects):
@@ -144,7 +149,11 @@ def failed(run: Run, block: Undoing, failure: Failure) -> None:
 
 
 def holds_up(frame: Effects) -> bool:
-    """True where a doubt holds up what is beside it, for all must be known before it is undone."""
+    """Return True if an in-doubt effect here must hold up the other documents.
+
+    That is the case wherever compensation is possible, because it needs the outcome of every
+    effect.
+    """
     sequence: Sequence | None = frame.sequence
     while sequence is not None:
         block = sequence.parent
@@ -155,16 +164,17 @@ def holds_up(frame: Effects) -> bool:
 
 
 def may_undo(block: Scope) -> bool:
-    """True for a `try` in its body, where some step can be undone."""
+    """Return True for a `try` that is in its body and has a step with `undo` there."""
     if not _has_body(block):
         return False
     return any(step.undo for top in block.node.paths[BODY] for step in top.all_steps())
 
 
 def told(run: Run) -> str:
-    """For the cluster: `registered`, `running` once the execution fails, or nothing to undo.
+    """Return the compensation status for a checkpoint: `registered`, `running` or empty.
 
-    What is under way or in doubt counts: who cancels meanwhile must not end it before it is known.
+    In-flight and in-doubt effects count as registered, so that a cancellation cannot end the
+    execution before their outcome is known.
     """
     if not run.undoable and not any(step.undo for step in run.process.definition.all_steps()):
         return ""
@@ -181,26 +191,27 @@ def told(run: Run) -> str:
 
 
 def _may_come(run: Run, frame: Effects) -> bool:
-    """True when its effect can be undone, and nobody knows yet whether it happened."""
+    """Return True if the effect is compensable and its outcome is not yet known."""
     is_said = frame.stage is Stage.WANTS_COMMIT and frame.committing > 0
     is_open = is_said or frame.stage in _OPEN or frame.key in run.open
     return bool(frame.node.undo) and is_open
 
 
 def in_order(entries: Iterable[Document]) -> DocumentList:
-    """As they were known to have happened, whatever lists they stood in."""
+    """Return the entries in the order in which their effects were registered."""
     return DocumentList(sorted(entries, key=lambda entry: int(entry.value["number"])))
 
 
 def steps_of(run: Run, entry: Document) -> tuple[StepNode, ...]:
-    """The steps that undo it."""
+    """Return the `undo` steps for an entry."""
     path = entry.value["step"]
     every = run.process.definition.all_steps()
     return next((step.undo for step in every if step.path == path), ())
 
 
 def _begin(run: Run, sequence: Sequence, entries: DocumentList) -> None:
-    # It failed, and another owner must not find otherwise once something is undone.
+    # Commit the failure first, so that no later owner can reach a different result after
+    # compensation has started.
     run.progress.results += 1
     run.progress.effects = run.progress.results
     run.wants_commit = True
@@ -230,7 +241,7 @@ def _taken(top: Sequence) -> list[Document]:
 
 
 def _has_body(block: Block) -> TypeGuard[Try]:
-    """True for a `try` in its body; a `guard` lets errors through, and decides about nothing."""
+    """Return True for a `try` in its body, excluding a `guard`, which only propagates errors."""
     return isinstance(block, Try) and block.stage == BODY and not block.node.spec.guards
 
 

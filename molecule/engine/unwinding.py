@@ -1,7 +1,8 @@
-"""A step fails as a whole: up to the block that takes the failure, or the execution fails.
+"""Propagate a step's failure to the block that handles it, or fail the execution.
 
-What is under way inside that block is waited for first, because what was sent cannot be taken back.
-What must stay true: a block hears of its failure once, with nothing under way inside, also when its
+Work in flight inside that block is awaited first, because a sent request cannot be recalled.
+
+Invariant: a block handles its failure exactly once, with nothing in flight inside it, even if the
 owner dies in between.
 """
 
@@ -12,7 +13,7 @@ from molecule.engine.run import Run
 
 
 def unwind(run: Run, sequence: Sequence, failure: Failure) -> None:
-    """Find who takes the failure of the step at which `sequence` stands."""
+    """Propagate the failure of the sequence's current step to the frame that handles it."""
     if sequence.dropped:
         return
     if isinstance(sequence.parent, Undoing):
@@ -36,13 +37,13 @@ def unwind(run: Run, sequence: Sequence, failure: Failure) -> None:
 
 
 def settle(run: Run) -> bool:
-    """Go on with the blocks in which nothing is under way any more; True when there was one."""
+    """Continue the draining blocks that have nothing in flight; return True if work is ready."""
     drains, run.drains = run.drains, []
     for block in drains:
         if block.sequence.dropped and not isinstance(block, Effects):
-            continue  # a scope around it failed
+            continue  # an enclosing scope failed
         if block.sequence.inner is not block:
-            continue  # it has ended meanwhile
+            continue  # the block has ended in the meantime
         if block.failing is None:
             if isinstance(block, Branches) and branches.drained(run, block):
                 branches.go_on(run, block)

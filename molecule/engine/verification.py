@@ -1,8 +1,9 @@
-"""Effects of which nobody knows whether they happened: what is known, asked, or left in doubt.
+"""Resolve effects with an unknown outcome: use a resolution, run `verify`, or leave in doubt.
 
-Decides and sets apart; `effects.py` acts on it. What must stay true: `verify` is asked only by an
-owner that came after the one that sent, because the cluster hands the execution on only when no
-late request can be under way any more.
+This module decides and detaches documents; `effects.py` acts on the result.
+
+Invariant: `verify` is run only by a later owner than the one that sent the request, because the
+cluster reassigns the execution only when no late request can still be in flight.
 """
 
 from enum import StrEnum
@@ -33,7 +34,7 @@ from molecule.model.errors import StepError
 
 
 class Verdict(StrEnum):
-    """What is known of an effect that was begun."""
+    """The known outcome of an effect that was started."""
 
     HAPPENED = "happened"
     DID_NOT_HAPPEN = "did_not_happen"
@@ -49,12 +50,12 @@ _RESOLUTIONS: Final = {
 
 
 def known_of(intent: OpenIntent) -> Verdict:
-    """What the cluster knows of it: a confirmation, or a person's answer."""
+    """Return the outcome that the cluster has recorded from a confirmation or an operator."""
     return _RESOLUTIONS.get(intent.resolution, Verdict.UNKNOWN)
 
 
 def ask(run: Run, frame: Effects) -> bool:
-    """Run the steps of `verify` with the current document; False when none are declared."""
+    """Start the `verify` steps for the current document; return False if the step has none."""
     verify = frame.node.verify
     if verify is None:
         return False
@@ -66,9 +67,10 @@ def ask(run: Run, frame: Effects) -> bool:
 
 
 def is_over(run: Run, frame: Effects, *, again_ms: int = 0) -> bool:
-    """True for a step of `verify` that may not ask before `again_ms`, when the deadline has passed.
+    """Return True if a `verify` step should fail instead of waiting, as the deadline has passed.
 
-    0: nobody knows when. The cluster cuts waits short then, so one attempt would follow the other.
+    `again_ms` is when it could send again, or 0 if unknown. After the deadline the cluster cuts
+    waits short, so waiting would cause an endless series of attempts.
     """
     if not run.is_late or run.now_ms < again_ms <= run.now_ms + run.limits.wait_in_worker_ms_max:
         return False
@@ -79,10 +81,10 @@ def is_over(run: Run, frame: Effects, *, again_ms: int = 0) -> bool:
 
 
 def judge(run: Run, frame: Effects, child: Sequence) -> tuple[Verdict, str]:
-    """What the last result of `verify` means; with a reason when it means nothing."""
+    """Evaluate the result of `verify`; return the outcome and, if it is unknown, the reason."""
     verify = frame.node.verify
     if verify is None or not child.documents:
-        return Verdict.UNKNOWN, "the steps of verify gave nothing"
+        return Verdict.UNKNOWN, "the verify steps produced no document"
     document = child.documents[0]
     names = contexts.names(run, frame.sequence, document)
     try:
@@ -91,16 +93,16 @@ def judge(run: Run, frame: Effects, child: Sequence) -> tuple[Verdict, str]:
     except StepError as error:
         return Verdict.UNKNOWN, error.message
     if is_done == is_not_done:
-        return Verdict.UNKNOWN, "verify could not tell whether it happened"
+        return Verdict.UNKNOWN, "verify could not determine whether the effect happened"
     return (Verdict.HAPPENED if is_done else Verdict.DID_NOT_HAPPEN), ""
 
 
 def set_apart(run: Run, frame: Effects, *, is_fresh: bool) -> bool:
-    """Leave the current document in doubt; True when it was moved to a strand of its own.
+    """Leave the current document in doubt; return True if it was moved to a detached branch.
 
-    A document beside which nothing is left stays where it is, and so does one in a `try` that may
-    be undone, and a part of one that comes again as a whole. `is_fresh`: it was this owner that
-    sent, so a later one may ask `verify`.
+    The document stays in place if no other document remains, if it is in a `try` that may be
+    compensated, or if it was split from a document that an enclosing block reuses. `is_fresh` means
+    that this owner sent the request, so a later owner may run `verify`.
     """
     run.open.pop(frame.key, None)
     is_kept = run.is_closing or not frame.sequence.dropped
@@ -128,9 +130,9 @@ def set_apart(run: Run, frame: Effects, *, is_fresh: bool) -> bool:
 
 
 def _comes_again(frame: Effects) -> bool:
-    """True for a part of a document that a block around will take up again as a whole.
+    """Return True if the document was split from an input that an enclosing block reuses.
 
-    Two parts on strands of their own would each bring that document, and its effects twice.
+    Two such documents on separate branches would each carry that input and repeat its effects.
     """
     document = frame.sequence.documents[frame.next]
     block = frame.sequence.parent
@@ -142,7 +144,7 @@ def _comes_again(frame: Effects) -> bool:
 
 
 def _takes_up(block: Scope) -> bool:
-    """True for a block that goes on with its inputs, not only with what was made of them."""
+    """Return True if the block uses its inputs again, not only the documents derived from them."""
     if isinstance(block, Try):
         has_more = any(name == FINALLY or name.startswith(CATCH) for name in block.node.paths)
         return has_more or bool(gathering.field_of(block.node))
@@ -150,7 +152,7 @@ def _takes_up(block: Scope) -> bool:
 
 
 def _is_alone(frame: Effects) -> bool:
-    """True when nothing else is left beside the current document: then it need not be set apart."""
+    """Return True if no other document remains, so the current one need not be detached."""
     if len(frame.sequence.documents) > 1:
         return False
     block = frame.sequence.parent
@@ -166,7 +168,7 @@ def _is_alone(frame: Effects) -> bool:
             case Repeat():
                 is_last = not block.handed
             case Branches():
-                # The other paths go on, and may end or fail with the block.
+                # The other paths continue, and may end or fail together with the block.
                 is_last = block.is_copy
             case Effects() | Undoing():
                 return False

@@ -1,7 +1,7 @@
-"""The documents of an operation that takes its list as one (`diff`).
+"""Combine the documents for an operation that takes the whole list as one input (`diff`).
 
-What must stay true: done again, as by a later owner, it joins nothing that is joined; and a list of
-which a document failed or goes on alone is none, for that one would be taken for gone.
+Invariant: repeating the join, as a later owner does, leaves an already joined list unchanged. A
+list with a failed or detached document is rejected, because that document would count as removed.
 """
 
 from typing import Final
@@ -18,20 +18,20 @@ from molecule.model.ids import DocumentId
 
 _ALL: Final = "all"
 INCOMPLETE: Final = "incomplete"
-"""The error code of a list that is not whole."""
+"""The error code of an incomplete list."""
 
 
 def join(sequence: Sequence, node: StepNode) -> Failure | None:
-    """Put one document there instead of all; of the empty document (`when_empty`) an empty list.
+    """Replace the sequence's documents with one list document; fail if the list is incomplete.
 
-    Why not, when the list is not whole.
+    The `when_empty` placeholder becomes an empty list.
     """
     documents = sequence.documents
     first, end = documents[0], f".{_ALL}:{node.path.replace('/', ':')}"
     if len(documents) == 1 and first.id.endswith(end):
         return None
     if sequence.lacks:
-        message = "a document of the list failed or is in doubt, and would count as removed"
+        message = "a document of the list failed or is in doubt, and would wrongly count as removed"
         return Failure(ErrorClass.DATA, INCOMPLETE, message, node.path)
     is_empty = first.id.endswith(contexts.empty_name(node))
     value = [] if is_empty else whole.joined(documents)

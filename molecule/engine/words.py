@@ -1,8 +1,9 @@
-"""What an execution says to the cluster: checkpoints with intents, and the end of the attempt.
+"""Build the commands that an execution sends: checkpoints with intents, and the final report.
 
-One word is under way at a time, and the next gathers all that has come up since. What must stay
-true: a word's checkpoint holds exactly what its confirmations confirm, and every intent's
-request.
+One commit is in flight at a time, and the next one batches everything that has accumulated since.
+
+Invariant: a commit's checkpoint contains exactly the effects that its confirmations confirm, and
+the request of each of its intents.
 """
 
 from collections.abc import Sequence as SequenceOf
@@ -34,11 +35,11 @@ from molecule.model.ids import Digest
 _GOES_ON: Final = frozenset(
     {ExecutionState.IN_DOUBT, ExecutionState.WAITING, ExecutionState.COMPENSATION_FAILED}
 )
-"""Ends of an attempt behind which another one takes up the position."""
+"""The states in which an attempt can end and from which a later attempt resumes."""
 
 
 class Speaker:
-    """Says words for one execution. Changed by the interpreter only."""
+    """Emits the `Commit` and `Finish` instructions of one execution, driven by the interpreter."""
 
     def __init__(self) -> None:
         self._number = 0
@@ -46,7 +47,7 @@ class Speaker:
         self.is_finished = False
 
     def settle(self, run: Run) -> None:
-        """Say what must be said now: a commit, the end, or nothing."""
+        """Emit a `Commit` or `Finish` instruction if one is due."""
         if self._number or self.is_finished:
             return
         if run.is_busy and run.wants_commit:
@@ -56,8 +57,12 @@ class Speaker:
             run.instructions.append(self._finish(run))
 
     def committed(self, run: Run, number: int) -> None:
-        """The word is committed: what waited for it may leave, unless it was dropped meanwhile."""
-        invariant(number == self._number, "an answer to a word that was not said", number=number)
+        """Send the requests that waited for this commit, unless they were dropped meanwhile."""
+        invariant(
+            number == self._number,
+            "received an acknowledgement for an unknown commit",
+            number=number,
+        )
         self._number = 0
         run.progress.committed = max(run.progress.committed, run.progress.said)
         waiting, run.waiting = run.waiting, []
@@ -98,7 +103,7 @@ class Speaker:
     def _intent(self, run: Run, frame: Effects) -> PlannedIntent:
         frame.committing = self._number
         request = frame.request
-        invariant(request is not None, "an intent without a request", step=frame.node.path)
+        invariant(request is not None, "an intent has no request", step=frame.node.path)
         return PlannedIntent(
             frame.key,
             frame.node.path,
@@ -115,7 +120,8 @@ class Speaker:
         run.sequence += 1
         undoing.keep_dropped(run)
         encoded = positions.encode(run, self._stored)
-        # Only these: what no position names any more may be let go before it is named again.
+        # Track only the referenced blobs, because the cluster may delete one that no position
+        # refers to before it is needed again.
         self._stored = {reference.digest for reference in encoded.refers_to}
         consumed, run.unsaid.consumed = tuple(run.unsaid.consumed), []
         undo = undoing.told(run)
@@ -160,17 +166,20 @@ class Speaker:
 
 
 def target_of(node: StepNode, request: Request | None) -> str:
-    """Where an effect was going, for a person who must find out whether it arrived."""
+    """Describe where a request was sent, for an operator who must check whether it arrived."""
     told = request.target if request is not None else ""
     return f"{node.connection}: {told}" if node.connection else told
 
 
 def verdict(run: Run) -> tuple[ExecutionState, Failure | None, int]:
-    """How the attempt ends. Doubts come first: no end may hide that an effect is not known.
+    """Return the state in which the attempt ends, its failure, and how long to wait.
 
-    Before them comes what goes on later: a doubt stops only its own document.
+    In-doubt effects take precedence over final states, so that no result hides an unknown outcome.
+    Waits take precedence over in-doubt effects, because an in-doubt effect stops only its own
+    document.
     """
-    # Intents of earlier owners that no step met: their step is gone or their key has changed.
+    # Intents of earlier owners that no step reached, because the step is gone or its key has
+    # changed.
     unmet = [known for known in run.open.values() if known.resolution in ("", "ask")]
     if run.stuck and not run.doubts and not unmet:
         return ExecutionState.COMPENSATION_FAILED, run.stuck[0].stuck, 0
@@ -191,15 +200,15 @@ def verdict(run: Run) -> tuple[ExecutionState, Failure | None, int]:
         return ended, run.failure, 0
     allowed = _allowed(run.process.definition.options.max_failed, len(run.inputs))
     if run.documents_failed > allowed and not run.facts.part_of:
-        message = f"{run.documents_failed} documents failed, max_failed allows {allowed}"
+        message = f"{run.documents_failed} documents failed, but max_failed allows only {allowed}"
         return ExecutionState.FAILED, Failure(ErrorClass.DATA, "max_failed", message), 0
     is_over = run.has_ended or all(root.dropped or root.inner is None for root in run.roots)
-    invariant(is_over, "an execution would complete with documents on their way")
+    invariant(is_over, "the execution would complete while documents are still in progress")
     return ExecutionState.COMPLETED, None, 0
 
 
 def _first_paused(run: Run) -> Effects | Paused | None:
-    """What goes on first of all that waits; what no time ends comes last."""
+    """Return the paused frame that is due first; frames without a due time come last."""
     dues = {frame: pauses.due_ms(run, frame) for frame in run.paused}
     timed = [frame for frame, due_ms in dues.items() if due_ms]
     return min(timed, key=dues.__getitem__, default=next(iter(dues), None))
@@ -224,7 +233,7 @@ def _together(
     run: Run, ended: list[Sequence], returned: SequenceOf[Document]
 ) -> SequenceOf[Document]:
     if len(ended) == 1 and not returned:
-        # Every step kept the order that it promises; only strands must be put between the others.
+        # Each step has kept its promised order; only detached documents would need reinserting.
         return ended[0].documents.items
     first = ended[0].documents if ended else ()
     found = in_input_order(run.inputs, [*returned, *first])
