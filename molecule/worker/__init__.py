@@ -1,5 +1,6 @@
-"""A worker process: runs executions and triggers for the node process that started it.
+"""The worker process, which runs executions and triggers for its node process.
 
-Layer 4. Start with `runner.py` (obeys the interpreter), `kernel.py` (the lease that the kernel
-enforces) and `stream.py` (the way to the node process); `__main__.py` puts them together.
+Layer 4. Start with `attempts/runner.py` (carries out the interpreter's instructions),
+`node_client/kernel_lease.py` (the kernel-enforced lease) and `node_client/node_stream.py` (the
+connection to the node process). `__main__.py` wires them together.
 """

@@ -1,4 +1,4 @@
-"""The main function of a worker process; started by the supervisor (`molecule.serve`) only."""
+"""The entry point of a worker process, started only by the supervisor (`molecule.serve`)."""
 
 from molecule.telemetry import lean
 
@@ -50,13 +50,15 @@ from molecule.worker.stream import NodeStream
 _log = structlog.get_logger()
 
 _SPANS_S = 1.0
-"""How long a worker that ends waits for its last spans to be taken."""
+"""How long an exiting worker waits for its last spans to be exported."""
 _OBJECTS = 20_000
-"""New ones before the collector looks at them; an execution makes some hundred."""
+"""The number of new objects that triggers garbage collection; an execution creates a few
+hundred.
+"""
 
 
 async def _dry_run(order: w.DryRun, services: Services, registry: Registry) -> w.WorkerReply:
-    # Most workers never need it, and loading it takes longer than this loop may stand still.
+    # Import in a thread: most workers never need it, and it takes too long to block the event loop.
     run = await asyncio.to_thread(_load_dry_run)
     return await run(order, services, registry)
 
@@ -69,11 +71,12 @@ def _load_dry_run() -> DryRun:
 
 async def _run(config: NodeConfig, worker: str, redactor: Redactor, spans: Spans | None) -> None:
     try:
-        # A process that was frozen for a moment has not computed for too long.
+        # Measure CPU time, so that a briefly frozen process does not exceed the expression time
+        # limit.
         expressions = engines.make("jlens", Limits(), worked_s=time.thread_time)
         registry = registries.discover(expressions=expressions)
     except InvalidConfig as error:
-        # Without this component, executions that need it would fail here: better no worker.
+        # Exit rather than fail every execution that needs the broken component.
         _log.error("components_refused", worker=worker, reason=error.message)
         raise
     lean.settle(objects=_OBJECTS)
@@ -124,16 +127,16 @@ async def _run(config: NodeConfig, worker: str, redactor: Redactor, spans: Spans
 
 
 def main() -> int:
-    """The exit code: 0 when the node process ended the stream."""
+    """Run the worker and return its exit code, which is 0 if the node process ended the stream."""
     faulthandler.enable()
-    # Ctrl-C in a terminal reaches every process of a node; its supervisor ends the workers.
+    # Ctrl-C in a terminal reaches every process of a node, but the supervisor stops the workers.
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     kernel.die_with_parent(int(os.environ["MOLECULE_SUPERVISOR_PID"]))
     config = NodeConfig.model_validate_json(os.environ["MOLECULE_NODE_CONFIG"])
     worker = os.environ["MOLECULE_WORKER"]
     reading.MEMORY.know(os.environ)
     redactor = Redactor()
-    # Before the first log: libraries write there, too, and tracebacks.
+    # Wrap stderr before anything is logged, because libraries and tracebacks also write to it.
     sys.stderr = cast("TextIO", RedactedStream(sys.stderr, redactor))
     logs.configure(node=config.id, role="worker", level=config.log_level, form=config.log_format)
     spans = otlp.of(config, os.environ, role=f"worker/{worker}")
@@ -148,6 +151,7 @@ def main() -> int:
 
 
 if __name__ == "__main__":
-    # Threads may still evaluate an expression; nothing of them is wanted any more.
+    # Exit without joining threads, which may still be evaluating expressions that are no longer
+    # needed.
     sys.stderr.flush()
     os._exit(main())

@@ -1,7 +1,9 @@
-"""What `cache.*` remembers: in the memory of this worker, by environment, name and key.
+"""The in-memory store behind the `cache.*` steps, keyed by environment, cache name and key.
 
-Nobody may rely on it: another worker knows nothing of it, and whatever has no room, is too old or
-was in a worker that ended is gone. What stays true: it holds no more than its bounds.
+The cache is best effort. It is not shared between workers, and entries are lost on eviction, on
+expiry, or when the worker exits.
+
+Invariant: the cache never exceeds its size limits.
 """
 
 import time
@@ -23,7 +25,7 @@ class _Entry:
 
 
 class Caches:
-    """All caches of a worker, in one line of least use."""
+    """All caches of a worker, with one shared least-recently-used eviction order."""
 
     def __init__(self, limits: Limits, now_s: Callable[[], float] = time.monotonic) -> None:
         self._limits = limits
@@ -32,11 +34,11 @@ class Caches:
         self._bytes = 0
 
     def of(self, environment: str) -> "CacheOf":
-        """What an execution of this environment sees."""
+        """Return the view of the caches that executions of `environment` use."""
         return CacheOf(self, environment)
 
     def get(self, key: _Key) -> tuple[bool, Any]:
-        """Whether it is there, and the value."""
+        """Return whether the key is present, and its value."""
         entry = self._entries.get(key)
         if entry is None:
             return False, None
@@ -47,7 +49,7 @@ class Caches:
         return True, payload.decode_value(entry.content)
 
     def put(self, key: _Key, value: Any, *, for_ms: int) -> None:
-        """Remember a copy of it; the least used go when there is no room."""
+        """Store a copy of the value, evicting the least recently used entries if necessary."""
         self.remove(key)
         content = payload.encode_value(value)
         if len(content) > self._limits.cache_bytes_max:
@@ -61,7 +63,7 @@ class Caches:
             self.remove(next(iter(self._entries)))
 
     def remove(self, key: _Key) -> None:
-        """Forget it; nothing happens when it is not there."""
+        """Remove the key if it is present."""
         entry = self._entries.pop(key, None)
         if entry is not None:
             self._bytes -= len(entry.content)
@@ -75,13 +77,13 @@ class CacheOf:
         self._environment = environment
 
     def get(self, name: str, key: str) -> tuple[bool, Any]:
-        """Whether it is there, and the value."""
+        """Return whether the key is present, and its value."""
         return self._caches.get((self._environment, name, key))
 
     def put(self, name: str, key: str, value: Any, *, for_ms: int) -> None:
-        """Remember it for so long at most."""
+        """Store the value for at most `for_ms`."""
         self._caches.put((self._environment, name, key), value, for_ms=for_ms)
 
     def remove(self, name: str, key: str) -> None:
-        """Forget it."""
+        """Remove the key if it is present."""
         self._caches.remove((self._environment, name, key))

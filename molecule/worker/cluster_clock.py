@@ -1,6 +1,6 @@
-"""Cluster time in a worker: what the leader said last, carried on by this machine's own clock.
+"""Estimate cluster time from the leader's last report and the local monotonic clock.
 
-What stays true: it never goes back, and no wall clock is read.
+Invariant: the time never goes backwards, and the wall clock is never read.
 """
 
 import time
@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 
 class ClusterClock:
-    """Set by every renewal of the lease; asked by triggers."""
+    """A cluster time source that is updated by every lease renewal and read by triggers."""
 
     def __init__(self, monotonic_s: Callable[[], float] = time.monotonic) -> None:
         self._monotonic_s = monotonic_s
@@ -17,13 +17,16 @@ class ClusterClock:
         self._told_ms = 0
 
     def hear(self, cluster_time_ms: int) -> None:
-        """The leader's word. While this machine's clock was faster, the time stands still."""
+        """Adopt the leader's time.
+
+        If the local clock ran ahead, time pauses until it catches up.
+        """
         self.now_ms()
         self._heard_ms = cluster_time_ms
         self._heard_at_s = self._monotonic_s()
 
     def now_ms(self) -> int:
-        """Milliseconds since 1970 as the cluster counts them; 0 before the first word."""
+        """Return cluster time in milliseconds since 1970, or 0 before the first update."""
         if not self._heard_ms:
             return 0
         passed_ms = int((self._monotonic_s() - self._heard_at_s) * 1_000)

@@ -1,8 +1,9 @@
-"""Calls of components, with whatever they raise turned into outcomes.
+"""Call components, and convert any exception they raise into an outcome.
 
-This is a named boundary: a component is foreign code, so any ordinary exception of it becomes a
-failure of its document, never of the worker. What must stay true: what they return is checked
-before the interpreter sees it.
+This is an error boundary. A component is third-party code, so any ordinary exception fails its
+document, never the worker.
+
+Invariant: a component's return value is validated before the interpreter sees it.
 """
 
 import asyncio
@@ -33,13 +34,16 @@ from molecule.model.effect import ErrorClass
 from molecule.model.errors import MoleculeError, StepError
 
 _BACKSTOP_S: Final = 0.1
-"""How much later than an operation's own time-out it is ended; less than the lease's margin."""
+"""The grace period after an operation's own timeout before it is cancelled; shorter than the lease
+margin.
+"""
 
 
 def run_step(instruction: RunStep, enough_at: float = math.inf) -> tuple[Outcome, ...]:
-    """Outcomes of a local step: one for the list, or one per document.
+    """Run a local step and return one outcome for the list, or one per document.
 
-    Of those it does the first alone and what follows until `enough_at` (`time.perf_counter`).
+    The first document is always processed. Further ones are processed until `stop_at`, a
+    `time.perf_counter` value.
     """
     step = instruction.step
     if step.spec.per == "list":
@@ -58,7 +62,7 @@ def run_step(instruction: RunStep, enough_at: float = math.inf) -> tuple[Outcome
 def prepare(
     instruction: PrepareRequests, enough_at: float = math.inf
 ) -> tuple[Request | Failure, ...]:
-    """The request of each document, or why there is none; `enough_at` as for `run_step`."""
+    """Return the request or failure for each document; `stop_at` is as in `run_step`."""
     requests: list[Request | Failure] = []
     for document, context in zip(instruction.documents, instruction.contexts, strict=True):
         requests.append(_prepare(instruction.step, document, context))
@@ -68,43 +72,44 @@ def prepare(
 
 
 def lines(instruction: RunStep) -> tuple[str, ...]:
-    """What the step logged."""
+    """Return the lines that the step logged."""
     return tuple(line for context in instruction.contexts for line in context.lines)
 
 
 def answers(instruction: RunStep) -> tuple[Answer, ...]:
-    """What the step told the HTTP caller."""
+    """Return the responses that the step produced for the HTTP caller."""
     return tuple(answer for context in instruction.contexts for answer in context.answers)
 
 
 async def perform(instruction: PerformRequest, client: Any, call: CallContext) -> Reply | Failure:
-    """The answer of the target, or a failure with its class.
+    """Send a request and return the target system's reply or a classified failure.
 
-    What `before_send` raises is no `Exception` and passes through, and so does a cancellation.
-    Whatever else a component raises tells nothing about its effect: that may have happened.
+    Cancellation and the exceptions of `before_send` are not `Exception`s, and propagate. So does a
+    `MoleculeError` other than `StepError`. Any other exception leaves the outcome unknown, because
+    the effect may have happened.
     """
     step = instruction.step
     try:
-        # The operation's own time-out comes first: it knows whether anything was sent.
+        # Let the operation's own timeout fire first, because it knows whether anything was sent.
         async with asyncio.timeout(call.timeout_s + _BACKSTOP_S):
             reply = await step.component.perform(client, instruction.request, call)
     except StepError as error:
         return failures.of_error(error).at(step.path)
     except TimeoutError:
-        message = f"no answer within {instruction.timeout_ms} ms"
+        message = f"no response within {instruction.timeout_ms} ms"
         return Failure(ErrorClass.TRANSIENT_UNKNOWN, "timeout", message, step.path)
     except MoleculeError:
         raise
     except Exception as error:  # noqa: BLE001 - the boundary to foreign code
         return replace(broken(step, error), error_class=ErrorClass.TRANSIENT_UNKNOWN)
     if not isinstance(reply, Reply):
-        failure = _broken(step, f"gave {type(reply).__name__} instead of a Reply")
+        failure = _broken(step, f"returned {type(reply).__name__} instead of a Reply")
         return replace(failure, error_class=ErrorClass.TRANSIENT_UNKNOWN)
     return reply
 
 
 def broken(step: StepNode, error: Exception) -> Failure:
-    """The failure of a component that raised something else than a `StepError`."""
+    """Return the failure for a component that raised something other than a `StepError`."""
     return _broken(step, f"raised {type(error).__name__}: {error}")
 
 
@@ -112,7 +117,7 @@ def _prepare(step: StepNode, document: Document, context: StepContext) -> Reques
     found = _guarded(step, partial(step.component.prepare, document, context))
     if isinstance(found, Request | Failure):
         return found
-    return _broken(step, f"gave {type(found).__name__} instead of a Request")
+    return _broken(step, f"returned {type(found).__name__} instead of a Request")
 
 
 def _guarded(step: StepNode, call: Callable[[], Any]) -> Any:
@@ -133,7 +138,7 @@ def _outcome(step: StepNode, found: Any) -> Outcome:
         case list() | tuple() if all(isinstance(item, Emit) for item in found):
             return tuple(found)
         case _:
-            return _broken(step, f"gave {type(found).__name__} instead of documents")
+            return _broken(step, f"returned {type(found).__name__} instead of documents")
 
 
 def _broken(step: StepNode, what: str) -> Failure:

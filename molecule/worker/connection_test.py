@@ -1,7 +1,8 @@
-"""Opens a connection for a moment: to ask its target, or to tell people something by a route.
+"""Open a connection briefly, to test its target system or to deliver a notification.
 
-The client is a new one, so that the credential of today counts, and no call waits for it. What must
-stay true: whatever the connector does, the answer is a line for people, without a secret.
+Each use creates a new client, so it has the current credential and delays no other call.
+
+Invariant: whatever the connector does, the result is a readable line that contains no secret.
 """
 
 import asyncio
@@ -17,11 +18,14 @@ from molecule.worker.packages import Opened, Packages
 
 
 async def run(order: w.TestConnection, packages: Packages, limits: Limits) -> w.ConnectionTested:
-    """What was seen, or why not. Raises `NotFound` for a connection that the version lacks."""
+    """Return the result of the test or delivery, or the error that prevented it.
+
+    Raises `NotFound` if the version does not use the connection.
+    """
     is_delivery = order.HasField("delivery")
     opened = None if is_delivery else packages.open(order.version, order.environment)
     if opened is not None and order.connection not in opened.process.connections:
-        raise NotFound(f"{order.process} uses no connection {order.connection}")
+        raise NotFound(f"{order.process} does not use the connection {order.connection}")
     began_ns = time.perf_counter_ns()
     within_s = limits.connection_test_ms_max / 1_000
     try:
@@ -32,7 +36,7 @@ async def run(order: w.TestConnection, packages: Packages, limits: Limits) -> w.
                 seen = await deliveries.deliver(order, packages, within_s=within_s)
                 told = w.ConnectionTested(seen=readable(seen), delivered=True)
     except TimeoutError:
-        told = w.ConnectionTested(code="timed_out", error=f"no answer in {within_s:g} s")
+        told = w.ConnectionTested(code="timed_out", error=f"no response within {within_s:g} s")
     except StepError as error:
         told = w.ConnectionTested(code=error.error_code, error=readable(error.message))
     except MoleculeError as error:

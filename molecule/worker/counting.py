@@ -1,6 +1,8 @@
-"""What this worker counts of its work, and tells its node process now and then.
+"""Collect this worker's metrics and report them periodically to the node process.
 
-Counting changes nothing and never fails. What must stay true: nothing is told for each request.
+Recording a metric never fails and never affects an execution.
+
+Invariant: reports are batched, never sent per request.
 """
 
 import time
@@ -29,18 +31,20 @@ from molecule.worker.tracing import AttemptTrace
 _log = structlog.get_logger()
 
 _TELL_S: Final = 0.25
-"""So long at least between two words."""
+"""The minimum interval between two reports."""
 _SAME_NEWS_S: Final = 60.0
 _NEWS_S: Final = 26 * 3_600.0
-"""What was asked last so long ago is not known any more; a connection may be gone by then."""
+"""Reachability results older than this are discarded, because the connection may no longer
+exist.
+"""
 _TRANSIENT: Final = (ErrorClass.TRANSIENT_DEFINITE, ErrorClass.TRANSIENT_UNKNOWN)
 _NOT_OF_THE_NETWORK: Final = frozenset({"pool_exhausted", "credential_unavailable"})
-"""Codes of requests that did not leave, and say nothing about whether the target can be reached."""
+"""Error codes of unsent requests, which do not show whether the target system is reachable."""
 _AS_USUAL: Final = (ExecutionState.COMPLETED, ExecutionState.WAITING)
-"""Ends that are no news: the timeline has them."""
+"""Routine attempt outcomes, logged only at debug level because the timeline records them."""
 _VERSION_SHOWN: Final = 12
 _FAILED_MAX: Final = 1_000
-"""Most requests that failed are never tried again."""
+"""The limit on remembered failures, needed because most failed requests are never retried."""
 _DONE: Final = "done"
 _UNKNOWN: Final = "unknown"
 
@@ -48,11 +52,11 @@ Tell = Callable[[w.FromWorker], None]
 
 
 def _to_nobody(_message: w.FromWorker) -> None:
-    """For whoever runs executions without a node."""
+    """Discard a report; used when executions run without a node."""
 
 
 class Counting:
-    """One per worker."""
+    """The metrics and spans of one worker process."""
 
     def __init__(
         self,
@@ -64,7 +68,7 @@ class Counting:
         wall_s: Callable[[], float] = time.time,
     ) -> None:
         self._wall_s = wall_s
-        """The same for all workers of a node."""
+        """The wall clock, which all workers of a node share."""
         self._tell = tell
         self._node = node
         self._now_s = now_s
@@ -75,15 +79,15 @@ class Counting:
         self._spans = spans
 
     def trace(self, order: w.RunExecution) -> AttemptTrace:
-        """What records the spans of an attempt."""
+        """Create the span recorder for an attempt."""
         return AttemptTrace(self._spans, order, node=self._node)
 
     def ended_elsewhere(self, ended: w.EndedElsewhere) -> None:
-        """An execution is over that no worker had then."""
+        """Record the span of an execution that finished while no worker owned it."""
         tracing.ended_elsewhere(self._spans, ended)
 
     def tell(self, *, is_last: bool = False) -> None:
-        """Tell what is new, unless that was done a moment ago and there is another time."""
+        """Send new metrics, unless a report was sent very recently and this is not the last one."""
         if self._now_s() - self._told_s < _TELL_S and not is_last:
             return
         if self._spans is not None and (dropped := self._spans.take_dropped()):
@@ -99,7 +103,7 @@ class Counting:
             self._tell(w.FromWorker(measured=measured))
 
     def reached(self, environment: str, connection: str, *, is_reached: bool) -> None:
-        """Whether the last request came to its target; of the same news one in a minute is told."""
+        """Record whether a request reached its target; repeat a result at most once a minute."""
         name, at_s = (environment, connection, self._node), self._wall_s()
         told = self._reached.get(name, 0.0)
         if (told > 0) is not is_reached or at_s - abs(told) >= _SAME_NEWS_S:
@@ -107,7 +111,7 @@ class Counting:
 
     @contextmanager
     def under_way(self, environment: str, connection: str) -> Iterator[None]:
-        """A request of a connection takes a place of its pool."""
+        """Count a request as using its connection's pool for the duration of the block."""
         self._under_way[environment, connection] += 1
         try:
             yield
@@ -115,7 +119,7 @@ class Counting:
             self._under_way[environment, connection] -= 1
 
     def look(self, packages: Packages) -> None:
-        """Note how the clients stand that are open now."""
+        """Sample the pool usage and credential expiry of the open clients."""
         pools: dict[Labels, float] = {}
         for name, size in packages.pools().items():
             used = min(size, self._under_way[name])
@@ -124,26 +128,26 @@ class Counting:
         self.tally.show(families.CREDENTIAL_EXPIRY, packages.expiries())
 
     def fired(self, late_ms: int) -> None:
-        """A schedule had an execution accepted, so long after its time."""
+        """Record how late a scheduled execution was accepted."""
         self.tally.observe(families.SCHEDULE_LATENESS, value=max(0, late_ms) / 1_000)
 
     def missed(self, process: str, times: int) -> None:
-        """So many times of a schedule are not fired."""
+        """Count schedule occurrences that were skipped."""
         self.tally.count(families.SCHEDULE_MISSED, process, by=times)
 
 
 class AttemptCounting:
-    """What one attempt does."""
+    """Records the metrics, spans and log lines of one attempt."""
 
     def __init__(self, counting: Counting, order: w.RunExecution) -> None:
         self._counting = counting
         self._order = order
         self.trace = counting.trace(order)
         self._failed: dict[EffectKey, str] = {}
-        """Of requests that may be tried again: the class of the last error."""
+        """The last error class of each request that may be retried."""
 
     def names_lines(self) -> None:
-        """Lines of this task tell from here on what they are about."""
+        """Attach the attempt's identifiers to all further log lines of this task."""
         order = self._order
         logs.about(
             environment=order.environment,
@@ -156,7 +160,7 @@ class AttemptCounting:
         )
 
     def says(self, word: Commit | Finish) -> None:
-        """Steps have run, and the cluster is about to be told."""
+        """Record the steps and dead letters that a commit is about to report."""
         process, tally = self._order.process, self._counting.tally
         trace = self.trace.id
         self.trace.says(word)
@@ -181,7 +185,10 @@ class AttemptCounting:
             tally.count(families.DOCUMENTS, process, "failed", by=len(word.dead_letters))
 
     def ends(self, finish: Finish) -> None:
-        """The attempt is about to say its end. A worker of its own is ended directly after that."""
+        """Record the end of the attempt before it is reported.
+
+        An isolated worker is stopped right afterwards, so it sends its metrics immediately.
+        """
         self.says(finish)
         self.trace.ends(finish)
         code = finish.failure.code if finish.failure is not None else ""
@@ -195,15 +202,15 @@ class AttemptCounting:
         self._counting.tell(is_last=self._order.alone)
 
     def under_way(self, item: PerformRequest) -> AbstractContextManager[None]:
-        """For as long as a request is being sent and answered."""
+        """Return a context manager that counts the request as in flight."""
         return self._counting.under_way(self._order.environment, item.step.connection or "")
 
     def request(self, item: PerformRequest, event: RequestPerformed | RequestFailed) -> None:
-        """A request came to this."""
+        """Record the outcome of a request."""
         self.trace.request(item, event)
         connection, order, tally = item.step.connection, self._order, self._counting.tally
         if not connection:
-            return  # the cluster itself is its target
+            return  # the target is the cluster itself
         if item.retry:
             before = self._failed.pop(item.effect_key, _UNKNOWN)
             tally.count(families.RETRIES, order.process, connection, before)

@@ -1,7 +1,8 @@
-"""The credentials that this worker was given, sealed, and the secrets that it opened.
+"""Hold this worker's encrypted credentials, and decrypt them on demand.
 
-They are opened where a client is made, and nowhere else. What must stay true: each secret is known
-to the redactor before anybody else has it.
+A credential is decrypted only when a client is created.
+
+Invariant: the redactor learns each secret before any other code receives it.
 """
 
 from collections.abc import Iterable, Mapping
@@ -16,27 +17,27 @@ from molecule.worker.node_secrets import NodeSecrets
 from molecule.worker.redaction import Redactor
 
 _MISSING: Final = 0
-"""Version of a credential that nobody has set."""
+"""The version of a credential that has not been set."""
 
 
 class Vault(Protocol):
-    """What has the master key."""
+    """Decrypts credentials with the master key."""
 
     def unseal(self, sealed: c.SealedValue, *, environment: str, name: str, version: int) -> str:
-        """The value. Raises `CredentialUnavailable` with what to do."""
+        """Return the decrypted value. Raises `CredentialUnavailable`, with advice, on failure."""
         ...
 
 
 class NoVault:
-    """For whoever runs processes outside of a cluster."""
+    """A vault without a key, for running processes outside a cluster."""
 
     def unseal(self, _sealed: c.SealedValue, *, name: str, **_of: object) -> str:
-        """Nothing opens here."""
-        raise CredentialUnavailable(f"{name} can be opened by the workers of a node only")
+        """Raise `CredentialUnavailable`."""
+        raise CredentialUnavailable(f"{name} can be decrypted only by the workers of a node")
 
 
 class Credentials:
-    """Of one worker, for all environments."""
+    """The credentials of one worker, for all environments."""
 
     def __init__(
         self,
@@ -50,12 +51,12 @@ class Credentials:
         self._sealed: dict[str, Mapping[str, w.SealedCredential]] = {}
         self._newest: dict[str, int] = {}
         self.expiries: dict[tuple[str, str], float | None] = {}
-        """By environment and reference: when a secret ends, Unix time; None: it does not say."""
+        """The expiry of each secret as Unix time, by environment and reference; None if unknown."""
 
     def put(self, environment: str, content: bytes) -> None:
-        """All credentials of an environment: an encoded `SealedCredentials`; newest wins.
+        """Replace an environment's credentials with an encoded `SealedCredentials`, unless older.
 
-        They come with orders, and an order may have been held up behind newer ones.
+        Credentials arrive with orders, and an order may be delayed until after newer ones.
         """
         told = w.SealedCredentials.FromString(content)
         if told.version >= self._newest.get(environment, _MISSING):
@@ -64,18 +65,18 @@ class Credentials:
             now = self._sealed[environment] = {one.name: one for one in told.credentials}
             for name in before:
                 if name not in now or now[name].version != before[name].version:
-                    # People are told when one ends: this one is not used any more.
+                    # This version is no longer used, so its expiry must not raise an alert.
                     self.expiries.pop((environment, name), None)
 
     def versions(self, environment: str, names: Iterable[str]) -> tuple[int, ...]:
-        """Of these credentials; 0 for one that is not there."""
+        """Return the version of each named credential, or 0 if it is not set."""
         known = self._sealed.get(environment, {})
         return tuple(known[name].version if name in known else _MISSING for name in names)
 
     def value(self, environment: str, connection: str, reference: str) -> str:
-        """The secret behind a reference of this connection.
+        """Return the secret that a connection's credential reference points to.
 
-        Raises `CredentialUnavailable`, or `InvalidConfig` for what the machine lacks.
+        Raises `CredentialUnavailable`, or `InvalidConfig` if a node-local secret is unavailable.
         """
         if not credentials.is_name(reference):
             value = self.on_node.value(reference)
@@ -89,13 +90,14 @@ class Credentials:
         known = self._sealed.get(environment, {}).get(name)
         if known is None:
             raise CredentialUnavailable(
-                f"connection {connection} needs the credential {name}, which is not set in "
-                f"{environment}: molecule credential set {name} --environment {environment}"
+                f"connection {connection} needs the credential {name}, which is not set "
+                f"in {environment}: molecule credential set {name} --environment "
+                f"{environment}"
             )
         try:
             return self._vault.unseal(
                 known.sealed, environment=environment, name=name, version=known.version
             )
         except CredentialUnavailable as error:
-            told = f"connection {connection} cannot have its credential: {error.message}"
+            told = f"the credential of connection {connection} is unavailable: {error.message}"
             raise CredentialUnavailable(told) from None

@@ -1,7 +1,7 @@
-"""Sends notices by a route, through the connection that the environment has for it.
+"""Deliver notifications through the connection of an environment's notification route.
 
-The client is a new one for each message, as for a test: the credential of today counts, and no call
-of a process waits for it. No gate holds it back either: people must hear that a target is down.
+Each message uses a new client, so it has the current credential and delays no call of a process.
+Connection gates do not apply, because operators must be notified that a target system is down.
 """
 
 import asyncio
@@ -34,7 +34,7 @@ _EVENTS: Final = "/v2/enqueue"
 
 
 async def deliver(order: w.TestConnection, packages: Packages, *, within_s: float) -> str:
-    """What the receiver said when it had taken the message. Raises what says why not."""
+    """Send the message and return the receiver's response; raises an error if delivery fails."""
     said = order.delivery
     route, connection = packages.route(order.environment, said.route)
     credentials = packages.credentials
@@ -49,7 +49,8 @@ async def deliver(order: w.TestConnection, packages: Packages, *, within_s: floa
             return await _mail(client, route, notices, call, at_ms=said.at_ms)
         value = secret(route.credential) if route.credential else ""
         if value and route.by != "pagerduty":
-            # Servers repeat the path in their errors, without what stands before it.
+            # Servers echo the path in their errors without the base URL, so redact the path alone
+            # too.
             credentials.redactor.learn(route.credential, _path(client, value).strip("/"))
         return await _post(client, route, notices, call, value, part=said.part)
     finally:
@@ -89,7 +90,7 @@ async def _post(
     *,
     part: str,
 ) -> str:
-    """`value`: of the route's credential; empty when it has none."""
+    """Post notifications over HTTP; `value` is the route's credential, or empty if it has none."""
     match route.by:
         case "pagerduty":
             path = _EVENTS
@@ -109,22 +110,25 @@ async def _post(
     status, _, answer = await client.send(asked, call)
     host = urlsplit(client.base_url).netloc
     if status in range(200, 300):
-        return f"{host} answered {status}"
+        return f"{host} responded with {status}"
     told = " ".join((answer or b"").decode("utf-8", "replace").split())[:_TOLD_MAX]
     later = status == HTTPStatus.TOO_MANY_REQUESTS or status >= HTTPStatus.INTERNAL_SERVER_ERROR
     raise StepError(
-        f"{host} answered {status}: {told}",
+        f"{host} responded with {status}: {told}",
         error_class=ErrorClass.TRANSIENT_DEFINITE if later else ErrorClass.PERMANENT,
         error_code=f"http_{status}",
     )
 
 
 def _path(client: Http, secret: str) -> str:
-    """Of a secret address, which people copy whole; it must lie where the connection points to."""
+    """Return the path of a secret URL, which must start with the connection's base URL.
+
+    Users usually paste the whole URL as the credential.
+    """
     path = secret.strip().removeprefix(client.base_url)
     if "://" in path:
         raise StepError(
-            "the credential of the route is an address that does not begin with the base_url of "
+            "the route's credential is a URL that does not start with the base_url of "
             "its connection",
             error_class=ErrorClass.PERMANENT,
             error_code="credential",

@@ -1,7 +1,10 @@
-"""Which steps of an attempt run now: what the node will know should the worker die of one.
+"""Track an attempt's running steps, so that the node can attribute a worker crash to one.
 
-Charging belongs to the state. What stays true: in a careful attempt the node has heard of a step
-before it runs, and local steps of careful attempts run one at a time in a worker.
+The replicated state decides what counts against the crash budget. A `careful` attempt is one that
+is suspected of crashing a worker.
+
+Invariant: in a careful attempt, the node learns of each step before it runs. A worker runs the
+local steps of careful attempts one at a time.
 """
 
 import asyncio
@@ -12,14 +15,19 @@ from typing import Any
 from molecule.wire.v1 import worker_pb2 as w
 
 TellStep = Callable[[str, int, str], Awaitable[object]]
-"""Tells the node process at once: execution, token, the step that begins; empty: one ended.
+"""Immediately reports an execution, its fencing token and its running step (empty if none) to the
+node process.
 
-What it returns is done when the node process has heard it; to wait for it is free.
+The returned awaitable completes when the node process has received the report; awaiting it is
+optional.
 """
 
 
 class Evidence:
-    """Of one attempt; only its runner changes it. `turn` is shared by all attempts of a worker."""
+    """The running steps of one attempt, changed only by its runner.
+
+    The `turn` lock is shared by all attempts of a worker.
+    """
 
     def __init__(
         self, order: w.RunExecution, tell_step: TellStep | None, turn: asyncio.Lock
@@ -33,35 +41,36 @@ class Evidence:
 
     @property
     def step(self) -> str:
-        """The step that began first of those that run; empty between steps."""
+        """The oldest running step, or an empty string between steps."""
         return next(iter(self._steps.values()), "")
 
     async def quiet(self) -> None:
-        """Return when nothing runs, or when the attempt is over and cut off what ran."""
+        """Wait until no step is running or the attempt has ended."""
         while self._steps and not self._is_over:
             self._changed.clear()
             await self._changed.wait()
 
     def over(self) -> None:
-        """The attempt is over; a step that runs was cut off."""
+        """Mark the attempt as ended; any step that is still registered was cancelled."""
         self._is_over = True
         self._changed.set()
 
     async def begin(self, call: int, step: str) -> None:
-        """A step is about to run."""
+        """Register a step that is about to run."""
         self._steps[call] = step
         if self._tell_step is not None:
-            # Should this very step kill the worker, the node process must have heard of it.
+            # Wait for the report, so that the node process knows of this step if it kills the
+            # worker.
             await self._tell_step(self._order.execution, self._order.token, step)
 
     def end(self, call: int) -> None:
-        """It has ended."""
+        """Unregister a step that has finished."""
         self._steps.pop(call, None)
         self._changed.set()
         if self._tell_step is not None:
-            # Should another one kill the worker, this execution is not to be charged for it.
+            # If another execution kills the worker, the crash must not count against this one.
             self._tell_step(self._order.execution, self._order.token, self.step)
 
     def turn(self) -> contextlib.AbstractAsyncContextManager[Any]:
-        """To be held while a local step runs; free unless the attempt is careful."""
+        """Return the lock to hold during a local step; a no-op unless the attempt is careful."""
         return self._turn if self._order.careful else contextlib.nullcontext()

@@ -1,6 +1,6 @@
-"""When a secret ends, as far as it says so itself: certificates and signed tokens do.
+"""Read the expiry time from a secret that contains one: a certificate or a JSON Web Token.
 
-Pure. Nothing is verified: whoever gets the secret does that.
+The functions are pure. They verify nothing, which is left to the recipient of the secret.
 """
 
 import base64
@@ -11,12 +11,12 @@ from typing import Final
 import orjson
 
 _TOKEN: Final = re.compile(r"[\w-]+\.([\w-]+)\.[\w-]*", re.ASCII)
-"""A JSON Web Token: head, claims, signature."""
+"""Matches a JSON Web Token: header, claims and signature."""
 _CERTIFICATE: Final = "-----BEGIN CERTIFICATE-----"
 
 
 def expires_s(secret: str) -> float | None:
-    """A Unix time; None when the secret does not tell."""
+    """Return the secret's expiry as Unix time, or None if it has none."""
     if _CERTIFICATE in secret:
         return _of_certificate(secret[secret.index(_CERTIFICATE) :])
     token = _TOKEN.fullmatch(secret.strip())
@@ -31,7 +31,7 @@ def expires_s(secret: str) -> float | None:
 
 
 def _of_certificate(pem: str) -> float | None:
-    # Few workers ever see one, and the library takes memory.
+    # Import lazily, because few workers see a certificate and the library uses much memory.
     from cryptography import x509
 
     try:

@@ -1,8 +1,10 @@
-"""Asks the node whether a connection takes a call now, and tells what became of it.
+"""Ask the node whether a connection gate admits a request, and report the request's outcome.
 
-Whether it does is decided by the node and the cluster; connections without a breaker or a rate
-never come here. What must stay true: a call leaves within its permit, and what was let through
-alone is told before anything follows from it.
+This covers circuit breakers, rate limits and operator overrides; the node and the cluster decide.
+Connections without any of these never get here.
+
+Invariant: a request is sent only while its permit is valid. The outcome of a request that was
+admitted individually, such as a circuit breaker probe, is reported before anything acts on it.
 """
 
 import asyncio
@@ -25,25 +27,25 @@ _TRANSIENT: Final = (ErrorClass.TRANSIENT_DEFINITE, ErrorClass.TRANSIENT_UNKNOWN
 
 
 class PermitOver(BaseException):
-    """The call did not leave in time; nothing of it was sent.
+    """The permit expired before the request was sent, and nothing was sent.
 
-    Not an Exception: no component may take it for a failure of the target.
+    This is not an `Exception`, so that no component mistakes it for a failure of the target system.
     """
 
 
 @dataclass(frozen=True, slots=True)
 class Permit:
-    """Until when a call may leave; 0: it is not bound to a time."""
+    """The time until which a request may be sent; 0 means no limit."""
 
     until_boottime_us: int = 0
 
     def within(self, other: "Permit") -> "Permit":
-        """Both at the same time."""
+        """Return a permit that is valid only while both permits are."""
         bounds = [one for one in (self.until_boottime_us, other.until_boottime_us) if one]
         return Permit(min(bounds, default=0))
 
     def check(self) -> None:
-        """Directly before the bytes leave. Raises `PermitOver`."""
+        """Raise `PermitExpired` if the permit has expired; call immediately before sending."""
         if self.until_boottime_us and kernel.boottime_us() > self.until_boottime_us:
             raise PermitOver
 
@@ -52,17 +54,18 @@ FREE: Final = Permit()
 
 
 class IntentOver(BaseException):
-    """The request did not leave while its intent covered it; nothing of it was sent.
+    """The intent expired before the request was sent, and nothing was sent.
 
-    Not an Exception, for the reason that `PermitOver` has.
+    This is not an `Exception`, for the same reason as `PermitExpired`.
     """
 
 
 class Leave:
-    """What a call asks directly before its bytes leave: lease, token, and first permit and intent.
+    """The check that runs immediately before a request is sent.
 
-    It asks again when a redirect makes it send again; then it has left, within its permit, and may
-    have had its effect. `intent_until_us`: until when its intent covers it; 0: it needs none.
+    It always checks the lease and the fencing token, and on the first send also the permit and the
+    intent. After a redirect the request has already been sent within its permit and may have had
+    its effect. `intent_until_us` is the intent's expiry, or 0 if the request needs no intent.
     """
 
     def __init__(
@@ -74,7 +77,7 @@ class Leave:
         self.sent = False
 
     def __call__(self) -> None:
-        """Raises what the check raises, `PermitOver` and `IntentOver`."""
+        """Run the checks; raises the error of `check`, `PermitExpired` or `IntentExpired`."""
         self._check()
         if not self.sent:
             self._permit.check()
@@ -89,7 +92,7 @@ Send = Callable[[Permit], Awaitable[Answered | NotSent]]
 
 
 class GateKeeper:
-    """For one execution under one token."""
+    """Passes the requests of one attempt through their connection gates."""
 
     def __init__(
         self,
@@ -104,14 +107,14 @@ class GateKeeper:
         self._limits = limits
 
     def is_asked(self, gate: GatePolicy) -> bool:
-        """True when calls of this connection ask: by its file, or since a person moved a lever."""
+        """Return True if the connection has a circuit breaker, rate limit or operator override."""
         is_steered = f"{self._order.environment}/{gate.connection}" in self._steered
         return gate.has_breaker or gate.has_rate or is_steered
 
     async def through(
         self, item: PerformRequest, gate: GatePolicy, send: Send, *, now_ms: Callable[[], int]
     ) -> Answered | NotSent:
-        """What became of the request, or that it waits before the gate and did not leave."""
+        """Send the request if the gate admits it, and return its outcome or `RequestHeld`."""
         reason = WaitReason.RATE if gate.has_rate else WaitReason.BREAKER
         loop = asyncio.get_running_loop()
         until_s = loop.time() + self._limits.gate_wait_ms_max / 1_000
@@ -129,7 +132,8 @@ class GateKeeper:
             except PermitOver:
                 continue
             if isinstance(event, NotSent):
-                # Nothing is known of the target: a pass stays for the next time, a moment later.
+                # Nothing was learned about the target, so the admission pass is kept for the next
+                # try.
                 return event
             return await self._judged(item, gate, answer, event)
         return RequestHeld(item.call, now_ms(), reason, gate.connection)
@@ -151,7 +155,7 @@ class GateKeeper:
     async def _judged(
         self, item: PerformRequest, gate: GatePolicy, answer: w.GateAnswer, event: Answered
     ) -> Answered | RequestHeld:
-        """Tell what counts; one that only tried whether the target is back burns no try by it."""
+        """Report an outcome that matters to the gate; a failed probe does not use up a try."""
         has_failed = isinstance(event, RequestFailed) and event.failure.error_class in _TRANSIENT
         if not answer.passed and not (gate.has_breaker and has_failed):
             return event
@@ -172,7 +176,7 @@ class GateKeeper:
         return event
 
     async def _tell(self, told: w.GateTold) -> None:
-        """Again until it is committed, or until this attempt is over and has no pass any more."""
+        """Resend the report until it is committed, or until the attempt has lost its assignment."""
         while True:
             answer = await self._calls.call(w.FromWorker(gate_told=told))
             if answer.done or (answer.definite and answer.code in GONE):

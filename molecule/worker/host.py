@@ -1,7 +1,9 @@
-"""All that this worker runs: executions and triggers, begun and stopped as the node process orders.
+"""Start and stop this worker's executions and triggers as ordered by the node process.
 
-One `match` over its orders. What must stay true: nothing runs before the first lease is armed,
-and when the stream to the node process ends, everything stops.
+`WorkerHost.handle` dispatches all orders.
+
+Invariant: nothing runs before the first lease is armed, and everything stops when the stream to the
+node process ends.
 """
 
 import asyncio
@@ -35,7 +37,7 @@ DryRun = Callable[[w.DryRun, Services, Registry], Awaitable[w.WorkerReply]]
 
 @dataclass(slots=True)
 class _Attempt:
-    """One that runs here, or that has ended and whose last word is under way."""
+    """An attempt that is running, or that has stopped and is sending its final acknowledgement."""
 
     runner: ExecutionRunner
     line: Line
@@ -44,7 +46,7 @@ class _Attempt:
 
 
 class WorkerHost:
-    """Built by the root, run once."""
+    """Hosts all work of one worker process. It is created at startup and run once."""
 
     def __init__(
         self,
@@ -61,9 +63,11 @@ class WorkerHost:
         self._registry = registry
         self._executions: dict[str, _Attempt] = {}
         self._last_words: dict[int, asyncio.Task[None]] = {}
-        """By token, of attempts for whose key others wait."""
+        """The tasks that acknowledge stopped attempts whose concurrency key is awaited, by fencing
+        token.
+        """
         self._token_cut_off = 0
-        """The newest of an attempt that ended in the middle of a step."""
+        """The highest fencing token of an attempt that ended in the middle of a step."""
         self._triggers: dict[tuple[str, str], tuple[TriggerRunner, asyncio.Task[None]]] = {}
         self._requests: dict[int, asyncio.Task[None]] = {}
         self._held_back: list[w.ToWorker] = []
@@ -71,7 +75,7 @@ class WorkerHost:
         self._ended = asyncio.Event()
 
     async def run(self, hello: w.WorkerHello, open_stream: OpenStream) -> None:
-        """Work until the node process ends the stream or asks for the end."""
+        """Run until the node process ends the stream or orders a shutdown."""
         async with self._group:
             tasks = [
                 self._group.create_task(self._carry(hello, open_stream)),
@@ -84,7 +88,7 @@ class WorkerHost:
                 task.cancel()
 
     def tell_status(self) -> None:
-        """Tell now which steps run."""
+        """Send the running steps, trigger health and memory use to the node process."""
         running = [
             w.WorkerStatus.Running(
                 execution=execution,
@@ -125,7 +129,7 @@ class WorkerHost:
         tells = False
         while True:
             await asyncio.sleep(_STATUS_S)
-            # While nothing runs every second one is enough to be known as alive.
+            # While idle, every second report is enough as a sign of life.
             tells = not tells or bool(self._executions)
             if tells:
                 self.tell_status()
@@ -143,7 +147,7 @@ class WorkerHost:
             await self._services.packages.close_unused()
 
     def handle(self, order: w.ToWorker) -> None:
-        """Obey one order of the node process."""
+        """Carry out one order from the node process."""
         match order.WhichOneof("kind"):
             case "lease":
                 self._services.lease.renew(order.lease.until_boottime_us)
@@ -213,14 +217,17 @@ class WorkerHost:
             self._cancel(order.execution)
 
     def _let_end(self, order: w.StopExecution) -> None:
-        """Others ended it, and wait for its key: begin nothing, let what runs end, and say so."""
+        """Stop an execution that was ended externally and whose concurrency key others await.
+
+        Nothing new starts, running steps may finish, and then the stop is acknowledged.
+        """
         if order.token in self._last_words:
             return
         known = self._executions.get(order.execution)
         if known is not None and known.runner.token != order.token:
             return
-        # One that was cut off may have left a request at its target. The node sees that it does not
-        # run any more, and reports it like the death of a worker.
+        # A cancelled attempt may have left a request in flight at its target. Send no
+        # acknowledgement: the node sees that it no longer runs, and reports it like a worker crash.
         if known is None and order.token <= self._token_cut_off:
             return
         if known is not None:
@@ -261,7 +268,7 @@ class WorkerHost:
             known.task.cancel()
 
     def _forget_held_back(self, order: w.StopExecution | w.StopTrigger) -> None:
-        """An order to run may still be held back when the one to stop comes; tokens are unique."""
+        """Discard a held-back run order with the same (unique) fencing token as a stop order."""
         self._held_back = [
             held
             for held in self._held_back

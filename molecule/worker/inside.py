@@ -1,6 +1,6 @@
-"""Clients of operations that talk to nobody outside: the cluster's keys, this worker's cache.
+"""Clients for operations that target the cluster or this worker's cache, not an external system.
 
-Made for each attempt, since what it says carries the attempt's token.
+They are created per attempt, because their commands carry the attempt's fencing token.
 """
 
 from molecule.definition.definition import StepNode
@@ -12,12 +12,12 @@ from molecule.worker.speaker import Speaker
 
 
 class Inside:
-    """Of one attempt."""
+    """The internal clients of one attempt."""
 
     def __init__(
         self, speaker: Speaker, order: w.RunExecution, caches: Caches, *, pin_ms: int
     ) -> None:
-        """`pin_ms`: how long voters keep what nothing refers to."""
+        """Create the clients; `pin_ms` is how long voters retain unreferenced documents."""
         self._speaker = speaker
         self._pin_ms = pin_ms
         self.keys = KeyCalls(
@@ -30,11 +30,11 @@ class Inside:
         self._cache = caches.of(order.environment)
 
     def keeping(self) -> Keeping:
-        """Of one call that stores parts of a document."""
+        """Return a new uploader for one call that stores a document in chunks."""
         return Keeping(self._speaker, pin_ms=self._pin_ms)
 
     def client(self, step: StepNode) -> KeyCalls | CacheOf | None:
-        """What the step's `perform` talks to; None: the client of its connection."""
+        """Return the step's internal client, or None if it uses the client of its connection."""
         if step.spec.inside == "cluster":
             return self.keys
         return self._cache if step.spec.inside == "worker" else None

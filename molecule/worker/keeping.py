@@ -1,7 +1,8 @@
-"""Parts of one document on their way into the cluster, until a checkpoint names them.
+"""Upload the chunks of a large document, and keep them alive until a checkpoint refers to them.
 
-Voters let go of what nothing refers to after an hour, and a large file may take longer than that.
-What must stay true: when a call is done, all that it kept stays for half of that time at least.
+Voters delete unreferenced documents after an hour, and a large file may take longer to upload.
+
+Invariant: when a call finishes, all its chunks are retained for at least half of that period.
 """
 
 import time
@@ -15,33 +16,34 @@ from molecule.wire.v1 import commands_pb2 as c
 
 
 class Voters(Protocol):
-    """The part of a speaker that is needed here."""
+    """The document storage methods that the uploader needs."""
 
     async def put(self, content: bytes) -> c.DocumentRef:
-        """Keep bytes on a majority for a while."""
+        """Store bytes temporarily on a majority of voters."""
         ...
 
     async def fetch(self, reference: c.DocumentRef) -> bytes:
-        """The bytes again."""
+        """Return the stored bytes."""
         ...
 
 
 class Keeping:
-    """Of one call of a connector."""
+    """Uploads the chunks of one connector call."""
 
     def __init__(
         self, voters: Voters, *, pin_ms: int, now_s: Callable[[], float] = time.monotonic
     ) -> None:
-        """`pin_ms`: how long voters keep what nothing refers to."""
+        """Create an uploader; `pin_ms` is how long voters retain unreferenced documents."""
         self._voters = voters
         self._again_s = pin_ms / 2_000
         self._now_s = now_s
         self._kept: deque[tuple[float, c.DocumentRef]] = deque()
 
     async def keep(self, content: bytes) -> DocumentRef:
-        """Store a part of a document; returns when a majority has it."""
+        """Store one chunk, and return once a majority of voters has it."""
         kept = await self._put(content)
-        # Little beside the rest: that is slow, or nothing would be old by now.
+        # Refresh old chunks. The extra cost is small, because chunks only get old if the upload is
+        # slow.
         while self._now_s() - self._kept[0][0] > self._again_s:
             _, old = self._kept.popleft()
             await self._put(await self._voters.fetch(old))

@@ -1,10 +1,11 @@
-"""The lease, enforced by the kernel: it needs neither this process's loop nor its interpreter lock.
+"""Enforce the lease with a kernel timer, independently of the event loop and the GIL.
 
-A one-shot timer is armed to the end of the lease and pushed back by each renewal; SIGALRM has its
+A one-shot timer is set to the end of the lease and extended by each renewal. SIGALRM keeps its
 default action, so a process that slept past its lease dies before it executes anything, whether it
-was stopped or its machine suspended. What must stay true: the timer is armed before the first
-execution runs, and a lease never goes back. Neither `fork` nor `exec` hands the timer on: who runs
-under a lease is this process alone.
+was stopped or its machine was suspended.
+
+Invariant: the timer is armed before the first execution runs, and a lease is never shortened.
+Neither `fork` nor `exec` inherits the timer, so the lease covers only this process.
 """
 
 import contextlib
@@ -21,38 +22,41 @@ _TIMER_ABSTIME: Final = 1
 
 
 class Fenced(BaseException):
-    """Lease or token are gone: nothing may be sent any more.
+    """The lease or fencing token is no longer valid, so nothing more may be sent.
 
-    No Exception, so that a component that catches everything cannot swallow it.
+    This is not an `Exception`, so that a component that catches everything cannot swallow it.
     """
 
 
 def die_with_parent(parent: int) -> None:
-    """Have the kernel kill this process when its parent ends; at once if that has happened."""
+    """Have the kernel kill this process when its parent exits, or now if it already has."""
     libc = ctypes.CDLL(None, use_errno=True)
     if libc.prctl(_PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0) != 0:
-        raise OSError(ctypes.get_errno(), "the parent-death signal cannot be set")
-    # Between our start and that call the parent may have gone unnoticed.
+        raise OSError(ctypes.get_errno(), "cannot set the parent-death signal")
+    # The parent may have exited before the call above took effect.
     if os.getppid() != parent:
         os.kill(os.getpid(), signal.SIGKILL)
 
 
 def boottime_us() -> int:
-    """The clock of leases: it goes on while the machine is suspended."""
+    """Return the lease clock, which keeps running while the machine is suspended."""
     return time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1_000
 
 
 class KernelTimer:
-    """What a lease needs of a one-shot timer; simulated kernels build on it. Never fires itself."""
+    """The one-shot timer interface of a lease.
+
+    This base class never fires; simulations extend it.
+    """
 
     def prepare(self) -> None:
-        """Make ready, whatever was inherited; once, at the start."""
+        """Initialize the timer once at startup, regardless of inherited signal settings."""
 
     def set(self, seconds: float) -> None:
-        """Fire so much later, in place of what was set before; more than 0."""
+        """Fire after `seconds`, which must be positive, replacing any earlier setting."""
 
     def set_until(self, until_us: int, *, now_us: int) -> None:
-        """Fire at that instant of the lease's clock, in place of what was set before."""
+        """Fire at `until_us` on the lease clock, replacing any earlier setting."""
         self.set((until_us - now_us) / 1_000_000)
 
     def fire(self) -> None:
@@ -68,24 +72,25 @@ class _Setting(ctypes.Structure):
 
 
 class BootTimer(KernelTimer):
-    """The timer of this process, on the clock of leases; it fires although the process is stopped.
+    """A POSIX timer on the lease clock, which fires even while the process is stopped.
 
-    `setitimer` will not do: it stands still while the machine is suspended.
+    `setitimer` is unsuitable because it pauses while the machine is suspended.
     """
 
     def prepare(self) -> None:
-        """Raises OSError where the system has no such timer."""
+        """Create the timer. Raises `OSError` if the system does not support it."""
         signal.signal(signal.SIGALRM, signal.SIG_DFL)
         signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGALRM})
         library = _library_with("timer_settime")
         self._timer = ctypes.c_void_p()
-        # No event is given: then it is SIGALRM, and the layout of one is nobody's business here.
+        # Without a `sigevent` the timer sends SIGALRM, which avoids depending on that struct's
+        # layout.
         if library.timer_create(time.CLOCK_BOOTTIME, None, ctypes.byref(self._timer)) != 0:
             raise _no_timer(ctypes.get_errno())
         self._settime = library.timer_settime
 
     def set_until(self, until_us: int, *, now_us: int) -> None:
-        """An instant that has passed meanwhile fires at once."""
+        """Fire at `until_us`, or immediately if that time has passed."""
         del now_us
         seconds, rest_us = divmod(until_us, 1_000_000)
         setting = _Setting(first=_Instant(seconds, rest_us * 1_000))
@@ -93,12 +98,12 @@ class BootTimer(KernelTimer):
             raise _no_timer(ctypes.get_errno())
 
     def fire(self) -> None:
-        """Not by way of the timer: the signal arrives before this returns."""
+        """Send SIGALRM directly, so that it arrives before this call returns."""
         os.kill(os.getpid(), signal.SIGALRM)
 
 
 def _library_with(function: str) -> ctypes.CDLL:
-    """The C library, or the one beside it in which glibc kept its timers until 2.34."""
+    """Return the library that has `function`: libc, or librt for glibc older than 2.34."""
     for name in (None, "librt.so.1"):
         with contextlib.suppress(OSError):
             library = ctypes.CDLL(name, use_errno=True)
@@ -110,13 +115,13 @@ def _library_with(function: str) -> ctypes.CDLL:
 def _no_timer(code: int) -> OSError:
     return OSError(
         code,
-        "a worker needs a timer on CLOCK_BOOTTIME, which ends it with its lease, and this system"
-        f" gives none: {os.strerror(code)}",
+        "a worker needs a CLOCK_BOOTTIME timer to enforce its lease, but this system "
+        f"does not provide one: {os.strerror(code)}",
     )
 
 
 class Lease:
-    """Until when this process may run what it holds. Changed by `renew` only."""
+    """The time until which this process may run its assignments, changed only by `renew`."""
 
     def __init__(
         self, now_us: Callable[[], int] = boottime_us, timer: KernelTimer | None = None
@@ -127,17 +132,17 @@ class Lease:
 
     @property
     def is_held(self) -> bool:
-        """True while the lease lasts; asked directly before every send."""
+        """Whether the lease is still valid, which is checked immediately before every send."""
         return self._now_us() < self.until_us
 
     def arm(self) -> None:
-        """Make the timer ready; once, at the start."""
+        """Initialize the timer; call once at startup."""
         self._timer.prepare()
 
     def renew(self, until_us: int) -> None:
-        """Run until then; an earlier end than the known one changes nothing.
+        """Extend the lease to `until_us`; an earlier time than the current one is ignored.
 
-        A lease that is over is not renewed: the process ends, as it does by the timer.
+        An expired lease cannot be renewed: the process is killed, as if the timer had fired.
         """
         if until_us <= self.until_us:
             return
@@ -150,13 +155,13 @@ class Lease:
         self._timer.set_until(until_us, now_us=now_us)
 
     def check(self) -> None:
-        """Raises `Fenced` when the lease is over."""
+        """Raise `Fenced` if the lease has expired."""
         if not self.is_held:
             raise Fenced
 
 
 def resident_bytes() -> int:
-    """Memory of this process that is not swapped out."""
+    """Return the resident memory of this process."""
     with open("/proc/self/statm", encoding="ascii") as file:  # noqa: PTH123 - read four times a second
         return int(file.read().split()[1]) * _PAGE_BYTES
 

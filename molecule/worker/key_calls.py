@@ -1,8 +1,9 @@
-"""Key tables, claims, queues and other executions, as the operations of one execution ask for them.
+"""The client for operations on key tables, claims, queues and other executions in the cluster.
 
-The words go the way of all words, and what they come to is decided by the cluster. What must stay
-true: a word that was said behind a checkpoint that it did not know of is said again with that one's
-number, never given up or taken for done.
+The commands are sent like all other worker commands, and the cluster decides their outcome.
+
+Invariant: a command that is rejected because a newer checkpoint exists is resent with that
+checkpoint's sequence number. It is never abandoned or treated as applied.
 """
 
 import asyncio
@@ -28,11 +29,10 @@ _PAUSE_S: Final = 0.01
 
 
 class KeyCalls:
-    """The client of all operations whose target is the cluster, for one attempt.
+    """The client of one attempt for all operations whose target is the cluster.
 
-    It implements `ClusterKeys`, `Queues`, `Collector`, `Comparer`, `People`, `Spreader`
-    and `Dispatcher`.
-    `sequence` is that of the last checkpoint.
+    It implements `ClusterKeys`, `Queues`, `Collector`, `Comparer`, `People`, `Spreader` and
+    `Dispatcher`. `sequence` is the sequence number of the last checkpoint.
     """
 
     def __init__(
@@ -50,7 +50,7 @@ class KeyCalls:
         self._environment = environment
         self.sequence = sequence
         self.trace = b""
-        """The span that causes what is started here, packed; empty: nothing is traced."""
+        """The packed parent span for executions started here; empty if tracing is off."""
 
     async def table(self, change: TableChange, *, effect_key: EffectKey) -> KeyAnswer:
         """Read or change a row."""
@@ -117,7 +117,7 @@ class KeyCalls:
         labels: Mapping[str, str],
         effect_key: EffectKey,
     ) -> None:
-        """Have people told something; of a long text they read the beginning."""
+        """Send a notification, with long text truncated."""
         shown = self._speaker.shown
         notice = c.Notice(
             route=route,
@@ -161,10 +161,11 @@ class KeyCalls:
         return Taken(values, is_older=answer.answer == queues.OLDER)
 
     async def collect(self, added: Added, *, effect_key: EffectKey) -> str:
-        """Add a document to its list."""
-        # Those of other executions have the same ids, which stand in effect keys.
+        """Add a document to the list that a `collect` step gathers across executions."""
+        # Make the id unique: other executions use the same document ids, which appear in effect
+        # keys.
         own = DocumentId(f"{self._execution}-{added.document.id.replace('.', '-')}")
-        # The cluster joins these texts to a list, without looking into them.
+        # The cluster concatenates these fragments into a list without parsing them.
         text = payload.encode_documents([replace(added.document, id=own)])[1:-1].decode()
 
         def word(sequence: int) -> c.Command:
@@ -185,7 +186,7 @@ class KeyCalls:
         return (await self._ask(word)).value
 
     async def compare(self, step: str, brought: bytes, *, effect_key: EffectKey) -> bytes:
-        """The last whole set of a step, while another one is brought."""
+        """Submit a step's new set, and return its previous complete set."""
         try:
             reference = await self._speaker.put(brought)
         except LimitExceeded as error:
@@ -236,7 +237,7 @@ class KeyCalls:
     async def begin_part(
         self, step: str, documents: Sequence[Mapping[str, Any]], *, effect_key: EffectKey
     ) -> str:
-        """Begin a part of this execution."""
+        """Start a child execution for one `foreach` iteration, and return its id."""
         stored = (one["value"].parts for one in documents if isinstance(one["value"], Stored))
         try:
             content = payload.encode_value(documents)
@@ -258,7 +259,8 @@ class KeyCalls:
         outcome = await self._insist(lambda sequence: self._speaker.ask(word(sequence)))
         if outcome.applied:
             return outcome.value
-        # Many were begun since the last checkpoint: there is room behind the next one.
+        # Too many children were started since the last checkpoint; a retry succeeds after the next
+        # one.
         raise _refused("overloaded" if outcome.code == "limit" else outcome.code, outcome.message)
 
     async def _ask(self, word: Callable[[int], c.Command]) -> KeyAnswer:
@@ -278,7 +280,7 @@ class KeyCalls:
 
 
 def change_to_wire(change: TableChange) -> c.TableChange:
-    """The same as a message."""
+    """Convert a table change to its protobuf message."""
     return c.TableChange(
         table=change.table,
         key=change.key,
@@ -292,7 +294,7 @@ def change_to_wire(change: TableChange) -> c.TableChange:
 
 
 _LATER: Final = frozenset({"overloaded", "storage_full", "draining"})
-"""The cluster takes no new work now."""
+"""Rejection codes which mean that the cluster is temporarily not accepting new work."""
 
 
 def _too_large(error: LimitExceeded) -> StepError:
@@ -312,17 +314,17 @@ def _not_started(code: str, message: str) -> StepError:
 
 def _refused(code: str, message: str) -> StepError:
     if code == "under_way":
-        told = f"the key is claimed by an execution that has not ended ({message})"
+        told = f"the key is claimed by an execution that has not finished ({message})"
         return StepError(told, error_class=ErrorClass.TRANSIENT_DEFINITE, error_code=code)
     if code in _LATER:
-        told = "the cluster takes no new work now"
+        told = "the cluster is not accepting new work at the moment"
         return StepError(told, error_class=ErrorClass.TRANSIENT_DEFINITE, error_code=code)
     if code == "queue_full":
-        told = f"the queue takes no more: {message.partition('=')[2] or code} is reached"
+        told = f"the queue is full: the limit {message.partition('=')[2] or code} was reached"
         return StepError(told, error_class=ErrorClass.TRANSIENT_DEFINITE, error_code=code)
     if code == "limit":
         limit = message.partition("=")[2] or code
-        told = f"{limit} is reached"
+        told = f"the limit {limit} was reached"
         return StepError(told, error_class=ErrorClass.LIMIT, error_code=limit)
-    told = f"the cluster refused: {code} {message}".rstrip()
+    told = f"the cluster rejected the request: {code} {message}".rstrip()
     return StepError(told, error_class=ErrorClass.PERMANENT, error_code=code)

@@ -1,7 +1,7 @@
-"""Libraries of connectors, loaded beside the loop of the worker.
+"""Import connector libraries in a thread, so that they do not block the event loop.
 
-Some take a third of a second of a processor, and several on a busy machine: longer than the lease
-that the loop has to renew meanwhile.
+Some take a third of a second of CPU time, and several seconds on a busy machine. That is longer
+than the lease, which the event loop must keep renewing.
 """
 
 import asyncio
@@ -12,7 +12,7 @@ from collections.abc import Sequence
 
 
 async def load(names: Sequence[str]) -> None:
-    """What is missing is told by the connector that needs it."""
+    """Import the named modules; a missing one is reported later by the connector that needs it."""
     if missing := [name for name in names if name not in sys.modules]:
         await asyncio.to_thread(_import, missing)
 

@@ -1,7 +1,10 @@
-"""What one attempt says to its node, until others have ended its execution.
+"""An attempt's channel to its node, which is muted once the execution is ended externally.
 
-A late word would be refused, and that refusal would end the attempt with everything that it has
-under way. What must stay true: behind the cut nothing is said, and no request is cut off by it.
+A stale command would be rejected, and the rejection would cancel the attempt with all its in-flight
+requests.
+
+Invariant: after muting, no command that could be stale is sent, and no in-flight request is
+cancelled by it.
 """
 
 import asyncio
@@ -11,22 +14,24 @@ from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.speaker import Calls
 
 _OF_ATTEMPT: Final = ("record_checkpoint", "confirm_effects", "record_intents", "end_attempt")
-"""All other words are steps themselves, or stand before one: somebody waits for their end."""
+"""The commands of the attempt itself. All others are part of a step, whose end is being awaited, so
+they must get a reply.
+"""
 
 
 class Line:
-    """The calls of one attempt."""
+    """The node calls of one attempt, which can be muted."""
 
     def __init__(self, calls: Calls) -> None:
         self._calls = calls
         self._is_cut = False
 
     def cut(self) -> None:
-        """Say nothing any more; whoever waits for an answer waits until it is cancelled."""
+        """Stop sending. Step commands are rejected, and other calls block until cancelled."""
         self._is_cut = True
 
     async def call(self, message: w.FromWorker) -> w.CallAnswer:
-        """Send and wait for the answer."""
+        """Send a message and wait for the reply, unless the channel is muted."""
         kind = message.WhichOneof("kind")
         word = message.word.commands[0].WhichOneof("kind") if kind == "word" else None
         is_never_late = kind == "document_get" or word == "give_place"

@@ -1,7 +1,9 @@
-"""Secrets that lie on the machine of a node, behind `env:NAME` and `file:PATH`.
+"""Resolve `env:NAME` and `file:PATH` references to secrets on the node's machine.
 
-Whoever may apply names them, and a connection sends them to its target. What must stay true: those
-of the node itself never go that way.
+Any user who may deploy can write such a reference, and a connection sends the secret to its target
+system.
+
+Invariant: the node's own secrets are never resolved.
 """
 
 import os
@@ -16,11 +18,11 @@ from molecule.model.errors import InvalidConfig
 _OF_PROCESS: Final = ("MOLECULE_LOCAL_SECRET", "MOLECULE_NODE_CONFIG")
 _ENV: Final = "env:"
 _KERNEL: Final = (Path("/proc"), Path("/sys"))
-"""Among their files are the variables and the memory of each process."""
+"""These directories expose the environment variables and memory of every process."""
 
 
 class NodeSecrets:
-    """What connections may have of a machine; without `config` whatever is there."""
+    """The secrets on this machine that connections may use; unrestricted without `config`."""
 
     def __init__(self, config: NodeConfig | None = None) -> None:
         self._own: tuple[Path, ...] = ()
@@ -35,7 +37,7 @@ class NodeSecrets:
         self._allowed = config.credentials_from
 
     def value(self, reference: str) -> str:
-        """The secret. Raises `InvalidConfig` when there is none, or none that may be had."""
+        """Return the secret. Raises `InvalidConfig` if it does not exist or is not allowed."""
         kind, _, name = reference.partition(":")
         if kind == "env":
             self._check(reference, is_own=name in self._variables)
@@ -47,20 +49,25 @@ class NodeSecrets:
             try:
                 return path.read_text(encoding="utf-8").rstrip("\n")
             except (OSError, UnicodeDecodeError) as error:
-                told = error.strerror if isinstance(error, OSError) else "is no text in UTF-8"
-                raise InvalidConfig(f"the credential {reference}: {told}") from None
+                told = (
+                    error.strerror if isinstance(error, OSError) else "the file is not valid UTF-8"
+                )
+                raise InvalidConfig(f"cannot read the credential {reference}: {told}") from None
         raise InvalidConfig(f"the credential {reference} does not exist on this node")
 
     def _check(self, reference: str, *, is_own: bool, path: Path | None = None) -> None:
         if is_own:
-            raise InvalidConfig(f"the credential {reference} is one of the node itself")
+            raise InvalidConfig(
+                f"the credential {reference} belongs to the node itself and cannot be used by "
+                "a connection"
+            )
         if self._allowed and not _is_allowed(self._allowed, reference, path):
-            told = f"the credential {reference} is not among `credentials_from` of this node"
+            told = f"the credential {reference} is not allowed by `credentials_from` of this node"
             raise InvalidConfig(told)
 
 
 def _is_allowed(allowed: Iterable[str], reference: str, path: Path | None) -> bool:
-    """By where the file is, not by how it was written: `..` and links lead elsewhere."""
+    """Check the allow list against the resolved path, since `..` and links can escape it."""
     if path is None:
         return any(one.startswith("env:") and reference.startswith(one) for one in allowed)
     folders = (one.removeprefix("file:") for one in allowed if one.startswith("file:"))
@@ -68,7 +75,7 @@ def _is_allowed(allowed: Iterable[str], reference: str, path: Path | None) -> bo
 
 
 def _is_in(path: Path, own: Path) -> bool:
-    """Also by another name of the same file."""
+    """Return True if `path` is inside `own`, or is another name for the same file."""
     if path.is_relative_to(own.resolve()):
         return True
     try:

@@ -1,7 +1,9 @@
-"""Notices as the receivers of routes want them: mail, Slack, PagerDuty, webhook.
+"""Format notifications for mail, Slack, PagerDuty and webhooks.
 
-Pure. What must stay true: a message says everything that people need to act, and of many notices
-at least how many there are; nothing in a notice can become markup or a header.
+The functions are pure.
+
+Invariant: a message contains everything that an operator needs to act, and at least the count if
+there are many notifications. No notification content can become markup or a header.
 """
 
 import hashlib
@@ -15,17 +17,17 @@ from molecule.model.routes import SEVERITIES
 _SHOWN_MAX: Final = 20
 _LINE_MAX: Final = 180
 _SLACK_MAX: Final = 3_500
-"""Slack cuts longer texts wherever it likes."""
+"""Slack truncates longer text at an arbitrary point."""
 _SUMMARY_MAX: Final = 1_024
-"""PagerDuty refuses longer ones."""
+"""PagerDuty rejects longer summaries."""
 _INCIDENT_MAX: Final = 255
-"""So does it with longer names of incidents."""
+"""PagerDuty rejects longer incident keys."""
 _SOURCE: Final = "molecule"
 _URGENCY: Final = {"page": "critical", "ticket": "warning", "info": "info"}
 
 
 def headline(notices: Sequence[Notice]) -> str:
-    """One line about all of them."""
+    """Return a one-line summary of the notifications."""
     first = _by_urgency(notices)[0]
     mark = "over" if first.state == "resolved" else first.severity
     more = f" (and {len(notices) - 1} more)" if len(notices) > 1 else ""
@@ -34,7 +36,7 @@ def headline(notices: Sequence[Notice]) -> str:
 
 
 def plain(notices: Sequence[Notice]) -> str:
-    """All that people read in a mail; the most urgent comes first."""
+    """Return the plain text body, with the most urgent notification first."""
     order = _by_urgency(notices)
     blocks = [_block(one) for one in order[:_SHOWN_MAX]]
     if len(order) > _SHOWN_MAX:
@@ -59,7 +61,7 @@ def _block(notice: Notice) -> str:
 
 
 def slack(notices: Sequence[Notice]) -> dict[str, Any]:
-    """For an incoming webhook."""
+    """Return the payload for a Slack incoming webhook."""
     text = f"{headline(notices)}\n{plain(notices)}" if len(notices) > 1 else plain(notices)
     for letter, escaped in (("&", "&amp;"), ("<", "&lt;"), (">", "&gt;")):
         text = text.replace(letter, escaped)
@@ -67,7 +69,7 @@ def slack(notices: Sequence[Notice]) -> dict[str, Any]:
 
 
 def pagerduty(notices: Sequence[Notice], *, routing_key: str, part: str) -> dict[str, Any]:
-    """An event for the Events API v2. `part`: what names the incident, also when it is over."""
+    """Return an Events API v2 event; `part` identifies the incident, also when it is resolved."""
     if len(part) > _INCIDENT_MAX:
         part = hashlib.sha256(part.encode()).hexdigest()
     event: dict[str, Any] = {"routing_key": routing_key, "dedup_key": part}
@@ -94,7 +96,7 @@ def pagerduty(notices: Sequence[Notice], *, routing_key: str, part: str) -> dict
 
 
 def whole(notices: Sequence[Notice], *, key: str, route: str) -> dict[str, Any]:
-    """For programs: everything, each notice whole."""
+    """Return the generic webhook payload, with every field of every notification."""
     return {
         "version": 1,
         "key": key,

@@ -1,4 +1,4 @@
-"""What one attempt begins with, as its order to run tells it."""
+"""Build the initial state of an attempt from the node's order to run it."""
 
 import hashlib
 from collections.abc import Callable
@@ -18,7 +18,7 @@ from molecule.worker.speaker import Speaker
 
 
 def facts(order: w.RunExecution, *, settle_ms: int) -> ExecutionFacts:
-    """What stays the same in every attempt. `settle_ms`: lease plus margin of this cluster."""
+    """Return the facts shared by all attempts; `settle_ms` is the cluster's lease plus margin."""
     origin = order.origin or order.execution
     whole = part_ids.whole_of(order.execution)
     return ExecutionFacts(
@@ -42,9 +42,10 @@ async def started(
     parting: Parting,
     now_ms: Callable[[], int],
 ) -> Started:
-    """The first event: input, the last checkpoint, what is in doubt, signals.
+    """Return the `Started` event: input, last checkpoint, open intents and signals.
 
-    Fetches what the order only refers to. Raises `MoleculeError` for what is missing or damaged.
+    Payloads that the order only refers to are fetched. Raises `MoleculeError` if one is missing or
+    corrupt.
     """
     given = order.input or await _content(node, order.input_ref, order.HasField("input_ref"))
     position = order.position or await _content(
@@ -54,7 +55,9 @@ async def started(
     for digest in positions.references(position) if position else ():
         content = await node.fetch(c.DocumentRef(digest=digest))
         if hashlib.sha256(content).hexdigest() != digest:
-            raise MoleculeError(f"the document {digest} arrived damaged")
+            raise MoleculeError(
+                f"the document {digest} is corrupt: its content does not match its digest"
+            )
         blobs[digest] = content
     return Started(
         at_ms=now_ms(),

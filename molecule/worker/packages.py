@@ -1,7 +1,8 @@
-"""Opened processes and their clients, kept while they are used often.
+"""Cache opened processes and their connection clients, evicting the least recently used.
 
-The node process puts packages before it orders anything that needs them. What must stay true: an
-execution gets the environment settings that were current when it was delivered.
+The node process sends a package before any order that needs it.
+
+Invariant: an execution uses the environment settings that were current when it was delivered.
 """
 
 import asyncio
@@ -36,7 +37,7 @@ _OPENED_MAX: Final = 64
 _CONTENTS_MAX: Final = 256
 _CLOSE_S: Final = 10.0
 _POOL: Final = "pool"
-"""The field of connectors that bounds how many requests are under way at a time."""
+"""The connector field that limits the number of concurrent requests."""
 _ENVIRONMENT: Final = "environment:"
 _CREDENTIALS: Final = "credentials:"
 
@@ -48,31 +49,31 @@ class Opened:
     process: RunnableProcess
     credentials: Credentials = field(default_factory=Credentials)
     named: tuple[str, ...] = ()
-    """Credentials of the cluster that its connections need."""
+    """The names of the cluster credentials that its connections need."""
     versions: tuple[int, ...] = ()
-    """Of those, when it was opened."""
+    """The versions of those credentials when the process was opened."""
     _clients: dict[str, Connector] = field(default_factory=dict)
     _opening: asyncio.Lock = field(default_factory=asyncio.Lock)
     users: int = 0
-    """Executions and triggers that have it; its clients are theirs."""
+    """The number of executions and triggers that are using its clients."""
 
     @property
     def has_clients(self) -> bool:
-        """True when there is something to close."""
+        """Whether any client is open."""
         return bool(self._clients)
 
     @property
     def connections(self) -> list[Connection]:
-        """Those that have a client."""
+        """The connections that have an open client."""
         return [self.process.connections[name] for name in self._clients]
 
     def gate(self, connection: str | None) -> GatePolicy:
-        """What a call through this connection has to ask for."""
+        """Return the connection's gate policy, or `NO_GATE` if there is no such connection."""
         known = self.process.connections.get(connection) if connection else None
         return known.gate if known is not None else NO_GATE
 
     async def client(self, connection: str | None) -> Any:
-        """The opened client of a connection, one for all its users; None for no connection."""
+        """Return the connection's shared client, opening it on first use; None without one."""
         if connection is None:
             return None
         if (known := self._clients.get(connection)) is not None:
@@ -86,7 +87,7 @@ class Opened:
             return client
 
     async def new_client(self, connection: str) -> Connector:
-        """Another client, not yet opened. `CredentialUnavailable` names what it lacks."""
+        """Return a new, unopened client. Raises `CredentialUnavailable` if a secret is missing."""
         spec = self.process.connections[connection].connector.spec
         if isinstance(spec, ConnectorSpec):
             await libraries.load(spec.libraries)
@@ -94,13 +95,13 @@ class Opened:
         return self.process.connections[connection].client(secret)
 
     async def client_of(self, step: StepNode) -> Any:
-        """What the step's `perform` talks to: a pair for a step with two connections."""
+        """Return the client for the step's `perform`, or a pair if it has two connections."""
         client = await self.client(step.connection)
         others = [await self.client(name) for name in step.connections[1:]]
         return (client, *others) if others else client
 
     async def close(self) -> None:
-        """Close every client. Raises what the first of them raised, when all had their time."""
+        """Close all clients, then raise the first error that any of them raised."""
         clients, self._clients = self._clients, {}
         closing = [_close(client) for client in clients.values()]
         for outcome in await asyncio.gather(*closing, return_exceptions=True):
@@ -109,15 +110,15 @@ class Opened:
 
 
 async def _close(client: Connector) -> None:
-    """Within a bound: some libraries wait for a goodbye, also of a server that has vanished."""
+    """Close a client with a timeout, since some libraries wait for a server that is gone."""
     async with asyncio.timeout(_CLOSE_S):
         await client.close()
 
 
 class Packages:
-    """Contents by name and processes opened from them; the least used are let go.
+    """A least-recently-used cache of package contents and of the processes opened from them.
 
-    The clients of one that was let go are closed when its last user is gone.
+    The clients of an evicted process are closed when its last user has finished.
     """
 
     def __init__(
@@ -131,7 +132,7 @@ class Packages:
         self._let_go: list[Opened] = []
 
     def put(self, name: str, content: bytes) -> None:
-        """Keep a version's package, settings or credentials of an environment; newest wins."""
+        """Store a package, or an environment's settings or credentials; the newest wins."""
         if name.startswith(_CREDENTIALS):
             self.credentials.put(name.removeprefix(_CREDENTIALS), content)
             return
@@ -141,9 +142,9 @@ class Packages:
             self._contents.popitem(last=False)
 
     def open(self, version: str, environment: str) -> Opened:
-        """The process, opened once. Raises `NotFound` or what `open_package` refuses.
+        """Return the cached process. Raises `NotFound` or the errors of `open_package`.
 
-        With newer credentials its clients are made anew; who uses the old ones keeps them.
+        If its credentials have changed, it gets new clients, and current users keep the old ones.
         """
         settings = self._content(_ENVIRONMENT + environment)
         key = (version, hashlib.sha256(settings).hexdigest())
@@ -166,7 +167,7 @@ class Packages:
         return found
 
     def route(self, environment: str, name: str) -> tuple[Route, Connection]:
-        """A route of an environment as its newest settings have it. Raises `NotFound`."""
+        """Return a notification route from the newest settings. Raises `NotFound`."""
         settings = self._content(_ENVIRONMENT + environment)
         return environment_settings.open_route(settings, name, self._registry, self._limits)
 
@@ -176,7 +177,7 @@ class Packages:
 
     @contextmanager
     def using(self, version: str, environment: str) -> Iterator[Opened]:
-        """As `open`, for whoever needs its clients: they stay open as long as this lasts."""
+        """Open a process and keep its clients open for the duration of the block."""
         opened = self.open(version, environment)
         opened.users += 1
         try:
@@ -185,13 +186,13 @@ class Packages:
             opened.users -= 1
 
     def _connections(self) -> Iterator[tuple[str, Connection]]:
-        """Those that have a client, each with the name of its environment."""
+        """Yield each connection that has an open client, with the name of its environment."""
         for opened in [*self._let_go, *self._opened.values()]:
             for connection in opened.connections:
                 yield opened.process.environment.name, connection
 
     def pools(self) -> dict[tuple[str, str], int]:
-        """By environment and connection: how many requests its open clients take at a time."""
+        """Return the total pool size of the open clients, by environment and connection."""
         sizes: dict[tuple[str, str], int] = {}
         for environment, one in self._connections():
             if one.config.has(_POOL):
@@ -200,7 +201,7 @@ class Packages:
         return sizes
 
     def expiries(self) -> dict[tuple[str, ...], float]:
-        """By environment and credential: when it ends, of open clients whose credentials say so."""
+        """Return the known expiry times of open clients' secrets, by environment and name."""
         return {
             (environment, name): at_s
             for environment, one in self._connections()
@@ -214,12 +215,12 @@ class Packages:
             await opened.close()
 
     async def close_unused(self) -> None:
-        """Close the clients of what was let go and is used no more; to be called now and then."""
+        """Close the clients of evicted processes that have no users; call this periodically."""
         for opened in [opened for opened in self._let_go if not opened.users]:
             try:
                 await opened.close()
             except Exception:  # noqa: BLE001
-                # A named boundary: foreign code, and nobody waits for anything of it any more.
+                # Error boundary: this is third-party code, and nothing depends on its result.
                 _log.exception("client_not_closed", process=opened.process.definition.name)
             self._let_go.remove(opened)
 
@@ -228,7 +229,7 @@ class Packages:
             self._contents.move_to_end(name)
             return self._contents[name]
         except KeyError:
-            raise NotFound(f"{name} was not given to this worker") from None
+            raise NotFound(f"this worker has not received {name}") from None
 
 
 def _named(process: RunnableProcess) -> tuple[str, ...]:

@@ -1,7 +1,8 @@
-"""Splits stored documents for one attempt, some records at a time, in a thread.
+"""Read the records of stored documents in batches, in a thread, for one attempt.
 
-What is open stays open, so that going on costs nothing; what is not is opened at its cursor. What
-must stay true: memory holds one part of a stored document and the records that were asked for.
+Readers stay open, so continuing is cheap. Otherwise a reader is opened at the requested cursor.
+
+Invariant: memory holds only one chunk of a stored document and the requested records.
 """
 
 import asyncio
@@ -29,18 +30,18 @@ Fetch = Callable[[c.DocumentRef], Coroutine[Any, Any, bytes]]
 
 
 class Parting:
-    """Of one attempt. One thread: some formats keep what they know by thread."""
+    """Reads records for one attempt, on one thread because some formats use thread-local state."""
 
     def __init__(self, fetch: Fetch) -> None:
         self._fetch = fetch
         self._thread: ThreadPoolExecutor | None = None
         self._asked: Future[bytes] | None = None
-        """The part that the thread waits for."""
+        """The fetch of the chunk that the thread is waiting for."""
         self._is_closed = False
         self._open: OrderedDict[tuple[str, DocumentId, Cursor], PartReader] = OrderedDict()
 
     def close(self) -> None:
-        """Read nothing any more; a thread that waits for the loop is let go."""
+        """Stop reading, and release the thread if it is waiting for the event loop."""
         self._is_closed = True
         if self._asked is not None:
             self._asked.cancel()
@@ -50,7 +51,7 @@ class Parting:
     async def read(
         self, step: StepNode, document: Document, cursor: Cursor, *, size: int = 1, until: int = 0
     ) -> Parts | Failure:
-        """The next records, as `PartReader.take` gives them, or why there are none."""
+        """Return the next records, as `PartReader.take` does, or a failure."""
         if self._thread is None:
             self._thread = ThreadPoolExecutor(1, thread_name_prefix="parts")
         loop = asyncio.get_running_loop()
@@ -75,21 +76,23 @@ class Parting:
     async def unread(
         self, process: RunnableProcess, position: bytes, blobs: Mapping[Digest, bytes]
     ) -> dict[int, tuple[Document, ...]]:
-        """The records that were at hand at a position, for `Started`."""
+        """Read again the records that were in progress at a position, for the `Started` event."""
         steps = {step.path: step for step in process.definition.all_steps()}
         parts = {}
         for item in positions.unread(position, blobs) if position else ():
             step, until = steps[item.step], item.until
             found = await self.read(step, item.document, item.cursor, until=until)
             if isinstance(found, Failure):
-                raise MoleculeError(f"what was read before cannot be read: {found.message}")
+                raise MoleculeError(
+                    f"cannot reread the records of the last checkpoint: {found.message}"
+                )
             parts[item.number] = found.documents
         return parts
 
     def _chunks(
         self, stored: Stored, loop: asyncio.AbstractEventLoop, offset: int
     ) -> Iterator[bytes]:
-        """The bytes from a place on, for the thread beside the loop."""
+        """Yield the document's bytes from `offset`; this runs in the reader thread."""
         begins = 0
         for part in stored.parts:
             ends = begins + part.size_bytes
@@ -106,5 +109,7 @@ class Parting:
             self._asked.cancel()
         content = self._asked.result()
         if hashlib.sha256(content).hexdigest() != part.digest:
-            raise MoleculeError(f"the document {part.digest} arrived damaged")
+            raise MoleculeError(
+                f"the document {part.digest} is corrupt: its content does not match its digest"
+            )
         return content

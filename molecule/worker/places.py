@@ -1,8 +1,9 @@
-"""Takes a place for each request where only so many may be under way at a time, and gives it back.
+"""Acquire and release a concurrency slot for each request to a connection with `at_once`.
 
-Whether one is free is decided by the cluster. What must stay true: a place is given back only when
-nothing of its request is under way; one that is cut off in the middle keeps it until its time-out
-is over, and the cluster sees to that by itself.
+The cluster decides whether a slot is free.
+
+Invariant: a slot is released only when its request is no longer in flight. A request that is
+cancelled midway keeps its slot until its timeout has passed, and the cluster then frees it.
 """
 
 import asyncio
@@ -27,14 +28,16 @@ from molecule.worker.kernel import Fenced
 from molecule.worker.speaker import Speaker
 
 _QUESTIONS: Final = 2
-"""For the place, and behind it for a permit: each may take its time. Who needs longer asks anew."""
+"""A request waits for a slot and then for a permit, and each wait may take `gate_wait_ms_max`. If
+it takes longer, the slot is acquired again.
+"""
 
 
 def under_way_ms(leaves_ms: int, timeout_ms: int, *, settle_ms: int) -> int:
-    """How long a request that leaves within `leaves_ms` may be under way, in the cluster's time.
+    """Return how long a request sent within `leaves_ms` may be in flight, in cluster time.
 
-    Its worker may be stopped for a lease between its last look and the first byte. The cluster adds
-    the lease itself, as it knows the longest.
+    The worker may be frozen for up to one lease between its last check and the first byte. The
+    cluster adds that lease itself, because it knows the longest one.
     """
     return cluster_time.covering_ms(leaves_ms + settle_ms + timeout_ms) - settle_ms
 
@@ -45,10 +48,12 @@ class _Line:
 
     under_way: int = 0
     waiting: deque[asyncio.Future[int]] = field(default_factory=deque)
-    """Each gets the number of a place that another one is done with; 0: none is coming."""
+    """Each waiter receives the number of a slot that another request has finished with, or 0 if
+    none is coming.
+    """
 
     def hand_over(self, number: int) -> bool:
-        """Give a place to the first that waits here; False when nobody does."""
+        """Give a slot to the first waiter; return False if there is none."""
         while self.waiting:
             future = self.waiting.popleft()
             if not future.done():
@@ -57,22 +62,22 @@ class _Line:
         return False
 
     async def next(self, until_s: float) -> int:
-        """A place of another request, unless it takes too long."""
+        """Wait for another request's slot; return 0 on timeout."""
         future: asyncio.Future[int] = asyncio.get_running_loop().create_future()
         self.waiting.append(future)
         try:
             async with asyncio.timeout_at(until_s):
                 return await future
         except TimeoutError:
-            # It may have come in this very moment.
+            # The slot may have arrived at the same moment as the timeout.
             return future.result() if future.done() and not future.cancelled() else 0
 
 
 class Places:
-    """For one execution under one token. `settle_ms`: lease plus margin of this cluster.
+    """Manages the concurrency slots of one attempt; `settle_ms` is the lease plus margin.
 
-    Requests beside each other hand their places on: a `foreach` does not go to the end of the line
-    for each of its documents.
+    Concurrent requests pass their slots to each other, so that a `foreach` does not rejoin the end
+    of the queue for every document.
     """
 
     def __init__(
@@ -88,7 +93,7 @@ class Places:
     async def through(
         self, item: PerformRequest, gate: GatePolicy, send: Send, *, now_ms: Callable[[], int]
     ) -> Answered | NotSent:
-        """What became of the request, or that all places are taken and it did not leave."""
+        """Send the request in a slot and return its outcome, or `RequestHeld` if none is free."""
         until_s = asyncio.get_running_loop().time() + self._wait_ms / 1_000
         while True:
             asked_us = kernel.boottime_us()
@@ -108,7 +113,7 @@ class Places:
     async def _take(
         self, item: PerformRequest, gate: GatePolicy, *, until_s: float
     ) -> int | WaitReason:
-        """The number of a place, or why there is none."""
+        """Return the number of an acquired slot, or the reason why none is available."""
         line, handed = self._lines[gate.connection], 0
         while True:
             self._number += 1
@@ -117,7 +122,7 @@ class Places:
                 async with asyncio.timeout_at(until_s):
                     outcome = await self._speaker.ask(c.Command(version=1, take_place=taken))
             except TimeoutError:
-                # It may be committed still: then this comes behind it.
+                # The acquisition may still be committed, in which case this release follows it.
                 await self._give_back(gate, taken.number)
                 outcome = w.WordOutcome(code=WaitReason.AT_ONCE.value)
             if outcome.applied:
@@ -159,7 +164,8 @@ class Places:
             token=self._order.token,
             number=number,
         )
-        # Unsaid, the place is free by itself when the request would have timed out.
+        # If the release fails, the slot is freed automatically when the request would have timed
+        # out.
         with contextlib.suppress(MoleculeError, Fenced, TimeoutError):
             async with asyncio.timeout(self._wait_ms / 1_000):
                 await self._speaker.ask(c.Command(version=1, give_place=given))

@@ -1,9 +1,10 @@
-"""Pure work of steps: on the loop in small slices, in a thread once a step has shown to be slow.
+"""Run pure steps in short slices on the event loop, or in a thread once they prove slow.
 
-Expressions let other threads run while they are evaluated. What must stay true: one slow step
-takes the loop at most once per process version, and then with one document only, however many
-there are, for a worker that does not answer for seconds is taken for stuck. A step that is declared
-slow never does, and has threads apart, where it holds up no other type.
+Expressions let other threads run while they are evaluated.
+
+Invariant: a slow step blocks the event loop at most once per process version, and then for only one
+document, because a worker that is unresponsive for seconds is considered stuck. A step type that is
+declared slow never runs on the loop, and has its own threads so that it delays no other type.
 """
 
 import asyncio
@@ -29,30 +30,36 @@ _STEPS_KNOWN_MAX: Final = 1_000
 _LIST_ON_LOOP_MAX: Final = 500
 _THREADS: Final = 2
 _LENGTHS_MAX: Final[Mapping[type, int]] = {list: 1_000, str: 100_000, bytes: 1_000}
-"""Of a value, or a field of it, that is looked at on the loop. Bytes may be packed."""
+"""The maximum length of a value, or of one of its fields, that is processed on the event loop. The
+limit for bytes is low because they may be compressed.
+"""
 
 _Work = TypeVar("_Work", RunStep, PrepareRequests)
 _Found = TypeVar("_Found")
 
 
 class Processing:
-    """Runs local steps for all executions of a worker."""
+    """Runs the local steps of all executions in a worker."""
 
     def __init__(self) -> None:
         self._threads = ThreadPoolExecutor(_THREADS, thread_name_prefix="steps")
         self._apart: dict[str, ThreadPoolExecutor] = {}
-        """For each type that is declared slow: minutes of SQL hold up no short text."""
+        """A thread pool per step type that is declared slow, so that minutes of SQL delay no other
+        type.
+        """
         self._slow: dict[int, None] = {}
         self._quick: dict[int, None] = {}
-        """Steps that were quick with a whole list: nobody can end those before they are done."""
+        """The list steps that have proved fast. Others run in a thread, since a list step cannot be
+        sliced.
+        """
 
     def close(self) -> None:
-        """Take no more work; what runs in a thread is left behind."""
+        """Stop accepting work, without waiting for work that is running in a thread."""
         for threads in (self._threads, *self._apart.values()):
             threads.shutdown(wait=False, cancel_futures=True)
 
     async def run_step(self, instruction: RunStep) -> tuple[Outcome, ...]:
-        """Outcomes as `components.run_step` gives them."""
+        """Run a local step and return one outcome for the list, or one per document."""
         if instruction.step.spec.per != "list":
             return await self._sliced(instruction, components.run_step)
         is_long = len(instruction.documents) > _LIST_ON_LOOP_MAX
@@ -60,10 +67,10 @@ class Processing:
         return await self._one(instruction, components.run_step, in_thread=in_thread)
 
     async def prepare(self, instruction: PrepareRequests) -> tuple[Request | Failure, ...]:
-        """Requests as `components.prepare` gives them."""
+        """Return the prepared request or failure for each document."""
         if instruction.step.spec.per != "list":
             return await self._sliced(instruction, components.prepare)
-        # One document, which holds the whole list.
+        # A single document holds the whole list.
         in_thread = any(len(one.value) > _SLICE_DOCUMENTS for one in instruction.documents)
         return await self._one(instruction, components.prepare, in_thread=in_thread)
 
@@ -96,7 +103,7 @@ class Processing:
         *,
         in_thread: bool = False,
     ) -> tuple[_Found, ...]:
-        """All of it in a thread; on the loop as many documents as there is time for."""
+        """Process all documents in a thread, or on the loop as many as there is time for."""
         step, began = id(instruction.step), time.perf_counter()
         in_thread = in_thread or any(_is_large(one.value) for one in instruction.documents)
         if instruction.step.spec.slow or in_thread or step in self._slow:
@@ -119,8 +126,8 @@ class Processing:
 
 
 def _is_large(value: Any) -> bool:
-    """True for what may take seconds by itself, as a file with many records to be split."""
-    # A plain loop: this is asked for each document.
+    """Return True for a value that may take seconds to process, such as a large file to split."""
+    # A plain loop for speed, because this runs for every document.
     for part in value.values() if isinstance(value, dict) else (value,):
         length_max = _LENGTHS_MAX.get(type(part))
         if length_max is not None and len(part) > length_max:

@@ -1,7 +1,8 @@
-"""Takes secrets out of whatever this worker tells, by their value and the forms it may have there.
+"""Remove secrets, in plain or encoded form, from everything that this worker reports.
 
-Foreign code puts what it was given into its errors. What must stay true: a text that leaves the
-worker for people went through here.
+Third-party code often includes its input in error messages.
+
+Invariant: all human-readable text that leaves the worker has passed through the redactor.
 """
 
 import asyncio
@@ -17,31 +18,34 @@ from molecule.engine.instructions import FailedDocument, StepNote
 from molecule.model.document import Document
 
 _SHORTEST: Final = 6
-"""Shorter values are parts of common words, and no secret."""
+"""Shorter values are not redacted, because they occur inside common words."""
 _SHORTEST_LINE: Final = 16
-"""Of a value with several lines, such as a key: each line that says something."""
+"""The minimum length at which one line of a multi-line value, such as a key, is redacted alone."""
 _SHORTEST_CUT: Final = 8
-"""Of the beginning of a secret at the end of a text that somebody has cut."""
+"""The minimum length at which a secret's prefix is redacted at the end of truncated text."""
 _SECRETS_MAX: Final = 10_000
 _FEW: Final = 100
-"""So many beginnings are looked for one by one, which is quicker in a long text without any."""
+"""Up to this many prefixes are searched for individually, which is faster for long text without
+any.
+"""
 _ANY_BYTES: Final = "surrogateescape"
 _LONG: Final = 100_000
 _FORGOTTEN: Final = "[credential]"
 
 
 class Redactor:
-    """Knows every secret that was opened in this process."""
+    """Redacts every secret that this process has resolved."""
 
     def __init__(self) -> None:
         self._known: dict[str, str] = {}
-        """Form of a secret -> what stands in its place."""
+        """Maps each form of a secret to its replacement."""
         self._beginnings: dict[str, list[str]] = {}
-        """First characters of forms -> those forms, the longest first. A pattern of all of them
-        would take seconds to make when they are those of keys."""
+        """Maps a prefix to the forms that start with it, longest first. A single regular expression
+        would take seconds to compile if the secrets are keys.
+        """
 
     def learn(self, name: str, value: str) -> None:
-        """Take this value out from now on; `name` is told instead."""
+        """Redact `value` from now on, replacing it with a marker that contains `name`."""
         if value.strip() in self._known:
             return
         instead = f"[credential {name}]"
@@ -49,7 +53,8 @@ class Redactor:
         parts = [line for line in lines if len(line) >= _SHORTEST_LINE] if len(lines) > 1 else []
         whole = value.strip()
         forms = dict.fromkeys(_forms(whole), instead) if len(whole) >= _SHORTEST else {}
-        # Few of each: a key has so many lines that they would crowd out other secrets.
+        # Use few forms per line, because the many lines of a key would otherwise evict other
+        # secrets.
         forms |= {form: instead for part in parts for form in _forms_of_line(part)}
         if not forms:
             return
@@ -59,11 +64,11 @@ class Redactor:
         beginnings: dict[str, list[str]] = {}
         for form in sorted(self._known, key=len, reverse=True):
             beginnings.setdefault(form[:_SHORTEST], []).append(form)
-        # Whole at once: a thread may be looking through a text.
+        # Replace the index atomically, because another thread may be scanning with it.
         self._beginnings = beginnings
 
     def text(self, text: str) -> str:
-        """The text without secrets, nor the beginning of one at its end: many texts are cut."""
+        """Return `text` without secrets, including one that was truncated at its end."""
         return self._without(text, may_be_cut=True)
 
     def _without(self, text: str, *, may_be_cut: bool = False) -> str:
@@ -84,13 +89,13 @@ class Redactor:
         return "".join((*told, text[done:])) if told else text
 
     def failure(self, failure: Failure) -> Failure:
-        """A failure as it may be told, and caught by the process."""
+        """Return the failure with its message redacted, safe to report and to catch."""
         if not self._known:
             return failure
         return replace(failure, message=self.text(failure.message))
 
     def notes(self, notes: Sequence[StepNote]) -> Sequence[StepNote]:
-        """Lines of the timeline."""
+        """Return the timeline entries with their errors and details redacted."""
         if not self._known:
             return notes
         return [
@@ -99,7 +104,7 @@ class Redactor:
         ]
 
     def failed(self, failed: Sequence[FailedDocument]) -> Sequence[FailedDocument]:
-        """Dead letters: people read and edit them, also those who may not know the secret."""
+        """Return redacted dead letters, which users without access to the secret may read."""
         if not self._known:
             return failed
         return [
@@ -108,13 +113,13 @@ class Redactor:
         ]
 
     async def notes_apart(self, notes: Sequence[StepNote]) -> Sequence[StepNote]:
-        """The same as `notes`. Long texts take longer than a lease, so they hold up nobody."""
+        """Redact timeline entries, in a thread if they are long enough to endanger the lease."""
         if not self._known or sum(len(one.error) + len(one.detail) for one in notes) < _LONG:
             return self.notes(notes)
         return await asyncio.to_thread(self.notes, notes)
 
     async def failed_apart(self, failed: Sequence[FailedDocument]) -> Sequence[FailedDocument]:
-        """The same as `failed`, beside the loop: a document may be as large as memory allows."""
+        """Redact dead letters in a thread, because a document may be very large."""
         return await asyncio.to_thread(self.failed, failed) if failed and self._known else failed
 
     def _document(self, document: Document) -> Document:
@@ -139,14 +144,14 @@ class Redactor:
 
 
 class RedactedStream:
-    """A stream for people, such as stderr, that takes secrets out of what is written to it."""
+    """A text stream, such as stderr, that redacts secrets from everything written to it."""
 
     def __init__(self, stream: TextIO, redactor: Redactor) -> None:
         self._stream = stream
         self._redactor = redactor
 
     def write(self, text: str) -> int:
-        """Write it without secrets; the answer is the length that was given."""
+        """Write the redacted text, and return the length of the original."""
         self._stream.write(self._redactor.text(text))
         return len(text)
 
@@ -155,13 +160,13 @@ class RedactedStream:
 
 
 def _forms(value: str) -> Iterator[str]:
-    """The value as it is, escaped, quoted for an address, in hex and in base64."""
+    """Yield the value in plain, escaped, URL-encoded, hex and base64 form."""
     raw = value.encode()
     yield value
     for is_ascii in (True, False):
         escaped = json.dumps(value, ensure_ascii=is_ascii)[1:-1]
         yield escaped
-        # An error that quotes JSON stands in a line of the log, which is JSON.
+        # An error that quotes JSON is escaped again in the JSON log line.
         yield json.dumps(escaped, ensure_ascii=is_ascii)[1:-1]
     yield repr(value)[1:-1]
     yield quote(value, safe="")
@@ -172,17 +177,17 @@ def _forms(value: str) -> Iterator[str]:
 
 
 def _forms_of_line(line: str) -> Iterator[str]:
-    """As it is, and quoted for an address."""
+    """Yield the line in plain and URL-encoded form."""
     yield line
     yield quote(line, safe="")
     yield quote_plus(line)
 
 
 def _in_base64(raw: bytes) -> Iterator[str]:
-    """As it is anywhere in a longer text in base64, such as `user:password`."""
+    """Yield the value's base64 forms at any offset in longer text, such as `user:password`."""
     for before in range(3):
         text = base64.b64encode(bytes(before) + raw).decode()
-        # Characters that hold bits of what stands before or behind are not known.
+        # Omit the characters that share bits with the unknown surrounding bytes.
         begin = (0, 2, 3)[before]
         end = len(text) - (0, 3, 2)[(before + len(raw)) % 3]
         yield text[begin:end]

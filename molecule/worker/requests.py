@@ -1,7 +1,9 @@
-"""Work that the node process must not do in its own loop: building packages, evaluating doors.
+"""Serve requests that must not block the node process, such as builds and admission checks.
 
-It runs in a thread, since a repository may be large. What must stay true: whatever a user's
-files hold, the answer is a reply with findings or a code, never the end of the worker.
+Builds run in a thread, because a repository may be large.
+
+Invariant: whatever a user's files contain, the result is a reply with lint findings or an error
+code, never a worker crash.
 """
 
 import asyncio
@@ -47,7 +49,7 @@ async def answer(
     *,
     dry_run: DryRun | None = None,
 ) -> w.WorkerReply:
-    """The reply to a request, under its number."""
+    """Handle a request and return a reply with the same number."""
     try:
         match request.WhichOneof("kind"):
             case "build":
@@ -64,15 +66,17 @@ async def answer(
             case "dry_run" if dry_run is not None:
                 reply = await dry_run(request.dry_run)
             case _:
-                reply = w.WorkerReply(code="unknown_request", message="this worker is too old")
+                reply = w.WorkerReply(
+                    code="unknown_request", message="this worker is too old to handle the request"
+                )
     except MoleculeError as error:
         reply = w.WorkerReply(code=error.code, message=readable(error.message))
     except Exception as error:  # noqa: BLE001 - a named boundary: the asker gets the error
         told = readable(f"{type(error).__name__}: {error}")
         reply = w.WorkerReply(code="internal", message=told)
         if shortages.is_one(error):
-            # No fault of what was asked: a final refusal would make the asker give up.
-            told = f"the worker has no memory or files for it now: {type(error).__name__}"
+            # The request is not at fault, and a permanent error would make the caller give up.
+            told = f"the worker is temporarily out of memory or files: {type(error).__name__}"
             reply = w.WorkerReply(code=Unavailable.code, message=told)
     reply.number = request.number
     return reply
@@ -86,7 +90,7 @@ def _build(asked: w.BuildPackage, registry: Registry, limits: Limits) -> w.Worke
 def _describe(
     asked: w.DescribeVersion, registry: Registry, limits: Limits, on_node: NodeSecrets
 ) -> w.WorkerReply:
-    """The version as JSON; `fit` is there when settings of an environment came with it."""
+    """Describe a version as JSON, including `fit` if environment settings were provided."""
     told = asdict(description.of_package(asked.package, registry, limits))
     if asked.environment_settings:
         fit = description.in_environment(
@@ -97,7 +101,10 @@ def _describe(
 
 
 def _missing(credentials: Iterable[str], on_node: NodeSecrets) -> list[str]:
-    """References behind which this node has no secret. The state knows what the cluster has."""
+    """Return the node-local references that this node cannot resolve.
+
+    Cluster credentials are skipped, because the replicated state knows which of them exist.
+    """
     found = []
     for reference in credentials:
         if is_name(reference):
@@ -112,7 +119,7 @@ def _missing(credentials: Iterable[str], on_node: NodeSecrets) -> list[str]:
 def _told(built: Built) -> w.WorkerReply:
     return w.WorkerReply(
         code=InvalidProcess.code if built.findings else "",
-        message=f"{len(built.findings)} faults were found" if built.findings else "",
+        message=f"{len(built.findings)} validation errors were found" if built.findings else "",
         findings=_findings(built.findings),
         warnings=_findings(built.warnings),
         versions=[
@@ -193,15 +200,15 @@ def _listener(listening: Listening | None) -> c.Listener | None:
 
 
 async def _caller(asked: w.EvaluateDoor, opened: Packages) -> w.WorkerReply:
-    """Nothing for who may call; a code, and a text that holds no secret, for everybody else."""
+    """Authenticate a listener's caller; raises an error that contains no secret if that fails."""
     with opened.using(asked.version, asked.environment) as found:
         trigger = found.process.definition.trigger
         if not isinstance(trigger.component, ListeningTrigger) or trigger.connection is None:
-            raise NotFound("this version has no listener with a key")
+            raise NotFound("this version has no listener that authenticates callers with a key")
         client = await found.client(trigger.connection)
         came = Came(dict(asked.came.headers), asked.came.body)
         now_ms = time.time_ns() // 1_000_000
-        # Hashing a large body takes its time, which others on this loop need.
+        # Hashing a large body would block the event loop.
         check = trigger.component.check_caller
         await asyncio.to_thread(check, came, client.secrets(), now_ms=now_ms)
     return w.WorkerReply()

@@ -1,7 +1,9 @@
-"""One execution in this worker: obeys the interpreter's instructions and gives it the events.
+"""Run one attempt: carry out the interpreter's instructions and feed it the resulting events.
 
-Local work is done in place, requests and commits beside it. What must stay true: directly before a
-request leaves, lease and token are checked, and a fenced execution stops without another word.
+Local work runs inline, while requests and commits run concurrently.
+
+Invariant: the lease and the fencing token are checked immediately before a request is sent, and a
+fenced execution stops without sending another command.
 """
 
 import asyncio
@@ -58,12 +60,14 @@ _log = structlog.get_logger()
 
 _READING: Final = -1
 _TURN_S: Final = 0.005
-"""After so much local work others have their turn: executions, requests, and the lease."""
+"""After this much local work, the attempt yields to other executions, requests and lease
+renewal.
+"""
 HANDED_BACK: Final = "drained"
 
 
 class Leaving(Enum):
-    """Whether the execution is to be given back before its end."""
+    """Whether and when the execution should be handed back to the cluster before it finishes."""
 
     NOT = auto()
     SOON = auto()
@@ -72,7 +76,7 @@ class Leaving(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Services:
-    """What all work of a worker shares. `settle_ms`: lease plus margin of this cluster."""
+    """The dependencies shared by all work of a worker; `settle_ms` is the lease plus margin."""
 
     calls: Calls
     lease: Lease
@@ -82,15 +86,15 @@ class Services:
     limits: Limits
     settle_ms: int
     careful_turn: asyncio.Lock = field(default_factory=asyncio.Lock)
-    """Held by the one local step of careful attempts that runs."""
+    """The lock that lets only one local step of careful (crash suspect) attempts run at a time."""
     caches: Caches = field(default_factory=lambda: Caches(Limits()))
     counting: Counting = field(default_factory=Counting)
     steered: dict[str, bool] = field(default_factory=dict)
-    """Connections with a lever moved, by ENVIRONMENT/NAME: True when nobody may call."""
+    """The connections with an operator override, by ENVIRONMENT/NAME; True if calls are paused."""
 
 
 class ExecutionRunner:
-    """One attempt. `run` ends when the attempt has ended, or was stopped or fenced."""
+    """Runs one attempt until it finishes, is stopped or is fenced."""
 
     def __init__(
         self, order: w.RunExecution, services: Services, tell_step: TellStep | None = None
@@ -101,10 +105,10 @@ class ExecutionRunner:
         self._inside = Inside(self._speaker, order, services.caches, pin_ms=limits.document_pin_ms)
         self._parting = Parting(self._speaker.fetch)
         self._events: asyncio.Queue[Event | None] = asyncio.Queue()
-        """None only wakes the one who waits."""
+        """Events from background work; None only wakes the consumer."""
         self._pending: deque[Event] = deque()
         self._timers: dict[int, asyncio.TimerHandle] = {}
-        """Those that have not fired."""
+        """The timers that have not fired yet."""
         self._began_s = time.monotonic()
         self._turn_ends_s = 0.0
         self._under_way = 0
@@ -131,23 +135,23 @@ class ExecutionRunner:
 
     @property
     def has_left_doubt(self) -> bool:
-        """True when a `once` request may still arrive, although nobody here waits for it."""
+        """Whether a `once` request with an unknown outcome may still reach its target."""
         return self._sending.has_left_doubt
 
     def stop(self) -> None:
-        """Send nothing any more; `run` is to be cancelled by its owner."""
+        """Prevent any further send; the caller must then cancel `run`."""
         self._is_stopped = True
 
     def hand_back(self, *, at_once: bool) -> None:
-        """Begin nothing any more and give the execution back: when nothing is under way, or now.
+        """Start nothing new, and hand the execution back once nothing is in flight, or at once.
 
-        For the latter `run` is to be cancelled by its owner directly after this.
+        With `at_once`, the caller must cancel `run` immediately afterwards.
         """
         self._leaving = Leaving.NOW if at_once else Leaving.SOON
         self._events.put_nowait(None)
 
     async def run(self) -> None:
-        """Obey until `Finish` is committed. An error of the attempt itself ends it as FAILED."""
+        """Run until `Finish` is committed. An error in the attempt itself fails the execution."""
         self._counting.names_lines()
         try:
             try:
@@ -155,7 +159,8 @@ class ExecutionRunner:
             except asyncio.CancelledError:
                 if self._leaving is not Leaving.NOW or self._is_stopped:
                     raise
-                # Asked by the node that it serves: this very task says the last word.
+                # The node requested an immediate hand-back, so this same task sends the final
+                # command.
                 if (task := asyncio.current_task()) is not None:
                     task.uncancel()
                 await self._give_back()
@@ -164,7 +169,7 @@ class ExecutionRunner:
         except MoleculeError as error:
             await self._give_up(error.code, error.message)
         except Exception as error:  # noqa: BLE001
-            # A named boundary: a fault of ours ends this execution, not the worker.
+            # Error boundary: an internal bug ends this execution, not the worker.
             _log.exception("execution_broken")
             await self._give_up("internal", f"{type(error).__name__}: {error}")
         finally:
@@ -181,7 +186,8 @@ class ExecutionRunner:
         facts = orders.facts(self._order, settle_ms=self._services.settle_ms)
         interpreter = Interpreter(opened.process, facts, self._services.limits)
         async with self.progress.turn():
-            # Input and position are the execution's own: reading them may kill a worker, too.
+            # Reading the input and position can also crash a worker, so it counts as a step of this
+            # execution.
             await self.progress.begin(_READING, "reading")
             started = await orders.started(
                 self._order, opened.process, self._speaker, self._parting, self._now_ms
@@ -213,29 +219,30 @@ class ExecutionRunner:
     def _may_begin(self, instruction: Instruction) -> bool:
         if self._leaving is Leaving.NOT or isinstance(instruction, Commit):
             return True
-        # The cluster was told that it is about to be sent: not to send it would leave a doubt.
+        # A request whose intent is committed must still be sent, or its effect would be left in
+        # doubt.
         return isinstance(instruction, PerformRequest) and self._sending.is_announced(instruction)
 
     async def _next(self) -> Event | None:
         if self._pending and time.monotonic() >= self._turn_ends_s:
-            # Thousands of short steps never wait for anything; without this the lease would end.
+            # Thousands of short steps never block, so without yielding the lease would expire.
             await asyncio.sleep(0)
             self._turn_ends_s = time.monotonic() + _TURN_S
-        # What came from outside first: local work after local work would hold it up for ever.
+        # Handle external events first, because continuous local work would otherwise starve them.
         if self._pending and self._events.empty():
             return self._pending.popleft()
         return await self._events.get()
 
     def _is_quiet(self) -> bool:
-        """True while nothing can happen but by what is begun next."""
+        """Return True if no event can occur other than from the next instruction."""
         return not (self._under_way or self._timers or self._is_told())
 
     def _is_told(self) -> bool:
-        """True while something that happened was not handled yet."""
+        """Return True if any event has not been handled yet."""
         return bool(self._pending) or not self._events.empty()
 
     async def _give_back(self) -> None:
-        """End the attempt with all that was done so far; the next owner goes on from there."""
+        """End the attempt with a checkpoint of its progress, from which the next owner resumes."""
         self.stop()
         instructions = self._interpreter.pause() if self._interpreter is not None else []
         kept = next((each for each in instructions if isinstance(each, Commit | Finish)), None)
@@ -255,7 +262,7 @@ class ExecutionRunner:
         *,
         is_alone: bool,
     ) -> Event | None:
-        """The event, when it is known at once; else None, and it comes later."""
+        """Carry out an instruction; return its event, or None if the event arrives later."""
         match instruction:
             case RunStep():
                 return await self._run_step(instruction)
@@ -275,11 +282,12 @@ class ExecutionRunner:
             case _:
                 assert_never(instruction)
         if is_alone:
-            # Nobody waits for anything else meanwhile, so a task of its own would only cost.
+            # Nothing else is awaited meanwhile, so a separate task would only add overhead.
             return await work
         self._under_way += 1
         task = group.create_task(self._beside(work))
-        # Cut off before it began, it would be taken for forgotten.
+        # If the task is cancelled before it starts, `work` never runs. Close it so that Python does
+        # not warn that the coroutine was never awaited.
         task.add_done_callback(lambda _: work.close())
         return None
 
@@ -318,7 +326,7 @@ class ExecutionRunner:
 
     async def _commit(self, item: Commit) -> Event:
         if self._leaving is not Leaving.NOT:
-            # What it announces is not going to be sent here.
+            # This attempt will not send these requests, so their intents are omitted.
             self._sending.withdraw(item.intents)
             item = replace(item, intents=())
         self._counting.says(item)
@@ -337,15 +345,16 @@ class ExecutionRunner:
         self._timers[item.timer] = loop.call_later(item.delay_ms / 1_000, fire)
 
     def _check(self) -> None:
-        """Lease and token, directly before a send. Raises `Fenced`."""
+        """Raise `Fenced` if the lease or the assignment is gone; called just before each send."""
         self._services.lease.check()
         if self._is_stopped:
             raise Fenced
 
     async def _give_up(self, code: str, message: str) -> None:
-        """End the attempt without the interpreter."""
+        """End the attempt with a failure, bypassing the interpreter."""
         failure = Failure(ErrorClass.PERMANENT, code, message)
-        # The cluster knows what is in doubt or must be undone, and refuses what is not so.
+        # The cluster knows whether effects are in doubt or need compensation, and rejects a state
+        # that does not apply.
         parked = (ExecutionState.IN_DOUBT, ExecutionState.COMPENSATION_FAILED)
         for state in (*parked, ExecutionState.FAILED):
             end = Finish(state, (), None, (), (), (), failure=failure, reason=code)
@@ -363,7 +372,7 @@ class ExecutionRunner:
 
 
 def _cause(group: BaseExceptionGroup[BaseException]) -> BaseException:
-    """What ended the work: being fenced before all else, for then nothing may be said any more."""
+    """Return the error that ended the work, preferring `Fenced` as it forbids further commands."""
     fenced = group.subgroup(Fenced)
     found: BaseException = fenced if fenced is not None else group
     while isinstance(found, BaseExceptionGroup):

@@ -1,7 +1,9 @@
-"""Requests of one attempt, from the instruction to what became of them.
+"""Send the requests of one attempt and turn their outcomes into events.
 
-Whether a connection takes them is asked in `gates.py`. What must stay true: a `once` request leaves
-only while its intent covers it, since whoever asks later whether it happened waits for no longer.
+`connection_gates.py` decides whether a connection admits a request.
+
+Invariant: a `once` request is sent only while its intent is valid, because a later verification
+waits no longer than that.
 """
 
 import asyncio
@@ -37,21 +39,21 @@ from molecule.worker.packages import Opened
 from molecule.worker.places import Places
 
 _NOT_COVERED: Final = 1
-"""An instant that is over: without an intent nothing leaves that must not be repeated."""
+"""A time in the past, so that a `once` request without an intent is never sent."""
 
 
 class Through(Protocol):
-    """A question that a request asks before it leaves."""
+    """An admission check that a request must pass before it is sent."""
 
     async def __call__(
         self, item: PerformRequest, gate: GatePolicy, send: Send, *, now_ms: Callable[[], int]
     ) -> Answered | NotSent:
-        """What became of the request, or that it waits and did not leave."""
+        """Send the request if it is admitted, and return its outcome or why it was not sent."""
         ...
 
 
 class Sending:
-    """Of one attempt. `check` raises when lease or token are gone."""
+    """Sends the requests of one attempt; `check` raises if the lease or fencing token is gone."""
 
     def __init__(
         self,
@@ -72,36 +74,36 @@ class Sending:
         self._check = check
         self._now_ms = now_ms
         self._covered_until_us: dict[EffectKey, int] = {}
-        """By announced effect: until when its request may leave, on the clock of leases."""
+        """The time on the lease clock until which each committed intent's request may be sent."""
         self.has_left_doubt = False
-        """A `once` request ended without a certain answer: it may be on its way all the same."""
+        """Whether a `once` request ended with an unknown outcome and may still be in flight."""
 
     def announce(self, intents: Iterable[PlannedIntent], *, said_us: int) -> None:
-        """The cluster knows of these, by a word that was not said before `said_us`."""
+        """Register committed intents, whose command was sent no earlier than `sent_us`."""
         for intent in intents:
             until_us = said_us + intent.leaves_within_ms * 1_000
             self._covered_until_us[intent.effect_key] = until_us
 
     def withdraw(self, intents: Iterable[PlannedIntent]) -> None:
-        """These are not announced again, and not sent by this attempt."""
+        """Forget intents whose requests this attempt will not send."""
         for intent in intents:
             self._covered_until_us.pop(intent.effect_key, None)
 
     def is_announced(self, item: PerformRequest) -> bool:
-        """True when the cluster waits to hear what became of it."""
+        """Return True if the request has a committed intent, so the cluster expects its outcome."""
         return item.effect_key in self._covered_until_us
 
     async def perform(self, item: PerformRequest, opened: Opened) -> Event:
-        """What became of the request."""
+        """Send a request through its gates and return the resulting event."""
         gates = [item.step.guard, opened.gate(item.step.connection)]
         places = [(self._places.through, gate) for gate in gates if gate.at_once]
-        # One has a rate at most. Its permit is for a moment, so it is asked last.
+        # At most one gate has a rate limit. Its permit is short-lived, so it is acquired last.
         gates.sort(key=lambda gate: gate.has_rate)
         others = [(self._gates.through, gate) for gate in gates if self._gates.is_asked(gate)]
         try:
             return await self._through(item, opened, [*places, *others], FREE)
         finally:
-            # The records of a large file have more of them than memory has room for.
+            # Remove the entry, because a large file has more records than would fit in memory.
             self._covered_until_us.pop(item.effect_key, None)
 
     async def _through(
@@ -152,7 +154,7 @@ class Sending:
         except MoleculeError as error:
             found = Failure(ErrorClass.PERMANENT, error.code, error.message, item.step.path)
         except Exception as error:  # noqa: BLE001 - the boundary to foreign code
-            message = f"{item.step.connection} cannot be opened: {error}"
+            message = f"cannot open the connection {item.step.connection}: {error}"
             found = Failure(ErrorClass.TRANSIENT_DEFINITE, "open", message, item.step.path)
         else:
             timeout_s = item.timeout_ms / 1_000

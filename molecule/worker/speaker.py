@@ -1,8 +1,9 @@
-"""Words and documents of one assignment, said to the node process until they are answered.
+"""Send an assignment's commands and documents to the node process, retrying until answered.
 
-Repeating a word changes nothing (checkpoints carry a sequence, ends a token), so a word without
-a sure answer is said again. What must stay true: a refusal by token ends the execution here in
-silence.
+Commands are idempotent, because checkpoints carry a sequence number and the end of an attempt
+carries a fencing token. A command without a definite reply is therefore sent again.
+
+Invariant: a rejection for a stale fencing token ends the attempt without any further command.
 """
 
 import asyncio
@@ -39,26 +40,26 @@ from molecule.worker.redaction import Redactor
 
 _PAUSE_S: Final = 0.2
 _AROUND_BYTES: Final = 1_024
-"""What an entry of the log has around a command, generously."""
+"""A generous estimate of a log entry's overhead around a command."""
 GONE: Final = frozenset({"stale_token", "unknown_execution"})
 
 
 class Calls(Protocol):
-    """The part of the stream that speakers use."""
+    """The request-reply interface of the stream to the node process."""
 
     async def call(self, message: w.FromWorker) -> w.CallAnswer:
-        """Send and wait for the answer."""
+        """Send a message and wait for the reply."""
         ...
 
 
 class Refused(Conflict):
-    """The cluster refused a word for another reason than its token."""
+    """The cluster rejected a command for a reason other than a stale fencing token."""
 
     code = "word_refused"
 
 
 class Speaker:
-    """Speaks for one execution under one token."""
+    """Sends the commands of one execution under one fencing token."""
 
     def __init__(
         self,
@@ -75,9 +76,9 @@ class Speaker:
         self._redactor = redactor or Redactor()
 
     async def commit(self, item: Commit) -> int:
-        """Returns when the word is committed: since when it may be, by CLOCK_BOOTTIME.
+        """Commit a checkpoint, and return the CLOCK_BOOTTIME at which it was first sent.
 
-        Raises `Fenced` or `Refused`.
+        Raises `Fenced` or `CommandRejected`.
         """
         await self._store(item.checkpoint.blobs)
         commands = [
@@ -90,7 +91,7 @@ class Speaker:
         return said_us
 
     async def finish(self, item: Finish) -> None:
-        """Returns when the end of the attempt is committed. Raises `Fenced` or `Refused`."""
+        """Commit the end of the attempt. Raises `Fenced` or `CommandRejected`."""
         commands = list(self._confirmations(item.confirmations))
         if item.checkpoint is not None:
             await self._store(item.checkpoint.blobs)
@@ -120,14 +121,20 @@ class Speaker:
             try:
                 end.result.CopyFrom(await self.keep(content, chain.from_iterable(stored)))
             except LimitExceeded as error:
-                told = "all steps are done, but what the last one hands on is too large a result"
-                error.message = f"{told}: {error.message}; let it end there, as by hand_on: false"
+                told = (
+                    "all steps finished, but the output of the last step is too large to "
+                    "store as the result"
+                )
+                error.message = (
+                    f"{told}: {error.message}; discard the output, for example with `hand_on: "
+                    "false`"
+                )
                 raise
         commands.append(c.Command(version=1, end_attempt=end))
         await self._say(commands)
 
     async def hand_back(self, kept: Commit | None, *, reason: str) -> None:
-        """End the attempt as PENDING with `kept`, whose intents are not said."""
+        """End the attempt as PENDING, saving `last_commit` without its intents."""
         commands: list[c.Command] = []
         if kept is not None:
             await self._store(kept.checkpoint.blobs)
@@ -144,12 +151,12 @@ class Speaker:
         await self._say([*commands, c.Command(version=1, end_attempt=end)])
 
     async def fetch(self, reference: c.DocumentRef) -> bytes:
-        """The bytes of a stored payload."""
+        """Return the bytes of a stored payload."""
         answer = await self._insist(w.FromWorker(document_get=w.DocumentGet(reference=reference)))
         return answer.content
 
     async def signal(self, arrived: w.SignalArrived) -> SignalKept:
-        """A signal that was kept for this execution, with its payload."""
+        """Convert a signal delivered to this execution, fetching its payload if necessary."""
         given = arrived.payload
         is_stored = given.WhichOneof("body") == "stored"
         content = await self.fetch(given.stored) if is_stored else given.inline
@@ -163,9 +170,10 @@ class Speaker:
         return decode(await self.fetch(given.stored) if is_stored else given.inline)
 
     async def ask(self, command: c.Command) -> w.WordOutcome:
-        """What one command came to, whether it was applied or not. Raises `Fenced`."""
+        """Send one command and return its outcome, applied or not. Raises `Fenced`."""
         if command.ByteSize() > self._limits.entry_bytes_max - _AROUND_BYTES:
-            # Refused here: the message could be larger than the stream to the node takes.
+            # Reject locally, because the message could exceed the size limit of the stream to the
+            # node.
             return w.WordOutcome(code="limit", message="limit=entry_bytes_max")
         answer = await self._insist(w.FromWorker(word=w.Word(commands=[command])))
         outcome = answer.outcomes[0]
@@ -174,11 +182,12 @@ class Speaker:
         return outcome
 
     async def dispatch(self, asked: w.DispatchAsk) -> w.WordOutcome:
-        """Start another execution, or hear why not. Raises `Fenced`."""
+        """Request the start of another execution and return the outcome. Raises `Fenced`."""
         limit, allowed = "submission_body_bytes_max", self._limits.submission_body_bytes_max
         if len(asked.input) > allowed:
-            # Refused here: the message would be larger than the stream to the node takes.
-            return w.WordOutcome(code=limit, message=f"the input is over {limit} of {allowed}")
+            # Reject locally, because the message would exceed the size limit of the stream to the
+            # node.
+            return w.WordOutcome(code=limit, message=f"the input exceeds {limit} ({allowed} bytes)")
         answer = await self._insist(w.FromWorker(dispatch=asked))
         outcome = answer.outcomes[0]
         if not outcome.applied and outcome.code in GONE:
@@ -196,9 +205,9 @@ class Speaker:
             await self.put(blob.content)
 
     async def keep(self, content: bytes, refers_to: Iterable[DocumentRef] = ()) -> c.Payload:
-        """What a command says of bytes: themselves, or where a majority has them.
+        """Return a payload that holds the bytes inline, or refers to them on a majority of voters.
 
-        `refers_to`: stored documents that they name.
+        `refers_to` lists the stored documents that the bytes refer to.
         """
         named = [_reference(reference) for reference in refers_to]
         if len(content) <= self._limits.payload_inline_bytes_max:
@@ -206,13 +215,13 @@ class Speaker:
         return c.Payload(stored=await self.put(content), refers_to=named)
 
     async def put(self, content: bytes) -> c.DocumentRef:
-        """Keep bytes on a majority until something refers to them. Raises `LimitExceeded`."""
+        """Store bytes on a majority of voters, pending a reference. Raises `LimitExceeded`."""
         check_size(content, self._limits)
         put = w.DocumentPut(execution=self._execution, token=self._token, content=content)
         return (await self._insist(w.FromWorker(document_put=put))).reference
 
     async def _insist(self, message: w.FromWorker) -> w.CallAnswer:
-        """Say it until there is a sure answer; an end of the stream ends this too."""
+        """Resend a message until it gets a definite reply or the stream ends."""
         while True:
             again = w.FromWorker()
             again.CopyFrom(message)
@@ -246,7 +255,7 @@ class Speaker:
         )
 
     def _confirmations(self, confirmed: Sequence[Confirmed], sequence: int = 0) -> list[c.Command]:
-        """`sequence`: of the checkpoint said with them; 0 where the attempt ends with this word."""
+        """Build the confirmations for checkpoint `sequence`, or 0 if the attempt is ending."""
         if not confirmed:
             return []
         said = c.ConfirmEffects(
@@ -280,13 +289,14 @@ class Speaker:
             execution=self._execution,
             token=self._token,
             intents=intents,
-            # A copy of this word that is held up on its way must not begin a finished effect anew.
+            # The sequence number keeps a delayed copy of this command from reopening a finished
+            # effect.
             sequence=sequence,
         )
         return [c.Command(version=1, record_intents=said)]
 
     async def _dead_letters(self, failed: Sequence[FailedDocument]) -> list[c.DeadLetter]:
-        """Inline while they leave room in the entry: many small ones may be too much together."""
+        """Encode dead letters, inline only while their total size leaves room in the log entry."""
         found = []
         room = self._limits.entry_bytes_max // 4
         for one in await self._redactor.failed_apart(failed):
@@ -311,22 +321,24 @@ class Speaker:
         )
 
     def shown(self, text: str) -> str:
-        """As people may see it: without secrets, and no longer than the cluster keeps."""
+        """Return `text` with secrets redacted, truncated to the length that the cluster stores."""
         most = self._limits.timeline_text_length_max
-        # To look through all of a long one would hold everybody up.
+        # Truncate first, because scanning a very long text would block the event loop.
         return self._redactor.text(readable(text[: 2 * most]))[:most]
 
 
 _SHARE_OF_TARGETS: Final = 32
-"""Of an entry, for characters of four bytes: a word may have a thousand intents."""
+"""Divides the entry size to get the character budget for intent targets. A character may take four
+bytes, and a command may have a thousand intents.
+"""
 _MARK_LENGTH_MAX: Final = 40
-"""Of what stands in place of what was cut."""
+"""The maximum length of the marker that replaces truncated text."""
 _LATER: Final = frozenset({"no_leader", "overloaded", "draining", "storage_full", "unavailable"})
-"""Definite and likely to pass; what is not definite is said again whatever it is."""
+"""Definite but temporary rejections, which are retried like every indefinite reply."""
 
 
 def check_size(content: bytes, limits: Limits) -> None:
-    """Refuse here what no node takes: its message would end the stream, and so this worker."""
+    """Reject an oversized document locally, as sending it would end the stream and the worker."""
     if len(content) > limits.document_bytes_max:
         raise LimitExceeded(
             limit="document_bytes_max", allowed=limits.document_bytes_max, asked=len(content)
@@ -334,12 +346,12 @@ def check_size(content: bytes, limits: Limits) -> None:
 
 
 def decode(content: bytes) -> tuple[Document, ...]:
-    """Documents of a submission."""
+    """Decode the documents of a submission; empty content has none."""
     return payload.decode_documents(content) if content else ()
 
 
 def _until_released(item: Finish) -> bool:
-    """True for a wait that only the leader ends."""
+    """Return True for a wait that only the leader can end."""
     is_untimed = not item.wait_ms and not item.wait_until_ms and not item.awaited
     return item.state is ExecutionState.WAITING and is_untimed
 
@@ -362,12 +374,12 @@ def _reference(reference: DocumentRef) -> c.DocumentRef:
 
 
 def step_records(notes: Sequence[StepNote], limits: Limits) -> list[c.StepRecord]:
-    """Lines of the timeline; their texts are cut when they would not fit into an entry together."""
+    """Convert timeline entries, truncating their text if they would not fit in one log entry."""
     told = [_step(note, limits.timeline_text_length_max) for note in notes]
     room = limits.entry_bytes_max // 2
     if sum(record.ByteSize() for record in told) <= room:
         return told
-    # Two texts in each, of at most four bytes for a character.
+    # Each record has two strings, with at most four bytes per character.
     return [_step(note, room // len(notes) // 8) for note in notes]
 
 
@@ -387,7 +399,7 @@ def _step(note: StepNote, longest: int) -> c.StepRecord:
 
 
 def _cut(text: str, longest: int) -> str:
-    """The text, or its beginning and how much of it is missing."""
+    """Return `text`, or its beginning followed by the number of omitted characters."""
     text = readable(text)
     if len(text) <= longest:
         return text

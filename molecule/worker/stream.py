@@ -1,8 +1,8 @@
-"""The one way to the node process: numbered messages out, answers and orders in.
+"""The only connection to the node process: numbered messages out, replies and orders in.
 
-Calls wait for the answer that names their number; everything else goes to the handler in order.
-What must stay true: when the stream ends, every waiting call fails and `run` returns, so the
-worker ends.
+A call waits for the reply with its number. All other incoming messages go to the handler in order.
+
+Invariant: when the stream ends, every waiting call fails and `run` returns, so the worker exits.
 """
 
 import asyncio
@@ -16,23 +16,23 @@ from molecule.wire.v1 import worker_pb2 as w
 _ENDED: Final = "the stream to the node process ended"
 
 OpenStream = Callable[[AsyncIterator[Sequence[w.FromWorker]]], AsyncIterable[Sequence[w.ToWorker]]]
-"""Carries what is ready at the same time together."""
+"""Opens the bidirectional stream, which carries batches of messages."""
 
 
 class Outgoing(Protocol):
-    """What waits to leave."""
+    """The queue of messages waiting to be sent."""
 
     def put(self, message: w.FromWorker) -> None:
         """Add a message."""
         ...
 
     async def take(self) -> list[w.FromWorker]:
-        """Some of what waits, in order; at least one."""
+        """Wait for and return the next batch of at least one message, in order."""
         ...
 
 
 class NodeStream:
-    """Built by the root; used by one loop."""
+    """The stream to the node process. It is created at startup and used from one event loop."""
 
     def __init__(self, outgoing: Outgoing) -> None:
         self._outgoing = outgoing
@@ -41,16 +41,19 @@ class NodeStream:
         self._has_ended = False
 
     def tell(self, message: w.FromWorker) -> None:
-        """Send without an answer."""
+        """Send a message without expecting a reply."""
         message.number = next(self._numbers)
         self._outgoing.put(message)
 
     async def call(self, message: w.FromWorker) -> w.CallAnswer:
-        """Send and wait for the answer; `OutcomeUnknown` when the stream ends first."""
+        """Send a message and wait for the reply.
+
+        Raises `OutcomeUnknown` if the stream ends first.
+        """
         return await self.ask(message)
 
     def ask(self, message: w.FromWorker) -> asyncio.Future[w.CallAnswer]:
-        """Send now; the answer may be waited for, as by `call`, or not."""
+        """Send a message now, and return a future for the reply that need not be awaited."""
         future: asyncio.Future[w.CallAnswer] = asyncio.get_running_loop().create_future()
         if self._has_ended:
             _fail(future)
@@ -64,7 +67,7 @@ class NodeStream:
     async def run(
         self, hello: w.WorkerHello, open_stream: OpenStream, handle: Callable[[w.ToWorker], None]
     ) -> None:
-        """Carry the stream until the node process ends it."""
+        """Run the stream until the node process ends it."""
         self.tell(w.FromWorker(hello=hello))
         try:
             async for messages in open_stream(self._messages()):
@@ -92,5 +95,6 @@ class NodeStream:
 
 def _fail(future: asyncio.Future[w.CallAnswer]) -> None:
     future.set_exception(OutcomeUnknown(_ENDED))
-    # A caller who is being cancelled, or never waited, does not look at it any more.
+    # Mark the exception as retrieved, since a caller that was cancelled or never waited will not
+    # read it.
     future.exception()

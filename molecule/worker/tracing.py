@@ -1,7 +1,8 @@
-"""Spans of what a worker does: one for each step and request, and that of an execution at its end.
+"""Record tracing spans: one per step and request, and one for the execution when it finishes.
 
-Every attempt, wherever it runs, adds to the same trace (`model/trace_context.py`). What must stay
-true: a span holds names, numbers and codes, never a content, an address or a secret.
+Every attempt adds to the same trace, wherever it runs (`model/trace_context.py`).
+
+Invariant: a span contains only names, numbers and codes, never content, addresses or secrets.
 """
 
 from collections.abc import Mapping
@@ -24,12 +25,12 @@ _MESSAGING: Final = {
     "nats": "nats",
     "redis": "redis",
 }
-"""Connectors with the names that OpenTelemetry has for their systems."""
+"""Maps connector names to OpenTelemetry's names for their messaging systems."""
 _NOTHING: Final[Mapping[str, str]] = {}
 
 
 def ended_elsewhere(spans: Spans | None, ended: w.EndedElsewhere) -> None:
-    """The span of an execution that ended while no worker had it."""
+    """Record the span of an execution that finished while no worker owned it."""
     if spans is None:
         return
     context = spans.decided(trace_context.of_execution(ended.execution, ended.trace))
@@ -41,7 +42,7 @@ def ended_elsewhere(spans: Spans | None, ended: w.EndedElsewhere) -> None:
 def _whole(
     ended: w.EndedElsewhere, context: TraceContext, ended_ns: int, shared: Mapping[str, Value]
 ) -> Span:
-    """From its acceptance to its end."""
+    """Return the span of an execution, from its acceptance to its completion."""
     return Span(
         ended.process,
         context,
@@ -60,7 +61,7 @@ def _whole(
 
 
 class AttemptTrace:
-    """Of one attempt. Without `spans` it records nothing, and hands on what came from outside."""
+    """Records the spans of one attempt. Without `spans` it only propagates the incoming context."""
 
     def __init__(self, spans: Spans | None, order: w.RunExecution, *, node: str) -> None:
         self._order = order
@@ -73,7 +74,7 @@ class AttemptTrace:
             self._spans = spans if context.sampling is Sampling.YES else None
         self._shared: dict[str, Value] = {}
         if self._spans is not None:
-            # Few: to write one down costs more than to take the time.
+            # Keep these few, because encoding an attribute costs more than taking a timestamp.
             self._shared = {
                 "molecule.execution": order.execution,
                 "molecule.attempt": order.attempt,
@@ -82,16 +83,16 @@ class AttemptTrace:
 
     @property
     def id(self) -> str:
-        """Of the trace, when it is recorded; else empty."""
+        """The trace id if the trace is recorded, and otherwise an empty string."""
         return self._context.trace.hex() if self._context and self._spans is not None else ""
 
     @property
     def causes(self) -> bytes:
-        """What executions are started with that this one starts; packed."""
+        """The packed trace context for the executions that this one starts."""
         return self._context.packed if self._context is not None else self._order.trace
 
     def headers(self, effect_key: EffectKey, retry: int) -> Mapping[str, str]:
-        """What a request says of its trace."""
+        """Return the trace headers for an outgoing request."""
         context = self._context
         if context is None:
             context = trace_context.unpacked(self._order.trace)
@@ -103,7 +104,7 @@ class AttemptTrace:
         return {trace_context.HEADER: context.header}
 
     def says(self, word: Commit | Finish) -> None:
-        """Steps have run."""
+        """Record a span for each step that the instruction reports."""
         for note in word.steps if self._spans is not None else ():
             began_ns = note.started_at_ms * 1_000_000
             self._end(
@@ -120,7 +121,7 @@ class AttemptTrace:
             )
 
     def request(self, item: PerformRequest, event: RequestPerformed | RequestFailed) -> None:
-        """A request was answered, or was not."""
+        """Record the span of a request that succeeded or failed."""
         if self._spans is None:
             return
         type_, ended_ns = item.step.type, now_ns()
@@ -145,7 +146,7 @@ class AttemptTrace:
         )
 
     def ends(self, finish: Finish) -> None:
-        """The execution itself is over, unless it only rests."""
+        """Record the execution's span if the attempt ends in a final state."""
         if self._spans is None or self._context is None or finish.state not in TERMINAL:
             return
         order = self._order

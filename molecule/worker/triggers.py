@@ -1,7 +1,9 @@
-"""Triggers that this worker runs, and what each may ask of the cluster.
+"""Run triggers in this worker, and give them access to the cluster.
 
-A trigger that fails is started again after a pause. What must stay true: a submission counts as
-done only when it is committed, and one that was refused by token ends the trigger here.
+A trigger that fails is restarted after a delay.
+
+Invariant: a submission counts as done only when it is committed, and a rejection for a stale
+fencing token stops the trigger on this worker.
 """
 
 import asyncio
@@ -49,14 +51,14 @@ _NO_ROOM: Final = frozenset({Overloaded.code, StorageFull.code})
 
 @dataclass(frozen=True, slots=True)
 class _Asked:
-    """A submission, and the words for it."""
+    """A trigger's submission together with its protobuf command."""
 
     one: TriggerSubmission
     said: c.SubmitExecution
 
 
 class TriggerRunner:
-    """One trigger under one token; implements `TriggerContext`."""
+    """Runs one trigger under one fencing token, and implements `TriggerContext`."""
 
     client: Any
     door: Door
@@ -86,7 +88,7 @@ class TriggerRunner:
         return self._order.token
 
     async def run(self) -> None:
-        """Run until cancelled or moved; a failing trigger begins again after a pause."""
+        """Run until cancelled or reassigned, restarting the trigger after a delay if it fails."""
         logs.about(environment=self.environment, process=self.process, token=self.token)
         while True:
             try:
@@ -98,7 +100,7 @@ class TriggerRunner:
                 _log.warning("trigger_failed", error=error.message)
                 self.faring.failed(error, error.message, now_ms=self.now_ms())
             except Exception as error:  # noqa: BLE001
-                # A named boundary: a broken trigger must not end the worker.
+                # Error boundary: a broken trigger must not end the worker.
                 _log.exception("trigger_broken")
                 what = f"{type(error).__name__}: {error}"
                 self.faring.failed(error, what, now_ms=self.now_ms())
@@ -118,11 +120,15 @@ class TriggerRunner:
     async def submit(
         self, submissions: Sequence[TriggerSubmission], group: GroupRecord | None = None
     ) -> Sequence[str]:
-        """Done when all of it is committed, `group` in the last of its parts."""
+        """Commit the submissions in batches, with `group` in the last one.
+
+        Returns the ids of existing executions for the same keys that had failed or were cancelled.
+        """
         try:
             in_vain = await self._submit(submissions, group)
         except TriggerRefused as refused:
-            # Some triggers pass it over and go on; people shall see it all the same.
+            # Some triggers skip the rejected event and continue, but operators should still see the
+            # error.
             self.faring.failed(refused, refused.message, now_ms=self.now_ms())
             raise
         if submissions:
@@ -138,11 +144,13 @@ class TriggerRunner:
         name = group.group if group is not None else ""
         parts = self._parts([await self._said(one, name) for one in submissions])
         for number, part in enumerate(parts, start=1):
-            # Each part tells how far it goes: its keys may be forgotten when a successor comes.
+            # Each batch records its progress, because its idempotency keys may expire before a
+            # successor takes over.
             told = group if number == len(parts) else _as_of(group, part[-1].one.through)
             for outcome in await self._until_there_is_room(part, told, put_s=put_s):
                 if outcome.code == Overlap.code:
-                    # A definite answer that the designer asked for: this event is skipped.
+                    # A definite rejection that the process's overlap policy requested, so the event
+                    # is skipped.
                     _log.info("event_skipped", why=outcome.message)
                 elif not outcome.applied:
                     _refuse(outcome.code, outcome.message)
@@ -154,15 +162,15 @@ class TriggerRunner:
     async def _until_there_is_room(
         self, part: list[_Asked], group: GroupRecord | None, *, put_s: float
     ) -> list[w.WordOutcome]:
-        """What became of each, once nothing was refused for lack of room.
+        """Submit a batch, retrying rejections for lack of capacity, and return all outcomes.
 
-        What had no room waits here, not in the record of a group that says it was submitted. What
-        was accepted is not said again: it may have ended, and its key be forgotten, meanwhile.
+        A rejected submission waits here and is not recorded in the group as submitted. An accepted
+        one is not resent, because it may have finished and its idempotency key may have expired.
         """
         outcomes: list[w.WordOutcome] = []
         while True:
             if self._now_s() - put_s > self._limits.document_pin_ms / 2_000:
-                # Nothing refers to their documents yet, so those would be let go.
+                # Upload the documents again, because unreferenced documents would be deleted.
                 put_s = self._now_s()
                 part = [await self._said(one.one, one.said.group) for one in part]
             answer = await self._insist(await self._asked(part, group), passing=_NO_ROOM)
@@ -191,16 +199,16 @@ class TriggerRunner:
         return w.FromWorker(trigger_submit=asked)
 
     def _parts(self, submissions: Sequence[_Asked]) -> list[list[_Asked]]:
-        """Parts that fit into an entry of the log, whatever a record grows to when it is read."""
+        """Split submissions into batches that each fit in a log entry, by their encoded size."""
         limits = self._limits
-        # A part is an entry, and every voter applies an entry in one go.
+        # A batch becomes one log entry, which every voter applies without yielding.
         together_max = min(limits.submissions_per_batch_max, limits.entry_commands_gathered_max)
         parts: list[list[_Asked]] = [[]]
         size_bytes = 0
         for one in submissions:
             size_bytes += one.said.ByteSize()
             is_full = len(parts[-1]) >= together_max
-            # The other half is for the progress of the group, and for what the node stamps.
+            # The other half is reserved for the group's progress and the fields that the node adds.
             if parts[-1] and (is_full or size_bytes > limits.entry_bytes_max // 2):
                 parts.append([])
                 size_bytes = one.said.ByteSize()
@@ -208,7 +216,7 @@ class TriggerRunner:
         return parts
 
     async def group(self, group: str) -> GroupProgress:
-        """What is committed of this group."""
+        """Return the committed progress of a group."""
         answer = await self._insist(
             w.FromWorker(group_get=w.GroupGet(group=group, token=self.token))
         )
@@ -228,7 +236,7 @@ class TriggerRunner:
         )
 
     async def settle_group(self, group: str) -> None:
-        """The cluster may forget the group."""
+        """Allow the cluster to forget a group."""
         said = c.SettleGroup(group=group, trigger_token=self.token)
         await self._say(c.Command(version=1, settle_group=said))
 
@@ -239,7 +247,7 @@ class TriggerRunner:
                 raise Fenced
 
     async def waiting(self, queue: str) -> Sequence[Waiting]:
-        """The next items of a queue."""
+        """Return the next items of a queue."""
         asked = w.GroupGet(group=queues.asked_as(self.environment, queue), token=self.token)
         answer = await self._insist(w.FromWorker(group_get=asked))
         return [
@@ -248,7 +256,7 @@ class TriggerRunner:
         ]
 
     async def set_aside(self, queue: str, item: int) -> None:
-        """Put an item into the queue of what failed."""
+        """Move an item to the queue of failed items."""
         said = c.SetItemAside(
             environment=self.environment,
             process=self.process,
@@ -258,24 +266,24 @@ class TriggerRunner:
         await self._say(c.Command(version=1, set_item_aside=said))
 
     async def wait(self, seconds: float) -> None:
-        """Let time pass. Triggers do so between two rounds of their work."""
+        """Sleep between two polls, which also marks the current poll as finished."""
         self.faring.round_over(now_ms=self.now_ms())
         await asyncio.sleep(seconds)
 
     def tell_lag(self, messages: int) -> None:
-        """So many messages wait at the source."""
+        """Report the number of messages waiting at the source."""
         self.faring.lags(messages, now_ms=self.now_ms())
 
     def tell_fired(self, late_ms: int) -> None:
-        """A schedule had an execution accepted."""
+        """Report that a scheduled execution was accepted, and how late."""
         self._counting.fired(late_ms)
 
     def tell_missed(self, times: int) -> None:
-        """Times of a schedule are dropped."""
+        """Report schedule occurrences that were skipped."""
         self._counting.missed(self.process, times)
 
     def now_ms(self) -> int:
-        """Cluster time."""
+        """Return the cluster time."""
         return self._clock.now_ms()
 
     async def _said(self, one: TriggerSubmission, group: str) -> _Asked:
@@ -288,7 +296,8 @@ class TriggerRunner:
             body_digest=hashlib.sha256(body).hexdigest(),
             environment=self.environment,
             process=self.process,
-            # The one that took it: what its node knows of deployments may be behind.
+            # Pin the version that read the event, because the node's view of deployments may be
+            # stale.
             version=self._order.version,
             input=await self._payload(content),
             concurrency_key=one.stamp.concurrency_key,
@@ -296,7 +305,8 @@ class TriggerRunner:
             group=group,
             trigger_token=self.token,
             trace=came.packed if came is not None else b"",
-            # Senders may claim any number, as in the id of a Redis entry: none ends the trigger.
+            # Clamp the time: a sender may supply any number, as in a Redis entry id, and that must
+            # not stop the trigger.
             came_at_ms=min(max(one.came_at_ms, 0), instants.MS_MAX),
             names_event=one.names_event,
         )
@@ -347,9 +357,10 @@ class TriggerRunner:
     async def _insist(
         self, message: w.FromWorker, *, passing: Collection[str] = ()
     ) -> w.CallAnswer:
-        """Say it until there is a sure answer: keys and tokens make a repeat harmless.
+        """Resend a message until it gets a definite reply; keys and tokens make repeats harmless.
 
-        `passing`: refusals that the caller wants to know, although they may pass.
+        `passing` lists temporary rejections that are returned to the caller instead of being
+        retried.
         """
         while True:
             again = w.FromWorker()
@@ -368,7 +379,7 @@ _FINAL: Final = frozenset(
 
 
 def _as_of(group: GroupRecord | None, through: int) -> GroupRecord | None:
-    """The record of an event that is read only so far; None when nobody knows how far."""
+    """Return the group's record up to position `through`, or None if that is unknown."""
     if group is None or not through:
         return None
     bad = tuple(one for one in group.bad_records if one.number < through)
@@ -377,7 +388,7 @@ def _as_of(group: GroupRecord | None, through: int) -> GroupRecord | None:
 
 
 def _behind(group: GroupRecord | None, told: GroupRecord | None) -> GroupRecord | None:
-    """What is left to be told of an event: bad records are written once."""
+    """Return the group's record without the bad records that were already reported."""
     if group is None or told is None:
         return group
     left = tuple(one for one in group.bad_records if one not in told.bad_records)
@@ -385,7 +396,7 @@ def _behind(group: GroupRecord | None, told: GroupRecord | None) -> GroupRecord 
 
 
 class TriggerRefused(SubmissionRefused):
-    """The cluster refused what a trigger asked for; the message says why."""
+    """The cluster rejected a trigger's request; the message gives the reason."""
 
     code = "trigger_refused"
 

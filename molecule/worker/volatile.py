@@ -1,7 +1,9 @@
-"""Volatile executions: run by the same runner, with a node process that is played here.
+"""Run volatile executions with the normal runner, against a node that is emulated in memory.
 
-Words and documents of the runner are answered at once and kept in memory until its end. What must
-stay true: nothing of them leaves this worker but what is said to who waits.
+The runner's commands and documents are acknowledged immediately and held in memory until it
+finishes.
+
+Invariant: nothing leaves this worker except the replies to the waiting caller.
 """
 
 import asyncio
@@ -25,14 +27,14 @@ _log = structlog.get_logger()
 
 _TOKEN: Final = 1
 _PARKED: Final = (ExecutionState.IN_DOUBT, ExecutionState.COMPENSATION_FAILED)
-"""Nobody could help it there."""
+"""States that need an operator, who cannot act on a volatile execution."""
 
 Say = Callable[[w.WorkerReply], None]
-"""Tells the node process; the last reply is the one that does not go on."""
+"""Sends a reply to the node process; the last reply is the one without `goes_on`."""
 
 
 class _Played:
-    """Answers one runner as its node process would, as long as nothing has to be kept."""
+    """Replies to one runner like a node process, for commands that need no durable state."""
 
     def __init__(
         self,
@@ -52,7 +54,7 @@ class _Played:
         self.end: c.EndAttempt | None = None
 
     async def call(self, message: w.FromWorker) -> w.CallAnswer:
-        """The answer to what the runner says."""
+        """Return the reply to a message from the runner."""
         match message.WhichOneof("kind"):
             case "word":
                 outcomes = [self._word(command) for command in message.word.commands]
@@ -63,12 +65,13 @@ class _Played:
                 content = self._blobs.get(message.document_get.reference.digest, b"")
                 return w.CallAnswer(done=True, content=content)
             case "gate_ask":
-                # Nothing of it is counted, but a person who pauses a connection means all calls.
+                # Volatile calls are not counted by gates, but an operator's pause applies to all
+                # calls.
                 asked = f"{message.gate_ask.environment}/{message.gate_ask.connection}"
                 held = WaitReason.CONNECTION_PAUSED.value if self._steered.get(asked) else ""
                 return w.CallAnswer(done=True, gate=w.GateAnswer(held=held))
             case kind:
-                told = f"a volatile execution cannot ask for {kind}"
+                told = f"a volatile execution cannot use {kind}"
                 return w.CallAnswer(code="forbidden", message=told, definite=True)
 
     def _word(self, command: c.Command) -> w.WordOutcome:
@@ -78,7 +81,9 @@ class _Played:
             case "end_attempt" if command.end_attempt.state not in _PARKED:
                 said = self.end = command.end_attempt
             case kind:
-                return w.WordOutcome(code="refused", message=f"a volatile execution says no {kind}")
+                return w.WordOutcome(
+                    code="refused", message=f"a volatile execution cannot send the command {kind}"
+                )
         self._steps.extend(said.steps)
         if said.HasField("answer") and not self._has_answered:
             self._has_answered = True
@@ -89,7 +94,7 @@ class _Played:
         self._size_bytes += len(content)
         limit = self._limits.volatile_bytes_max
         if self._size_bytes > limit:
-            told = f"a volatile execution may hold volatile_bytes_max, {limit} bytes"
+            told = f"a volatile execution may hold at most {limit} bytes (volatile_bytes_max)"
             return w.CallAnswer(code=LimitExceeded.code, message=told, definite=True)
         digest = hashlib.sha256(content).hexdigest()
         self._blobs[digest] = content
@@ -97,10 +102,12 @@ class _Played:
         return w.CallAnswer(done=True, reference=reference)
 
     def said(self) -> w.VolatileSaid:
-        """What it came to, for who waits."""
+        """Return the execution's result for the waiting caller."""
         end = self.end
         if end is None:
-            return w.VolatileSaid(lost="it was stopped: the worker has no lease any more")
+            return w.VolatileSaid(
+                lost="the execution was stopped because the worker lost its lease"
+            )
         state = end.state
         said = w.VolatileSaid(
             state=state,
@@ -116,12 +123,15 @@ class _Played:
         elif state != ExecutionState.FAILED:
             said.state = ExecutionState.FAILED.value
             said.error_code = "durability"
-            said.error = f"it would have become {state}; volatile executions only run and end"
+            said.error = (
+                f"the execution would have become {state}, but a volatile execution can only "
+                "complete or fail"
+            )
         return said
 
 
 async def run(order: w.RunVolatile, services: Services, say: Say) -> None:
-    """Run it to its end and say what it came to; cancelled when nobody waits any more."""
+    """Run the execution and reply with its result; it is cancelled if the caller stops waiting."""
 
     def answered(answer: c.HttpAnswer) -> None:
         if order.listens:
@@ -136,7 +146,7 @@ async def run(order: w.RunVolatile, services: Services, say: Say) -> None:
     except MoleculeError as error:
         say(w.WorkerReply(code=error.code, message=error.message))
         return
-    except Exception as error:  # noqa: BLE001  # a named boundary: who waits gets the error
+    except Exception as error:  # noqa: BLE001  # error boundary: the caller gets the error
         _log.exception("volatile_broken", execution=order.execution)
         say(w.WorkerReply(code="internal", message=f"{type(error).__name__}: {error}"))
         return
@@ -144,7 +154,7 @@ async def run(order: w.RunVolatile, services: Services, say: Say) -> None:
 
 
 def _refusal(order: w.RunVolatile, services: Services) -> str:
-    """Why the listener's rules let this request not in; empty: they do."""
+    """Return why the listener's rules reject this request, or an empty string."""
     if not order.checked:
         return ""
     door = services.packages.open(order.version, order.environment).process.door
@@ -158,7 +168,7 @@ def _refusal(order: w.RunVolatile, services: Services) -> str:
 async def _ended(
     order: w.RunVolatile, services: Services, answered: Callable[[c.HttpAnswer], None]
 ) -> w.VolatileSaid:
-    # What would leave a worker for a longer wait stays in it: nobody would go on with it.
+    # Long waits stay in this worker, because no other worker could resume the execution.
     limits = services.limits.model_copy(
         update={"wait_in_worker_ms_max": services.limits.wait_ms_max}
     )
@@ -176,7 +186,7 @@ async def _ended(
         origin=order.origin,
         cluster_time_ms=order.cluster_time_ms,
         trace=order.trace,
-        may_repeat=order.attempt > 1,  # the worker of the one before died
+        may_repeat=order.attempt > 1,  # the previous attempt's worker died
     )
     runner = ExecutionRunner(run_order, replace(services, calls=played, limits=limits))
     try:
