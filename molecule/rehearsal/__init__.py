@@ -1,4 +1,4 @@
-"""Rehearsals: the cases of a user's repository, run by the real engine without a cluster.
+"""Offline test runs: run a repository's test cases in the real engine, without a cluster.
 
-An entry point of its own: the command line starts it as a process and talks to it by JSON.
+This package is a separate entry point. The CLI starts it as a process and exchanges JSON with it.
 """

@@ -1,4 +1,4 @@
-"""Reads what to try as JSON on standard input, writes the report as JSON on standard output."""
+"""Read a test request as JSON from standard input, and write the report to standard output."""
 
 import asyncio
 import base64
@@ -13,7 +13,7 @@ from molecule.rehearsal import suite
 
 
 def main() -> int:
-    """`{files: {path: base64}, only, crash_everywhere}` becomes a `suite.Report`."""
+    """Run the request `{files: {path: base64}, only, crash_everywhere}` and print its report."""
     asked = orjson.loads(sys.stdin.buffer.read())
     files = {path: base64.b64decode(content) for path, content in asked["files"].items()}
     report = asyncio.run(

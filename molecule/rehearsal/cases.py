@@ -1,7 +1,7 @@
-"""The files below `tests/` of a user's repository, as cases, with every fault of them at once.
+"""Parse the test cases under `tests/` in a repository, reporting all validation errors at once.
 
-What must stay true: whatever a case names (a process, a step, an error class) is there, so that a
-slip of the pen never makes a case that checks nothing.
+Invariant: every process, step and error class that a test case names exists, so that a typo never
+produces a test that checks nothing.
 """
 
 from collections.abc import Collection, Mapping, Sequence
@@ -27,7 +27,7 @@ from molecule.rehearsal import people
 
 FOLDER: Final = "tests/"
 NOW_MS: Final = 1_767_225_600_000
-"""When a case takes place unless it says `at`: 2026-01-01T00:00:00Z."""
+"""The simulated time of a test case without `at`: 2026-01-01T00:00:00Z."""
 ENDS: Final = (
     ExecutionState.COMPLETED.value,
     ExecutionState.FAILED.value,
@@ -40,23 +40,23 @@ CASE_FIELDS: Final = (
     *("signals", "answers", "crash", "expect"),
 )
 RUN_FIELDS: Final = ("trigger", "at", "tables", "signals", "answers")
-"""What a dry run may be given beside its documents."""
+"""The fields that a dry run accepts in addition to its documents."""
 EXPECT_FIELDS: Final = ("state", "error", "documents", "effects", "dead_letters", "answer")
 _ERROR: Final = frozenset({"error", "code", "message"})
 
 
 @dataclass(frozen=True, slots=True)
 class Crash:
-    """Where the worker dies: `before`, `during` or `after` a step, the first time it gets there."""
+    """A simulated worker crash `before`, `during` or `after` the first run of a step."""
 
     point: str
     step: str
-    """Its path."""
+    """The path of the step."""
 
 
 @dataclass(frozen=True, slots=True)
 class Signal:
-    """Something that was told to the execution before it asked."""
+    """A signal that is delivered before the execution waits for it."""
 
     name: str
     value: Any
@@ -65,7 +65,7 @@ class Signal:
 
 @dataclass(frozen=True, slots=True)
 class Case:
-    """One execution to try. `expect` holds the fields that were written, and `state` always."""
+    """One test case. `expect` holds the fields that the user wrote, and always `state`."""
 
     process: ProcessName
     name: str
@@ -76,23 +76,23 @@ class Case:
     at_ms: int
     expect: Mapping[str, Any]
     values: Mapping[str, Any] = field(default_factory=dict)
-    """Of the environment."""
+    """The environment's values."""
     tables: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
-    """Rows of key tables that are there before: table -> key -> value."""
+    """The initial rows of key tables, as table -> key -> value."""
     queues: Mapping[str, Sequence[Any]] = field(default_factory=dict)
-    """What waits in queues before: queue -> values."""
+    """The initial items of queues, as queue -> values."""
     last: Mapping[str, Sequence[Any]] = field(default_factory=dict)
-    """What steps that compare were given the last time, by their paths."""
+    """The previous input of each `diff` step, by step path."""
     signals: tuple[Signal, ...] = ()
     answers: Mapping[str, Any] = field(default_factory=dict)
-    """Of the outside world, by path of the step: a list has one for each call."""
+    """The mocked responses by step path; a list holds one response per call."""
     crash: Crash | None = None
 
 
 def read_cases(
     files: Mapping[str, bytes], repository: ReadRepository, registry: Registry, limits: Limits
 ) -> tuple[tuple[Case, ...], tuple[Finding, ...]]:
-    """The cases of all files in order, and what is wrong with them."""
+    """Return the test cases of all files in order, and their validation errors."""
     cases: list[Case] = []
     faults: list[Finding] = []
     for file in sorted(files):
@@ -110,9 +110,10 @@ def read_cases(
 def read_run(
     content: bytes, definition: ProcessDefinition, registry: Registry, limits: Limits
 ) -> tuple[Case, tuple[Finding, ...]]:
-    """A case without a name and expectations, from JSON, and what is wrong with it."""
+    """Parse a dry run's JSON options as an unnamed test case; also return validation errors."""
     findings = Findings("", bound=limits.findings_max)
-    # Not read as YAML, which has other numbers, other ends of lines and letters that it refuses.
+    # Do not parse it as YAML, which treats numbers and line endings differently and rejects some
+    # characters.
     root = as_node(orjson.loads(content))
     where = "dry_run"
     reading = _Reading("", Reader(findings, registry.expressions, limits), definition, where)
@@ -123,7 +124,7 @@ def read_run(
 
 
 def steps_of(definition: ProcessDefinition) -> dict[str, StepNode]:
-    """Steps by path, and by id where an id stands once with what the process calls."""
+    """Return the steps by path, and by id where that is unique, including called processes."""
     found: dict[str, StepNode] = {}
     twice: set[str] = set()
     for step in definition.all_steps():
@@ -136,7 +137,7 @@ def steps_of(definition: ProcessDefinition) -> dict[str, StepNode]:
 
 
 def name_of(path: str, steps: Mapping[str, StepNode]) -> str:
-    """What a designer calls the step at this path: its id, where that stands once."""
+    """Return the display name of a step: its id if that is unique, otherwise its path."""
     name = path.rpartition("/")[2]
     return name if name in steps and steps[name].path == path else path
 
@@ -155,7 +156,12 @@ class _File:
         definition = self._definition(root)
         listed = root.items.get("cases")
         if listed is None or listed.kind != "list" or not listed.elements:
-            reader.fault(listed or root, "cases", "must be a list of cases", "begin with - name:")
+            reader.fault(
+                listed or root,
+                "cases",
+                "must be a list of test cases",
+                "start each test case with `- name:`",
+            )
             return []
         if definition is None:
             return []
@@ -167,7 +173,9 @@ class _File:
                 continue
             if case.name in names:
                 first = names[case.name]
-                reader.fault(node, f"cases[{at}]", f"{case.name!r} stands in line {first}, too")
+                reader.fault(
+                    node, f"cases[{at}]", f"the name {case.name!r} is already used in line {first}"
+                )
             names.setdefault(case.name, case.line)
             found.append(case)
         return found
@@ -175,19 +183,19 @@ class _File:
     def _definition(self, root: Node) -> ProcessDefinition | None:
         node = root.items.get("process")
         if node is None:
-            self.reader.fault(root, "process", "process is missing", "say which one is tried")
+            self.reader.fault(root, "process", "process is missing", "name the process to test")
             return None
         known = self.repository.definitions
         definition = known.get(ProcessName(node.text))
         if definition is None:
             hint = did_you_mean(node.text, known)
-            self.reader.fault(node, "process", f"there is no process {node.text}", hint)
+            self.reader.fault(node, "process", f"the process {node.text} does not exist", hint)
         return definition
 
 
 @dataclass(frozen=True, slots=True)
 class _Reading:
-    """Reads one case."""
+    """Parses one test case."""
 
     file: str
     reader: Reader
@@ -201,14 +209,19 @@ class _Reading:
         reader.unknown_fields(node, CASE_FIELDS, where)
         named = node.items.get("name")
         if named is None:
-            reader.fault(node, where, "name is missing", "a sentence that says what must hold")
+            reader.fault(
+                node,
+                where,
+                "name is missing",
+                "write a sentence that describes the expected behaviour",
+            )
         steps = steps_of(self.definition)
         return self.built(node, steps, named.text if named else "", self._expect(node, steps))
 
     def built(
         self, node: Node, steps: Mapping[str, StepNode], name: str, expect: Mapping[str, Any]
     ) -> Case:
-        """The case of a map."""
+        """Build a test case from a mapping node."""
         return Case(
             self.definition.name,
             name,
@@ -228,7 +241,10 @@ class _Reading:
         )
 
     def _documents(self, node: Node) -> tuple[Any, ...]:
-        """A list has a document for each item; a schedule brings its own, a request has one."""
+        """Return the input documents, one per item if the input is a list.
+
+        Without `input`, a schedule supplies its own document and an HTTP listener a null one.
+        """
         found, trigger = node.items.get("input"), self.definition.trigger
         if found is None and trigger.type == "http.listen":
             return (None,)
@@ -261,7 +277,7 @@ class _Reading:
         for name, values in found.items():
             place, where = node.items["queues"].items[name], f"{self.where}.queues.{name}"
             if not queues.NAME.match(name):
-                self.reader.fault(place, where, f"{name!r} is no name of a queue")
+                self.reader.fault(place, where, f"{name!r} is not a valid queue name")
                 return {}
             if not isinstance(values, list):
                 self.reader.fault(place, where, "must be a list of values")
@@ -275,7 +291,9 @@ class _Reading:
             path = self._step(place, name, where, steps)
             if name in steps and steps[name].type != "diff":
                 self.reader.fault(
-                    place, where, f"{name} is a {steps[name].type}: only diff compares"
+                    place,
+                    where,
+                    f"{name} is a {steps[name].type} step, but `last` applies only to diff steps",
                 )
             elif not isinstance(values, list):
                 self.reader.fault(place, where, "must be a list of documents")
@@ -290,7 +308,9 @@ class _Reading:
         at_ms = instants.milliseconds(found.value)
         if at_ms is None:
             hint = 'such as "2026-03-01T08:00:00Z"'
-            self.reader.fault(found, f"{self.where}.at", "must be an instant with its zone", hint)
+            self.reader.fault(
+                found, f"{self.where}.at", "must be a timestamp with a time zone", hint
+            )
         return at_ms or NOW_MS
 
     def _signals(self, node: Node) -> tuple[Signal, ...]:
@@ -305,7 +325,12 @@ class _Reading:
             self.reader.unknown_fields(item, ("name", "value", "correlation"), where)
             told = {name: part.plain() for name, part in item.items.items()}
             if "name" not in told:
-                self.reader.fault(item, where, "name is missing", "the signal that await waits for")
+                self.reader.fault(
+                    item,
+                    where,
+                    "name is missing",
+                    "name the signal that the `await` step waits for",
+                )
             correlation = str(told.get("correlation", ""))
             found.append(Signal(str(told.get("name", "")), told.get("value"), correlation))
         return tuple(found)
@@ -328,7 +353,10 @@ class _Reading:
             path = self._step(item, name, where, steps)
             step = steps.get(path)
             if step is not None and step.kind != "operation" and step.type != people.ASKS:
-                what = f"{name} is a {step.type}, which asks nobody and runs as it is"
+                what = (
+                    f"{name} is a {step.type} step, which makes no external call and cannot "
+                    "be mocked"
+                )
                 self.reader.fault(item, where, what, "remove its answers")
             for one in item.elements or (item,):
                 self._check_error(one, where)
@@ -346,7 +374,11 @@ class _Reading:
             return None
         self.reader.unknown_fields(found, POINTS, where)
         if len(found.items) != 1:
-            self.reader.fault(found, where, "needs one of before, during and after a step")
+            self.reader.fault(
+                found,
+                where,
+                "must have exactly one of `before`, `during` and `after`, naming a step",
+            )
             return None
         ((point, item),) = found.items.items()
         return Crash(point, self._step(item, item.text, f"{where}.{point}", steps))
@@ -388,13 +420,13 @@ class _Reading:
                 self.reader.unknown_fields(item, fields, where)
             step = item.items.get("step") if item.kind == "map" else item
             if step is None:
-                self.reader.fault(item, where, "step is missing", "the id of the step")
+                self.reader.fault(item, where, "step is missing", "give the id of the step")
             else:
                 self._step(step, step.text, where, steps)
 
 
 def _by_step(item: Node) -> Any:
-    """A step as it is written: the id 01 is no number."""
+    """Return the item with its step name as written, so that the id 01 is not read as a number."""
     if item.kind != "map" or "step" not in item.items:
         return item.text
     return {**item.plain(), "step": item.items["step"].text}

@@ -1,8 +1,10 @@
-"""A dry run: a deployed version on real systems, with everything listed that it would leave there.
+"""Dry-run a deployed version against real systems, listing the effects that it would have.
 
-It is a rehearsal whose reads are real. What must stay true: only a request whose effect is `pure`
-is ever given a client, whatever fails, is tried again or is written in the answers; and nothing of
-it is said to the cluster, so no key, claim, approval or other execution knows of it.
+A dry run is an offline test run whose reads are real.
+
+Invariant: only a request with a `pure` effect ever gets a real client, regardless of failures,
+retries or mocked responses. No command is sent to the cluster, so no key, claim, approval or other
+execution is affected.
 """
 
 import asyncio
@@ -43,11 +45,11 @@ from molecule.worker.packages import Opened
 from molecule.worker.runner import Services
 
 _PAUSE_MS_MAX: Final = 1_000
-"""Between two tries of a request that failed; no other time passes for real."""
+"""The longest real delay between two tries of a failed request; all other time is simulated."""
 
 
 class Captured(Outside):
-    """The world outside: asked when that leaves no trace, else answered here."""
+    """The target systems of a dry run, which performs reads for real and mocks everything else."""
 
     def __init__(self, answers: Mapping[str, Any], opened: Opened, services: Services) -> None:
         super().__init__(answers)
@@ -55,36 +57,39 @@ class Captured(Outside):
         self._services = services
         self._has_failed = False
         self.assumed: dict[str, None] = {}
-        """Steps that went on with an answer that nobody gave."""
+        """The steps that continued with a default response because none was provided."""
 
     def has_answers(self, step: StepNode) -> bool:
-        """True, too, for steps that would start other executions: none is started."""
+        """Return True if the step is mocked, which `dispatch` always is so that nothing starts."""
         return step.type == "dispatch" or super().has_answers(step)
 
     async def wait_for(self, ms: int) -> None:
-        """A target that did not answer is not asked again at once."""
+        """Sleep briefly after a failed request, so that the target is not retried immediately."""
         if self._has_failed:
             self._has_failed = False
             await asyncio.sleep(min(ms, _PAUSE_MS_MAX) / 1_000)
 
     async def perform(self, item: PerformRequest, call: CallContext) -> Reply | Failure:
-        """The answer of the target to what only reads; of everything else one that is made here."""
+        """Return the real reply for an unmocked read, and a mocked reply for anything else."""
         step = item.step
         if step.effect is not Effect.PURE or self.has_answers(step):
             return await super().perform(item, call)
         if self._opened.gate(step.connection).is_gated or step.guard.is_gated:
             whose = "its guard" if step.guard.is_gated else step.connection
-            what = f"{whose} has a breaker, a rate or at_once, which a dry run has no part in"
+            what = (
+                f"{whose} has a circuit breaker, rate limit or `at_once`, which a dry run "
+                "cannot use"
+            )
             raise Unanswered(advice(item, what))
         if self._services.steered.get(f"{self._opened.process.environment.name}/{step.connection}"):
-            raise Unanswered(advice(item, f"a person holds back all calls of {step.connection}"))
+            raise Unanswered(advice(item, f"an operator has paused all calls to {step.connection}"))
         found = await self._ask(item)
         self._has_failed = isinstance(found, Failure)
         redactor = self._opened.credentials.redactor
         return redactor.failure(found) if isinstance(found, Failure) else found
 
     async def _ask(self, item: PerformRequest) -> Reply | Failure:
-        """As a worker asks for an execution (`worker/sending.py`), so that errors are the same."""
+        """Send the request the way a worker does for an execution, so that errors are the same."""
         try:
             client = await self._opened.client_of(item.step)
         except StepError as error:
@@ -94,7 +99,7 @@ class Captured(Outside):
         except MoleculeError as error:
             return Failure(ErrorClass.PERMANENT, error.code, error.message, item.step.path)
         except Exception as error:  # noqa: BLE001 - the boundary to foreign code
-            message = f"{item.step.connection} cannot be opened: {error}"
+            message = f"cannot open the connection {item.step.connection}: {error}"
             return Failure(ErrorClass.TRANSIENT_DEFINITE, "open", message, item.step.path)
         timeout_s = item.timeout_ms / 1_000
         deadline = asyncio.get_running_loop().time() + timeout_s
@@ -110,9 +115,9 @@ class Captured(Outside):
 
 
 async def run(order: w.DryRun, services: Services, registry: Registry) -> w.WorkerReply:
-    """Run it to its end; `dry_run` of the reply is the list that people read and compare.
+    """Perform a dry run; the reply's `dry_run` field holds the JSON report.
 
-    Raises `InvalidInput` when it was not given what it needs, `Unavailable` without a lease.
+    Raises `InvalidInput` if required input is missing, and `Unavailable` if the lease is lost.
     """
     with services.packages.using(order.version, order.environment) as opened:
         process, limits = opened.process, services.limits
@@ -130,9 +135,9 @@ async def run(order: w.DryRun, services: Services, registry: Registry) -> w.Work
         try:
             seen = await Rehearsal(process, case, limits, world=world).run()
         except (Unanswered, Endless, StepError) as error:
-            raise InvalidInput(f"the dry run cannot go on: {error}") from None
+            raise InvalidInput(f"the dry run cannot continue: {error}") from None
         except Fenced:
-            raise Unavailable("the worker has no lease any more") from None
+            raise Unavailable("the worker has lost its lease") from None
         redactor = opened.credentials.redactor
         letters = tuple(redactor.failed(seen.dead_letters))
         seen = replace(seen, dead_letters=letters, steps=tuple(redactor.notes(seen.steps)))
@@ -147,18 +152,18 @@ async def run(order: w.DryRun, services: Services, registry: Registry) -> w.Work
 
 
 class _Rows:
-    """Rows of key tables as the cluster has them."""
+    """Reads rows from the cluster's real key tables."""
 
     def __init__(self, environment: str, services: Services) -> None:
         self._environment = environment
         self._calls = services.calls
 
     async def read(self, table: str, by: str, key: str) -> Mapping[str, Any] | None:
-        """The row with this key; None when there is none."""
+        """Return the row with this key, or None."""
         asked = w.RowGet(environment=self._environment, table=table, by=by, key=key)
         answer = await self._calls.call(w.FromWorker(row_get=asked))
         if not answer.done:
-            raise MoleculeError(f"table {table} cannot be read now: {answer.message}")
+            raise MoleculeError(f"table {table} cannot be read at the moment: {answer.message}")
         row: Mapping[str, Any] | None = orjson.loads(answer.content) if answer.content else None
         return row
 
@@ -186,7 +191,7 @@ def _told(seen: Seen, steps: Mapping[str, StepNode]) -> dict[str, Any]:
 
 
 def _ended(seen: Seen, limits: Limits) -> w.VolatileSaid:
-    """For the history: one that waits for a signal has ended, too, since nobody goes on with it."""
+    """Return the history record; a waiting run counts as completed, since it never resumes."""
     failure = seen.failure
     has_failed = seen.state not in (ExecutionState.COMPLETED, ExecutionState.WAITING)
     return w.VolatileSaid(

@@ -1,8 +1,9 @@
-"""One execution in memory: owners one after the other, each with the interpreter that workers run.
+"""Run one execution in memory, attempt by attempt, with the same interpreter that workers use.
 
-It obeys instructions as a worker does and keeps what a cluster keeps. Time is a number: it passes
-when nothing else is left to do. What must stay true: a new owner knows nothing but what was
-committed.
+The simulation carries out instructions like a worker and stores state like a cluster. Time is
+simulated, and advances when there is nothing else to do.
+
+Invariant: a new attempt knows only what was committed.
 """
 
 import asyncio
@@ -61,22 +62,22 @@ _Work = RunStep | PrepareRequests | PerformRequest | Commit
 _SEED: Final = 7
 _ATTEMPTS_MAX: Final = 10_000
 _STEPS_MAX: Final = 1_000_000
-"""Instructions of one attempt: more is a loop that nothing ends."""
+"""The maximum number of instructions per attempt; more indicates an infinite loop."""
 _TIMING: Final = Timing()
 _SETTLE_MS: Final = _TIMING.lease_ms + _TIMING.lease_margin_ms
 
 
 class Crashed(Exception):
-    """The worker died, as the case asked."""
+    """The simulated worker crashed, as the test case requested."""
 
 
 class Endless(Exception):
-    """The execution does not come to an end."""
+    """The execution does not terminate."""
 
 
 @dataclass(frozen=True, slots=True)
 class Seen:
-    """How an execution ended and what it left."""
+    """The final state of a simulated execution and everything that it produced."""
 
     state: str
     failure: Failure | None
@@ -86,7 +87,7 @@ class Seen:
     dead_letters: tuple[FailedDocument, ...]
     answer: Answer | None
     points: tuple[Crash, ...]
-    """Everywhere a worker could have died before and after a step, in order."""
+    """All points before and after a step at which a worker could have crashed, in order."""
     has_crashed: bool
     heard: Heard
     steps: tuple[StepNote, ...] = ()
@@ -94,13 +95,13 @@ class Seen:
 
 @dataclass(slots=True)
 class _Kept:
-    """What the cluster holds."""
+    """The committed state, which survives a simulated crash."""
 
     position: bytes = b""
     blobs: dict[Digest, bytes] = field(default_factory=dict)
     sequence: int = 0
     intents: dict[EffectKey, str] = field(default_factory=dict)
-    """Of effects that are not behind a word: effect key -> step."""
+    """The intents that are not yet confirmed, as effect key -> step."""
     under_way_ms: int = 0
     once_begun: bool = False
     dead_letters: list[FailedDocument] = field(default_factory=list)
@@ -109,7 +110,7 @@ class _Kept:
 
 
 class Rehearsal:
-    """Runs one case once in its world, with this crash instead of its own."""
+    """Runs one test case once; `crash` replaces the crash that the test case defines."""
 
     def __init__(
         self,
@@ -127,7 +128,8 @@ class Rehearsal:
             Document(DocumentId(str(at)), value, properties=dict(properties))
             for at, value in enumerate(case.documents)
         ]
-        # As a cluster gives them to a worker: fields by name, which columns of a file may show.
+        # Encode and decode as a cluster does, which sorts fields by name and can affect a file's
+        # column order.
         self._given = payload.decode_documents(payload.encode_documents(given))
         self._told = tuple(
             SignalKept(SignalId(f"s{at}"), Awaited(told.name, told.correlation), told.value)
@@ -146,9 +148,10 @@ class Rehearsal:
         self._timers: list[tuple[int, int]] = []
 
     async def run(self) -> Seen:
-        """Owner after owner until nothing but a person could go on.
+        """Run attempts until the execution finishes or needs outside intervention.
 
-        Raises `Unanswered`, `Endless`, or `StepError` for documents that no door lets in.
+        Raises `MissingAnswer`, `EndlessExecution`, or `StepError` if the input is rejected on
+        submission.
         """
         self._process.door.stamp(self._given, now_ms=self._now_ms)
         await self._keys.fill(self._case.tables, self._case.queues)
@@ -163,7 +166,7 @@ class Rehearsal:
                 return self._seen(ended)
             if finish.state is not ExecutionState.WAITING or not self._wait(finish):
                 return self._seen(finish)
-        raise Endless(f"it has not ended after {_ATTEMPTS_MAX} attempts")
+        raise Endless(f"the execution has not finished after {_ATTEMPTS_MAX} attempts")
 
     def _now_s(self) -> float:
         return self._now_ms / 1_000
@@ -184,12 +187,12 @@ class Rehearsal:
         )
 
     def _lose_worker(self) -> Finish | None:
-        """Throw away what it knew; its end when the failover lets no other owner begin."""
+        """Discard the worker's state; return the final result if `failover` forbids resuming."""
         kept = self._kept
         self._outside.worker_died()
         self._caches = Caches(self._limits, self._now_s)
         self._keys.next_owner()
-        # As the cluster does: nobody asks about an effect while it may still be under way.
+        # Like the cluster, wait until no request of the crashed worker can still be in flight.
         self._now_ms += _SETTLE_MS + kept.under_way_ms
         failover = self._process.definition.options.failover
         if failover == "restart" and not kept.once_begun:
@@ -197,11 +200,13 @@ class Rehearsal:
         if failover != "fail":
             return None
         state = ExecutionState.IN_DOUBT if kept.intents else ExecutionState.FAILED
-        failure = Failure(ErrorClass.CRASH, "failover", "its worker died, and failover is fail")
+        failure = Failure(
+            ErrorClass.CRASH, "failover", "the worker crashed and the process has `failover: fail`"
+        )
         return Finish(state, (), None, (), (), (), failure=failure, reason="failover")
 
     def _wait(self, finish: Finish) -> bool:
-        """Let a person decide, or time pass; False when only a signal or a person would do."""
+        """Apply approvals or advance time; return False if only outside input can end the wait."""
         decided = self._people.decide(finish, at_ms=self._now_ms)
         if decided:
             self._signals += decided
@@ -234,17 +239,17 @@ class Rehearsal:
                         due_ms = self._now_ms + instruction.delay_ms
                         heapq.heappush(self._timers, (due_ms, instruction.timer))
                     case ReadParts():
-                        # What cases answer is in memory, so nothing of it is ever stored.
-                        invariant(False, "a case has no stored documents")
+                        # Mocked responses are held in memory, so no document is ever stored.
+                        invariant(False, "a test case cannot have stored documents")
                     case Commit():
                         self._covered[instruction.number] = self._outside.unsaid()
                         self._waiting.append(instruction)
                     case _:
                         self._waiting.append(instruction)
-            # It may have the loop of a worker, where others wait for their turn.
+            # Yield, because a dry run shares a worker's event loop with other executions.
             await asyncio.sleep(0)
             event = await self._next()
-        raise Endless(f"it has not ended after {_STEPS_MAX} instructions")
+        raise Endless(f"the execution has not finished after {_STEPS_MAX} instructions")
 
     def _started(self) -> Started:
         kept, ends_ms = self._kept, self._deadline_ms()
@@ -262,7 +267,7 @@ class Rehearsal:
 
     async def _next(self) -> Event:
         if not self._waiting:
-            invariant(self._timers, "the interpreter waits for nothing")
+            invariant(self._timers, "the interpreter is blocked with no pending work or timer")
             due_ms, timer = heapq.heappop(self._timers)
             await self._outside.wait_for(due_ms - self._now_ms)
             self._now_ms = due_ms
@@ -290,7 +295,7 @@ class Rehearsal:
                 assert_never(instruction)
 
     def _pass(self, point: str, item: RunStep | PerformRequest) -> None:
-        """A place where the worker may die: it does the first time it gets where it shall."""
+        """Record a possible crash point, and crash the first time the requested one is reached."""
         here = Crash(point, item.step.path)
         if point != "during" and not item.step.config.in_verify:
             self._points.setdefault(here)
@@ -328,7 +333,7 @@ class Rehearsal:
         return self._caches.of(self._process.environment.name)
 
     def _keep(self, item: Commit | Finish) -> None:
-        """What a majority would have of this word."""
+        """Apply a `Commit` or `Finish` to the committed state."""
         kept = self._kept
         for confirmed in item.confirmations:
             kept.intents.pop(confirmed.effect_key, None)
@@ -354,4 +359,4 @@ class Rehearsal:
 
 
 def _leave() -> None:
-    """Nothing fences a rehearsal."""
+    """Do nothing, because an offline test run is never fenced."""

@@ -1,4 +1,4 @@
-"""What a case expects beside what was seen, as lines that a designer can act upon."""
+"""Compare a test case's expectations with its result, and describe the differences."""
 
 import difflib
 from collections.abc import Iterable, Mapping, Sequence
@@ -18,20 +18,20 @@ from molecule.rehearsal.outside import Left, readable
 _LINES_MAX: Final = 60
 _CHANGED_LINES_MAX: Final = 12
 _SHORT: Final = 88
-"""A value that fits into a line of a terminal is compared as one line."""
+"""A value that fits on one terminal line is compared as a single line."""
 
 
 def problems(expect: Mapping[str, Any], seen: Seen, steps: Mapping[str, StepNode]) -> list[str]:
-    """Each difference; empty when all that was expected is there."""
+    """Return one message per unmet expectation."""
     found = []
     if seen.state != expect["state"]:
-        found.append(f"state: expected {expect['state']}, is {ending(seen)}")
+        found.append(f"state: expected {expect['state']}, got {ending(seen)}")
     failure = seen.failure
     if "error" in expect and failure is None:
-        found.append(f"error: expected {expect['error']}, there is none")
+        found.append(f"error: expected {expect['error']}, got no error")
     elif failure is not None and "error" in expect and not failure.matches((expect["error"],)):
         told = f"{failure.code} ({failure.error_class.value}): {failure.message}"
-        found.append(f"error: expected {expect['error']}, is {told}")
+        found.append(f"error: expected {expect['error']}, got {told}")
     if "documents" in expect:
         found += _differ(
             "documents", expect["documents"], [readable(each) for each in seen.documents]
@@ -52,12 +52,12 @@ def problems(expect: Mapping[str, Any], seen: Seen, steps: Mapping[str, StepNode
 
 
 def changed(plain: Seen, seen: Seen, steps: Mapping[str, StepNode]) -> str:
-    """The first thing that came out otherwise than in the plain run; empty when all is the same.
+    """Describe the first difference from the run without a crash; empty if there is none.
 
-    What happened outside may come in another order: a crash moves what was done side by side.
+    Effects may occur in a different order, because a crash reorders concurrent work.
     """
     if seen.state != plain.state:
-        return f"it ends as {ending(seen)}"
+        return f"the execution ends as {ending(seen)}"
     before, after = _outcome(plain, steps), _outcome(seen, steps)
     for what, told in before.items():
         if told != after[what]:
@@ -76,7 +76,7 @@ def _outcome(seen: Seen, steps: Mapping[str, StepNode]) -> dict[str, list[str]]:
 
 
 def ending(seen: Seen) -> str:
-    """The state, and what led to it."""
+    """Describe the final state and its cause."""
     if seen.failure is not None:
         failure = seen.failure
         return f"{seen.state} at {failure.step or 'the end'}: {failure.code}: {failure.message}"
@@ -84,7 +84,7 @@ def ending(seen: Seen) -> str:
 
 
 def effects(left: Iterable[Left], steps: Mapping[str, StepNode]) -> list[dict[str, Any]]:
-    """What happened outside, as a case may write it."""
+    """Return the recorded effects in the format of a test case."""
     return [
         {"step": name_of(one.step, steps), "target": one.target, "sent": one.sent}
         | ({"key": one.key} if one.key else {})
@@ -95,7 +95,7 @@ def effects(left: Iterable[Left], steps: Mapping[str, StepNode]) -> list[dict[st
 def dead_letters(
     letters: Iterable[FailedDocument], steps: Mapping[str, StepNode]
 ) -> list[dict[str, Any]]:
-    """Documents that were kept for repair, as a case may write them."""
+    """Return the dead letters in the format of a test case."""
     return [
         {
             "step": name_of(letter.failure.step, steps),
@@ -107,27 +107,28 @@ def dead_letters(
 
 
 def answer(given: Answer | None) -> Any:
-    """What the HTTP caller got; JSON as its value."""
+    """Return the response to the HTTP caller, with a JSON body parsed."""
     if given is None:
         return None
     body: Any = readable(given.body)
     headers = dict(given.headers)
     if "json" in headers.get("content-type", ""):
-        # What calls itself JSON may be none, as the empty body of a 204: then it is told as text.
+        # A body declared as JSON may be invalid, like the empty body of a 204; it is then shown as
+        # text.
         with suppress(orjson.JSONDecodeError):
             body = orjson.loads(given.body)
     return {"status": given.status, "headers": headers, "body": body}
 
 
 def _named(wanted: Any, steps: Mapping[str, StepNode]) -> Any:
-    """With one name for a step, whichever of its names was written."""
+    """Return the expectation with its step name in canonical form."""
     if isinstance(wanted, Mapping):
         return {**wanted, "step": name_of(steps[wanted["step"]].path, steps)}
     return name_of(steps[wanted].path, steps)
 
 
 def _like(wanted: Sequence[Any], seen: list[dict[str, Any]]) -> list[Any]:
-    """What was seen, each told as fully as the expectation at its place; further ones by step."""
+    """Reduce each actual item to the fields of its expectation, and extra items to their step."""
     told: list[Any] = []
     for at, one in enumerate(seen):
         like = wanted[at] if at < len(wanted) else ""
@@ -139,7 +140,7 @@ def _like(wanted: Sequence[Any], seen: list[dict[str, Any]]) -> list[Any]:
 def _differ(what: str, wanted: Any, seen: Any) -> list[str]:
     if _text(wanted) == _text(seen):
         return []
-    told = f"{what} differ (- expected, + seen)"
+    told = f"{what} differ (- expected, + actual)"
     return [_changes(told, _lines(wanted), _lines(seen), lines_max=_LINES_MAX)]
 
 
@@ -147,7 +148,7 @@ def _changes(told: str, before: list[str], after: list[str], *, lines_max: int) 
     changes = list(difflib.unified_diff(before, after, n=2, lineterm=""))[2:]
     shown = [line for line in changes if not line.startswith("@@")]
     if len(shown) > lines_max:
-        shown = [*shown[:lines_max], f" ... and {len(shown) - lines_max} lines more"]
+        shown = [*shown[:lines_max], f" ... and {len(shown) - lines_max} more lines"]
     return "\n".join([f"{told}:", *(f"  {line}" for line in shown)])
 
 

@@ -1,6 +1,8 @@
-"""Keys of a rehearsal: what a case signs or encrypts by a connection, it can verify and decrypt.
+"""Fake keys with which a test case can sign, verify, encrypt and decrypt through a connection.
 
-No secret is read. What must stay true: a connection has the same keys in every case.
+No real secret is read.
+
+Invariant: a connection has the same keys in every test case.
 """
 
 import hashlib
@@ -10,19 +12,19 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey,
 
 
 class InventedKeys:
-    """Stands where the client of a `data` connection does."""
+    """Replaces the client of a `data` connection."""
 
     def __init__(self, connection: str) -> None:
         self._secret = hashlib.sha256(f"rehearsal/{connection}".encode()).digest()
 
     def secrets(self) -> Sequence[bytes]:
-        """One of 32 bytes."""
+        """Return a single 32-byte secret."""
         return [self._secret]
 
     def signing_key(self) -> Ed25519PrivateKey:
-        """The only one."""
+        """Return the private signing key."""
         return Ed25519PrivateKey.from_private_bytes(self._secret)
 
     def checking_keys(self) -> Sequence[Ed25519PublicKey]:
-        """Its public half."""
+        """Return the public key that matches the signing key."""
         return [self.signing_key().public_key()]

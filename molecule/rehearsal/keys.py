@@ -1,7 +1,8 @@
-"""Key tables, claims and queues of a rehearsal: the real state machine, as a cluster of one node.
+"""Provide key tables, claims and queues by running the real state machine as a one-node cluster.
 
-It knows one execution, whose owners come one after the other. What must stay true: it decides as a
-cluster would, for it is the same code.
+The cluster holds the execution under test, whose attempts run one after another.
+
+Invariant: it decides exactly as a real cluster would, because it runs the same code.
 """
 
 import hashlib
@@ -28,13 +29,15 @@ _PROCESS: Final = "rehearsed"
 _VERSION: Final = "v1"
 
 ReadRow = Callable[[str, str, str], Awaitable[Mapping[str, Any] | None]]
-"""The row of a table, found by a unique key or (empty) its own: `{key, value, unique}`."""
+"""Reads a row as `{key, value, unique}`, given a table, a unique key's name (empty for the primary
+key) and a key.
+"""
 
 
 class Keys:
-    """What the cluster knows of keys; `calls` is the client of the present owner.
+    """A one-node cluster in memory; `calls` is the client of the current attempt.
 
-    With `read_row` its tables begin as copies of others, made row by row as they are asked for.
+    With `read_row`, tables start as copies of real ones, and each row is copied on first access.
     """
 
     def __init__(
@@ -50,11 +53,11 @@ class Keys:
         self._environment = environment
         self._read_row = read_row
         self._copied: set[tuple[str, str, str]] = set()
-        """Table, unique key or empty, key: what they find is this copy's own business now."""
+        """The (table, unique key name, key) lookups that are now served from the local copy."""
         self._machine = StateMachine()
         self._token = 0
         self._started: dict[str, str] = {}
-        """Executions that this one started, by effect key."""
+        """The executions that this one started, by effect key."""
         self._stored: dict[str, bytes] = {}
         claim = c.ClaimLeadership(node=_NODE, rules_version=RULES_VERSION)
         self._say(claim_leadership=claim)
@@ -91,20 +94,20 @@ class Keys:
         return int(self._say(assign_execution=given).value)
 
     def next_owner(self) -> KeyCalls:
-        """A new assignment: what the one before still says is refused."""
+        """Assign the execution again, so that commands of the previous attempt are rejected."""
         execution = self._machine.state.executions[self._execution]
         if self._token:
             end = c.EndAttempt(execution=self._execution, token=self._token, state="PENDING")
             self._say(end_attempt=end)
         self._token = self._assign(self._execution)
-        # It asks `ask`, `dispatch` and `shown` of whatever it is given, and nothing else.
+        # This object replaces the assignment client, and implements only the methods used here.
         self.calls = KeyCalls(self, self._execution, self._token, execution.sequence)  # type: ignore[arg-type]
         return self.calls
 
     async def fill(
         self, tables: Mapping[str, Mapping[str, Any]], queues: Mapping[str, Sequence[Any]]
     ) -> None:
-        """Rows and items that are there before the execution begins."""
+        """Load the initial table rows and queue items of a test case."""
         for name, values in queues.items():
             for place, value in enumerate(values):
                 effect = EffectKey(f"queued/{name}/{place}")
@@ -120,17 +123,18 @@ class Keys:
                 self.confirm((Confirmed(effect, "sent"),))
 
     async def remember(self, sets: Mapping[str, bytes]) -> None:
-        """What an execution before brought to steps that compare."""
+        """Store the sets that a previous execution would have submitted to `diff` steps."""
         for place, (step, content) in enumerate(sets.items()):
             name = f"before-{place}"
             self._submit(name)
             token = self._assign(name)
-            calls = KeyCalls(self, name, token, 0)  # type: ignore[arg-type]  # as in `next_owner`
+            # see `next_owner`
+            calls = KeyCalls(self, name, token, 0)  # type: ignore[arg-type]
             await calls.compare(step, content, effect_key=EffectKey(name))
             self._say(end_attempt=c.EndAttempt(execution=name, token=token, state="COMPLETED"))
 
     def confirm(self, confirmations: tuple[Confirmed, ...]) -> None:
-        """The answers to these need not be remembered any more."""
+        """Confirm effects, so that the state machine can forget their replies."""
         told = [c.Confirmation(effect_key=one.effect_key, how=one.how) for one in confirmations]
         if told:
             said = c.ConfirmEffects(
@@ -139,27 +143,27 @@ class Keys:
             self._say(confirm_effects=said)
 
     def checkpoint(self, sequence: int) -> None:
-        """The owner said a checkpoint."""
+        """Record a checkpoint of the current attempt."""
         said = c.RecordCheckpoint(execution=self._execution, token=self._token, sequence=sequence)
         self._say(record_checkpoint=said)
         self.calls.sequence = sequence
 
     async def put(self, content: bytes) -> c.DocumentRef:
-        """A document that a majority has."""
+        """Store a document and return its reference."""
         digest = hashlib.sha256(content).hexdigest()
         self._stored[digest] = content
         return c.DocumentRef(digest=digest, size_bytes=len(content))
 
     async def fetch(self, reference: c.DocumentRef) -> bytes:
-        """Its bytes."""
+        """Return the bytes of a stored document."""
         return self._stored[reference.digest]
 
     def shown(self, text: str) -> str:
-        """A text for people as it is: nobody reads it but who wrote the case."""
+        """Return `text` unchanged, because only the author of the test case reads it."""
         return text
 
     async def ask(self, command: c.Command) -> w.WordOutcome:
-        """What the state machine makes of a word about keys."""
+        """Apply a command to the state machine and return its outcome."""
         if command.HasField("use_table"):
             await self._copy(command.use_table.change)
         outcome = self._apply(command)
@@ -172,18 +176,19 @@ class Keys:
         return w.WordOutcome(code=outcome.reason, message=message)
 
     async def dispatch(self, asked: w.DispatchAsk) -> w.WordOutcome:
-        """Another execution, which is not run: a case is about one. Raises `Unanswered`."""
+        """Pretend to start another execution. Raises `MissingAnswer` if its result is awaited."""
         step = asked.effect_key.split("/", 1)[-1].rpartition("/")[0]
         if asked.wait:
             raise Unanswered(
-                f"{step} starts {asked.process} and waits for its result; write\n  answers:\n"
+                f"{step} starts {asked.process} and waits for its result; add\n"
+                "  answers:\n"
                 f"    {step}: [[{{name: value}}]]"
             )
         name = self._started.setdefault(asked.effect_key, f"started-{len(self._started) + 1}")
         return w.WordOutcome(applied=True, answer="started", value=name)
 
     async def _copy(self, change: c.TableChange) -> None:
-        """Take over the rows that a change is about, and those whose unique keys it wants."""
+        """Copy the real rows that a change affects, including those holding its unique keys."""
         if self._read_row is None:
             return
         table = change.table
@@ -204,7 +209,11 @@ class Keys:
 
     def _say(self, **kind: Any) -> Applied:
         outcome = self._apply(c.Command(version=1, **kind))
-        invariant(isinstance(outcome, Applied), "the rehearsed cluster refuses", told=str(outcome))
+        invariant(
+            isinstance(outcome, Applied),
+            "the simulated cluster rejected a command",
+            told=str(outcome),
+        )
         return outcome if isinstance(outcome, Applied) else Applied()
 
     def _apply(self, command: c.Command) -> Outcome:

@@ -1,4 +1,4 @@
-"""What steps of `diff` were given the last time, as a case says it."""
+"""Build the previous input of `diff` steps from the `last` field of a test case."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -13,7 +13,7 @@ from molecule.model.ids import DocumentId
 
 
 def sets(process: RunnableProcess, last: Mapping[str, Sequence[Any]]) -> dict[str, bytes]:
-    """What each of these steps would have brought. Raises `StepError`."""
+    """Return the encoded set that each step would have stored. Raises `StepError`."""
     steps = {step.path: step for step in process.definition.all_steps()}
     found = {}
     for path, values in last.items():

@@ -1,7 +1,9 @@
-"""The world outside as a case describes it: its answers, and what really reached it.
+"""Mock the target systems of a test case: return its responses and record the effects.
 
-It outlives every crash of the worker. What must stay true: a request that comes again under the
-same effect key gets the answer that it had, and a `once` effect that happens twice is seen twice.
+The mocks survive every simulated worker crash.
+
+Invariant: a request that is repeated with the same effect key gets the same response, and a `once`
+effect that happens twice is recorded twice.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -26,81 +28,85 @@ _BY_TRUTH: Final = {"done", "not_done"}
 _ERROR: Final = {"error", "code", "message"}
 _ANSWER: Final = {"status", "headers", "body"}
 _KEEPING: Final = frozenset({"queue.put", "table.put"})
-"""Steps whose request is a value, written as text, and where in the cluster it is kept."""
+"""The step types whose request holds a JSON-encoded value and the key to store it under."""
 _JSON: Final = "application/json"
 _TEXT: Final = "text/plain; charset=utf-8"
 _Key = tuple[str, EffectKey]
 Heard = Mapping[_Key, Sequence[Any]]
-"""What each request was answered, by its step and effect key."""
+"""The responses to each request, by step and effect key."""
 
 
 class Unanswered(BaseException):
-    """The case does not say what this operation is answered; the message says what to write.
+    """The test case has no usable response for an operation; the message says what to add.
 
-    No `Exception`: those of an operation are failures of its document, and this is one of the case.
+    This is not an `Exception`, because those fail the document, whereas this one fails the test
+    case.
     """
 
 
 @dataclass(slots=True)
 class Left:
-    """What one step left outside for one document."""
+    """The effect that one step had on a target system for one document."""
 
     step: str
     target: str
     sent: Any
     key: str = ""
-    """Of what is put into a queue or key table."""
+    """The key of a value that was put into a queue or key table."""
 
 
 @dataclass(slots=True)
 class _Asked:
-    """A request under one effect key."""
+    """The state of a request under one effect key."""
 
     left: Left
     is_done: bool | None = False
-    """None: it left, and nobody knows whether it arrived."""
+    """Whether the effect happened; None if it was sent and its outcome is unknown."""
     answers: list[Any] = field(default_factory=list)
-    """Of its last try: several when the operation asks again and again, as for pages."""
+    """The responses of the last try; several if the operation made several calls, as in
+    pagination.
+    """
     is_fresh: bool = False
-    """The answers are in the memory of the worker alone."""
+    """Whether the responses are not yet covered by a commit."""
     is_repeated: bool = False
-    """The worker died with them: the next one is told the same."""
+    """Whether the worker crashed before committing the responses, so that they must be replayed."""
 
 
 @dataclass(slots=True)
 class Outside:
-    """Of one execution."""
+    """The mocked target systems of one execution."""
 
     answers: Mapping[str, Any]
     before: Heard = field(default_factory=dict)
-    """Answers of an earlier run, which come again whatever the order in which they are asked."""
+    """The responses of an earlier run, which are replayed regardless of the order of requests."""
     heard: dict[_Key, list[Any]] = field(default_factory=dict)
     effects: list[Left] = field(default_factory=list)
-    """What happened, in order."""
+    """The effects that happened, in order."""
     _asked: dict[_Key, _Asked] = field(default_factory=dict)
     _fresh: list[_Asked] = field(default_factory=list)
     _taken: dict[str, int] = field(default_factory=dict)
     _intents: dict[tuple[str, DocumentId], EffectKey] = field(default_factory=dict)
 
     def has_answers(self, step: StepNode) -> bool:
-        """True when the case says what this step is answered."""
+        """Return True if the test case defines responses for this step."""
         return step.path in self.answers
 
     async def wait_for(self, _ms: int) -> None:
-        """Time passes; it takes none where nobody is asked for real."""
+        """Return immediately, because time is simulated when no real system is called."""
 
     def announce(self, intent: PlannedIntent) -> None:
-        """Remember for which document an effect is, so that `verify` can be answered."""
+        """Record which document an effect belongs to, so that `verify` can be answered."""
         self._intents[intent.step, DocumentId(intent.document)] = intent.effect_key
 
     async def perform(self, item: PerformRequest, call: CallContext) -> Reply | Failure:
-        """What the target answers. Raises `Unanswered`."""
+        """Return the mocked reply or failure. Raises `MissingAnswer`."""
         tell = self._telling(item)
         if _over_http(item.step):
-            # The operation itself makes a result, or an error with its class, of the answers.
+            # The real operation turns the mocked HTTP responses into a result or a classified
+            # error.
             return await components.perform(item, HttpAnswers(tell), call)
         if item.step.type.startswith("data.") and not self.has_answers(item.step):
-            # Nobody is asked: only the key is missing here.
+            # This step calls no external system and needs only a key.
             return await components.perform(item, InventedKeys(item.step.connection or ""), call)
         answer = tell()
         try:
@@ -110,13 +116,16 @@ class Outside:
             return failures.of_error(error).at(item.step.path)
 
     def depart(self, item: PerformRequest) -> None:
-        """The request left, and nobody will hear what became of it."""
+        """Record that the request was sent and that its outcome is unknown."""
         known = self._known(item)
         if known.is_done is False:
             known.is_done = None
 
     def arrive(self, item: PerformRequest) -> None:
-        """The target did what it was asked for. Only `once` effects happen again and again."""
+        """Record that the target applied the request.
+
+        Only `once` effects are recorded repeatedly.
+        """
         known = self._known(item)
         if known.is_done is True and item.step.effect is not Effect.ONCE:
             return
@@ -126,24 +135,24 @@ class Outside:
             self.effects.append(known.left)
 
     def found_done(self, key: EffectKey) -> None:
-        """`verify` found out that this effect had happened."""
+        """Record an effect that `verify` found to have happened."""
         for (_, asked), known in self._asked.items():
             if asked == key and known.is_done is None:
                 known.is_done = True
                 self.effects.append(known.left)
 
     def unsaid(self) -> "list[_Asked]":
-        """Answers that no committed word covers yet."""
+        """Return the requests whose responses no commit covers yet."""
         return list(self._fresh)
 
     def committed(self, covered: "list[_Asked]") -> None:
-        """These are behind a checkpoint: no later owner asks for them again."""
+        """Mark requests as checkpointed, so that their responses are not replayed."""
         for known in covered:
             known.is_fresh = False
         self._fresh = [known for known in self._fresh if known.is_fresh]
 
     def worker_died(self) -> None:
-        """What it was told and had not said is asked again."""
+        """Mark all uncommitted responses for replay to the next attempt."""
         for known in self._fresh:
             known.is_fresh, known.is_repeated = False, True
         self._fresh.clear()
@@ -155,7 +164,7 @@ class Outside:
         return self._asked[key]
 
     def _telling(self, item: PerformRequest) -> Callable[[], Any]:
-        """Gives the answers of one try, each time the next one."""
+        """Return a function that gives the next response of the current try on each call."""
         known = self._known(item)
         again = known.answers if known.is_repeated else []
         known.answers, known.is_repeated = [], False
@@ -175,7 +184,7 @@ class Outside:
         heard, before = self.heard.setdefault(key, []), self.before.get(key)
         given = before[min(len(heard), len(before) - 1)] if before else self._given(item)
         heard.append(given)
-        # Elsewhere these may be the columns of a row.
+        # Outside `verify`, `done` and `not_done` may be ordinary column names.
         asks = item.step.config.in_verify
         if asks and isinstance(given, dict) and given and set(given) <= _BY_TRUTH:
             return self._by_truth(item, given)
@@ -185,28 +194,28 @@ class Outside:
         step = item.step
         if step.path not in self.answers:
             if not step.spec.reads_outside and step.output.mode is OutputMode.KEEP:
-                return []  # It only writes, and nobody looks at what it says.
+                return []  # The step only writes, and its response is not used.
             return self._unanswered(item)
         given = self.answers[step.path]
         if isinstance(given, list):
             number = self._taken.get(step.path, 0)
             if number >= len(given):
-                what = f"{step.id} is asked {number + 1} times, with {len(given)} answers"
+                what = f"{step.id} is called {number + 1} times but has only {len(given)} answers"
                 raise Unanswered(advice(item, f"{what} ({item.request.target})"))
             self._taken[step.path] = number + 1
             given = given[number]
         return given
 
     def _unanswered(self, item: PerformRequest) -> Any:
-        """The answer that nobody wrote. Raises `Unanswered`."""
-        raise Unanswered(advice(item, f"{item.step.id} is asked ({item.request.target})"))
+        """Handle a request that has no mocked response, by raising `MissingAnswer`."""
+        raise Unanswered(advice(item, f"{item.step.id} is called ({item.request.target})"))
 
     def _by_truth(self, item: PerformRequest, given: Mapping[str, Any]) -> Any:
-        """What a step of `verify` is told, by what really happened to the effect it asks about."""
+        """Return a `verify` step's `done` or `not_done` response, by the effect's real outcome."""
         name = "done" if self._is_done(item) else "not_done"
         if name not in given:
-            what = f"{item.step.id} is asked about what is {name.replace('_', ' ')}"
-            raise Unanswered(f"{what}, and its answers do not have {name}")
+            what = f"{item.step.id} verifies an effect that is {name.replace('_', ' ')}"
+            raise Unanswered(f"{what}, but its answers have no `{name}` entry")
         return given[name]
 
     def _is_done(self, item: PerformRequest) -> bool:
@@ -221,7 +230,7 @@ class Outside:
 
 
 class HttpAnswers:
-    """Stands where the client of an `http` connection does, and answers as the case says."""
+    """Replaces the client of an `http` connection, and returns the test case's responses."""
 
     response_bytes_max = 8 * 1024 * 1024
     refuses_by_503 = False
@@ -233,14 +242,16 @@ class HttpAnswers:
     async def send(
         self, body: Mapping[str, Any], call: CallContext
     ) -> tuple[int, dict[str, str], bytes | None]:
-        """Status, headers in lower case, body."""
+        """Return the next response as status, lower-case headers and body."""
         del body
         answer = self._take()
         call.before_send()
         _raise_error(answer)
         if not _is_http(answer):
             told = orjson.dumps(readable(answer)).decode()
-            raise Unanswered(f"an answer over HTTP is {{status, headers, body}}, not {told[:80]}")
+            raise Unanswered(
+                f"an HTTP answer must have the form {{status, headers, body}}, but got {told[:80]}"
+            )
         headers = {str(name).lower(): str(text) for name, text in answer.get("headers", {}).items()}
         content = answer.get("body")
         if content is None:
@@ -252,7 +263,7 @@ class HttpAnswers:
 
 
 def _is_http(answer: Any) -> bool:
-    """True for `{status, headers, body}` of which only the status must be there."""
+    """Return True for a mapping with `status` and optionally `headers` and `body`."""
     if not isinstance(answer, dict) or set(answer) - _ANSWER:
         return False
     status, headers = answer.get("status"), answer.get("headers", {})
@@ -260,7 +271,7 @@ def _is_http(answer: Any) -> bool:
 
 
 def _over_http(step: StepNode) -> bool:
-    """True when it is answered by status and body; what only writes a file is not."""
+    """Return True if the step is mocked with HTTP responses; one that writes a file is not."""
     return step.type.startswith("http.") and not step.spec.second
 
 
@@ -273,7 +284,7 @@ def _left(item: PerformRequest) -> Left:
 
 
 def sent(request: Request) -> Any:
-    """What a request takes with it, as people compare it: bytes that are JSON or text are that."""
+    """Return a request's content for comparison, with bytes decoded as JSON or text."""
     body = request.body
     if isinstance(body, dict) and "content" in body:
         content = body["content"]
@@ -285,7 +296,7 @@ def sent(request: Request) -> Any:
 
 
 def readable(value: Any) -> Any:
-    """The value with bytes as text, so that it can be written in a case and shown."""
+    """Return the value with bytes decoded to text, so that it can be compared and displayed."""
     if isinstance(value, bytes):
         return value.decode("utf-8", "backslashreplace")
     if isinstance(value, Mapping):
@@ -299,7 +310,7 @@ def _raise_error(answer: Any) -> None:
     if isinstance(answer, dict) and "error" in answer and set(answer) <= _ERROR:
         error = ErrorClass(answer["error"])
         code = str(answer.get("code", "")) or error.value
-        message = str(answer.get("message", f"the case answers with {error.value}"))
+        message = str(answer.get("message", f"the test case responds with the error {error.value}"))
         raise StepError(message, error_class=error, error_code=code)
 
 
@@ -307,13 +318,13 @@ def _values(step: StepNode, answer: Any) -> tuple[Any, ...]:
     rows = answer if isinstance(answer, list) else [answer]
     how = step.config.text("rows") if "rows" in step.spec.fields else "each"
     if how == "one" and len(rows) != 1:
-        message = f"rows: must be one, there are {len(rows)}"
+        message = f"rows: expected exactly one row, got {len(rows)}"
         raise StepError(message, error_class=ErrorClass.DATA)
     return (rows,) if how == "all" else tuple(rows)
 
 
 def advice(item: PerformRequest, what: str) -> str:
-    """What is the matter with this request, and the answers to write for it."""
+    """Return an error message that states the problem and shows the answers to add."""
     step = item.step
     over_http = _over_http(step)
     if step.config.in_verify and over_http:
@@ -324,4 +335,6 @@ def advice(item: PerformRequest, what: str) -> str:
         shown = "[{status: 200, body: {name: value}}]"
     else:
         shown = "[[{name: value}]]"
-    return f"{what}, and the case has no answer for it; write\n  answers:\n    {step.id}: {shown}"
+    return (
+        f"{what}, and the test case has no answer for it; add\n  answers:\n    {step.id}: {shown}"
+    )

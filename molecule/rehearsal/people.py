@@ -1,6 +1,6 @@
-"""People as a case describes them: they decide what a step `approval` asks, as soon as it waits.
+"""Mock the users who decide `approval` steps, as soon as such a step waits.
 
-What must stay true: who is asked the same again, by an owner that began anew, decides the same.
+Invariant: an approval that is requested again by a later attempt gets the same decision.
 """
 
 from collections.abc import Mapping, Sequence
@@ -14,15 +14,16 @@ from molecule.model.ids import EffectKey, SignalId
 from molecule.rehearsal.outside import Unanswered
 
 ASKS: Final = "approval"
-"""The type of the steps that ask people."""
+"""The type of the step that requests an approval."""
 _BY: Final = "case"
 _Key = tuple[str, EffectKey]
 
 
 class People:
-    """Those of one case. `heard` is filled with what they said, `before` what they said once.
+    """The mocked approvers of one test case.
 
-    With `agree` who has no answer takes the first choice; `agreed` has the steps that asked.
+    `responses` collects their decisions, and `before` holds those of an earlier run. With `agree`,
+    an approval without an answer gets its first choice, and its step is added to `agreed`.
     """
 
     def __init__(
@@ -41,7 +42,7 @@ class People:
         self._taken: dict[str, int] = {}
 
     def decide(self, finish: Finish, *, at_ms: int) -> tuple[SignalKept, ...]:
-        """The decisions that the case has for what is asked now. Raises `Unanswered`."""
+        """Return the test case's decisions for the open approvals. Raises `MissingAnswer`."""
         if finish.checkpoint is None:
             return ()
         asked = questions.asked(finish.checkpoint.position)
@@ -60,14 +61,17 @@ class People:
                 continue
             told = _told(answer)
             if told["choice"] not in choices:
-                what = f"{step} is answered {told['choice']!r}; choose {', '.join(choices)}"
+                what = (
+                    f"{told['choice']!r} is not a valid answer for {step}; choose one of "
+                    f"{', '.join(choices)}"
+                )
                 raise Unanswered(what)
             name = SignalId(approvals.signal_of(one.correlation))
             found.append(SignalKept(name, one, told, when_ms))
         return tuple(found)
 
     def _answer(self, step: str, asked: Awaited, at_ms: int) -> tuple[Any, int]:
-        """What was decided, and when: a decision that stood before a crash keeps its time."""
+        """Return the decision and its time; a decision made before a crash keeps its time."""
         key = (step, EffectKey(asked.correlation))
         if key not in self._heard:
             before = self._before.get(key)
@@ -81,13 +85,15 @@ class People:
             return given
         number = self._taken[step] = self._taken.get(step, 0) + 1
         if number > len(given):
-            raise Unanswered(f"{step} asks {number} times, with {len(given)} answers")
+            raise Unanswered(
+                f"{step} requests {number} approvals but has only {len(given)} answers"
+            )
         return given[number - 1]
 
 
 def _told(answer: Any) -> dict[str, Any]:
-    """A choice alone, or `{choice, by, comment}`."""
+    """Normalize an answer, which is either a choice or `{choice, by, comment}`."""
     given = answer if isinstance(answer, dict) else {"choice": answer}
     if "choice" not in given or set(given) - {"choice", "by", "comment"}:
-        raise Unanswered("a decision is one of the choices, or {choice, by, comment}")
+        raise Unanswered("a decision must be one of the choices, or {choice, by, comment}")
     return {"by": _BY, "comment": "", **given}

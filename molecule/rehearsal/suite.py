@@ -1,6 +1,6 @@
-"""All cases of a repository: each run as written, and again with a crash at every place.
+"""Run a repository's test cases as written, and optionally again with a crash at every point.
 
-What must stay true: a repository with a fault runs nothing, as it would deploy nothing.
+Invariant: if the repository has a validation error, nothing runs, just as nothing would deploy.
 """
 
 from collections.abc import Mapping
@@ -30,7 +30,7 @@ _NOTHING: Final[Heard] = {}
 
 @dataclass(frozen=True, slots=True)
 class Result:
-    """What came of one case; without `problems` it holds."""
+    """The result of one test case, which passed if `problems` is empty."""
 
     process: str
     name: str
@@ -38,17 +38,17 @@ class Result:
     line: int
     problems: tuple[str, ...]
     crashes: int = 0
-    """Places at which a crash was tried."""
+    """The number of crash points that were tested."""
 
 
 @dataclass(frozen=True, slots=True)
 class Report:
-    """Of a whole repository. With `findings` nothing was run."""
+    """The test report of a repository. If there are `findings`, nothing was run."""
 
     findings: tuple[Finding, ...] = ()
     results: tuple[Result, ...] = ()
     untried: tuple[str, ...] = field(default=())
-    """Processes without a case, which none with a case calls."""
+    """The processes that have no test case and are not called by a tested process."""
 
 
 async def run(
@@ -59,7 +59,7 @@ async def run(
     only: str = "",
     crash_everywhere: bool = False,
 ) -> Report:
-    """Try the cases whose name, or whose process, is `only`; all without it."""
+    """Run the test cases whose name or process is `only`, or all of them if it is empty."""
     repository = package.read(files, registry, limits)
     if repository.findings:
         return Report(repository.findings)
@@ -97,12 +97,12 @@ class _Trying:
         steps = steps_of(self._definition)
         found = expectation.problems(case.expect, seen, steps)
         if case.crash is not None and not seen.has_crashed:
-            found.append(f"crash: the execution never came to {_told(case.crash, steps)}")
+            found.append(f"crash: the execution never reached the point {_told(case.crash, steps)}")
         if found or not crash_everywhere:
             return self._result(tuple(found))
         plain = seen if case.crash is None else await self._seen(None)
         if isinstance(plain, str):
-            return self._result((f"without its crash: {plain}",))
+            return self._result((f"when run without its crash: {plain}",))
         where: dict[str, list[str]] = {}
         for point in plain.points:
             other = await self._crashed(point, plain, steps)
@@ -116,18 +116,18 @@ class _Trying:
         return Result(case.process, case.name, case.file, case.line, problems, crashes)
 
     async def _crashed(self, point: Crash, plain: Seen, steps: Mapping[str, StepNode]) -> str:
-        """What comes out otherwise with a crash at this point; empty when nothing does."""
+        """Describe how a crash at this point changes the result; empty if it does not."""
         seen = await self._seen(point, plain.heard)
         if isinstance(seen, str):
             return seen
         if seen.state == ExecutionState.IN_DOUBT and plain.state != seen.state:
             step = steps.get(point.step)
-            advice = "" if step is None or step.verify else f"; give {step.id} a verify"
-            return f"a person must say whether it happened{advice}"
+            advice = "" if step is None or step.verify else f"; add a `verify` to {step.id}"
+            return f"the effect is left in doubt and an operator must resolve it{advice}"
         return expectation.changed(plain, seen, steps)
 
     async def _seen(self, crash: Crash | None, before: Heard = _NOTHING) -> Seen | str:
-        """How it went, or why nobody can tell."""
+        """Run the test case once, and return its result or a message if it could not finish."""
         world, process = invented(self.case, _ENVIRONMENT, before), self._process()
         rehearsal = Rehearsal(process, self.case, self.limits, world=world, crash=crash)
         try:
@@ -136,12 +136,13 @@ class _Trying:
         except (Unanswered, Endless) as error:
             return str(error)
         except StepError as error:
-            return f"the input is not accepted: {error.message}"
+            return f"the input was rejected: {error.message}"
 
     def _listen(self, process: RunnableProcess) -> None:
-        """Refuse a body as the listener would, also when the case says nothing of its request.
+        """Validate the body against the listener's schema, even if the test defines no request.
 
-        Raises `StepError`. What else a listener asks of a request is asked when there is one.
+        Raises `StepError`. The listener's other checks apply only if the test case defines a
+        request.
         """
         if process.definition.trigger.listening is None:
             return

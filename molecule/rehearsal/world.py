@@ -1,6 +1,6 @@
-"""What a rehearsal stands in: the systems outside, people, the cluster's keys, where steps run.
+"""The dependencies of a simulated execution: targets, approvers, cluster state and step executor.
 
-Of a case all of it is invented. A dry run brings another one, in which reads are real.
+A test case simulates all of them. A dry run supplies its own, in which reads are real.
 """
 
 from dataclasses import dataclass
@@ -18,36 +18,36 @@ from molecule.rehearsal.people import People
 from molecule.worker import components
 
 NAME: Final = ExecutionId("rehearsal")
-"""What every rehearsed execution is called, so that two of them can be compared."""
+"""The id of every simulated execution, fixed so that two runs can be compared."""
 
 
 class Local(Protocol):
-    """Does the local work of steps."""
+    """Runs the local work of steps."""
 
     async def run_step(self, instruction: RunStep) -> tuple[Outcome, ...]:
-        """As `components.run_step`."""
+        """Run a local step and return its outcomes."""
         ...
 
     async def prepare(self, instruction: PrepareRequests) -> tuple[Request | Failure, ...]:
-        """As `components.prepare`."""
+        """Return the prepared request or failure for each document."""
         ...
 
 
 class InPlace:
-    """Does it at once, where it is asked."""
+    """Runs local work directly in the calling task."""
 
     async def run_step(self, instruction: RunStep) -> tuple[Outcome, ...]:
-        """As `components.run_step`."""
+        """Run a local step and return its outcomes."""
         return components.run_step(instruction)
 
     async def prepare(self, instruction: PrepareRequests) -> tuple[Request | Failure, ...]:
-        """As `components.prepare`."""
+        """Return the prepared request or failure for each document."""
         return components.prepare(instruction)
 
 
 @dataclass(frozen=True, slots=True)
 class World:
-    """Of one execution."""
+    """The dependencies of one simulated execution."""
 
     outside: Outside
     people: People
@@ -56,7 +56,7 @@ class World:
 
 
 def invented(case: Case, environment: str, before: Heard) -> World:
-    """As the case describes it; `before` are the answers that an earlier run heard."""
+    """Build the mocks that a test case describes; `before` holds an earlier run's responses."""
     outside = Outside(case.answers, before)
     people = People(case.answers, before, outside.heard)
     return World(outside, people, Keys(NAME, environment, at_ms=case.at_ms), InPlace())
