@@ -1,4 +1,4 @@
-"""Who may join the cluster as every voter keeps it: tokens, and nodes that came by one or left."""
+"""Replicated records of join tokens and of nodes that joined with a token or left."""
 
 from dataclasses import dataclass
 
@@ -8,7 +8,7 @@ from molecule.model.ids import NodeId
 
 @dataclass(frozen=True, slots=True)
 class JoinToken:
-    """Lets one node in, once. The secret itself is nowhere in the cluster."""
+    """A single-use token that admits one node. The cluster stores only a digest of the secret."""
 
     digest: str
     role: str
@@ -16,12 +16,12 @@ class JoinToken:
     actor: str
     used_by: NodeId = NO_NODE
     request: str = ""
-    """Digest of what its holder wanted signed: that holder may ask again."""
+    """Digest of the certificate signing request. The joining node may repeat that same request."""
 
 
 @dataclass(frozen=True, slots=True)
 class Admission:
-    """What is known of a node that came by a token, or that has left."""
+    """The record of a node that joined with a token or that has left the cluster."""
 
     node: NodeId
     role: str

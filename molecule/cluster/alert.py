@@ -1,4 +1,4 @@
-"""What is kept of alerts: those that fire or did a while ago, and silences."""
+"""Replicated records of firing alerts, recently resolved alerts and silences."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -8,13 +8,13 @@ FIRING = "firing"
 RESOLVED = "resolved"
 PAGE = "page"
 TEST = "Test"
-"""Name of an alert that a person lets fire to see whether it arrives."""
+"""Name of the alert that an operator fires to test notification delivery."""
 ALL = "*"
-"""In a silence: whatever its name."""
+"""Wildcard with which a silence matches every alert name."""
 
 
 class Acknowledged(NamedTuple):
-    """Somebody works on it."""
+    """The acknowledgement by which an operator took responsibility for an alert."""
 
     at_ms: int
     actor: str
@@ -23,7 +23,7 @@ class Acknowledged(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Fired:
-    """An alert under certain labels, from its beginning until it is forgotten."""
+    """One alert with a specific set of labels, from when it fires until it is pruned."""
 
     id: str
     name: str
@@ -33,41 +33,44 @@ class Fired:
     since_ms: int
     resolved_at_ms: int = 0
     told: str = ""
-    """The last state of it that people were told; empty: none yet."""
+    """The last alert state for which a notification was sent; empty if none was sent."""
     acknowledged: Acknowledged | None = None
 
     @property
     def state(self) -> str:
-        """`firing` or `resolved`."""
+        """The alert state: `firing` or `resolved`."""
         return RESOLVED if self.resolved_at_ms else FIRING
 
     @property
     def is_firing(self) -> bool:
-        """True until it is over."""
+        """True until the alert is resolved."""
         return not self.resolved_at_ms
 
     @property
     def is_to_tell(self) -> bool:
-        """What was over before anybody heard of it is not told."""
+        """True if the current state still has to be notified.
+
+        An alert that resolved before its first notification is never notified.
+        """
         return self.told != self.state and (self.is_firing or self.told == FIRING)
 
 
 @dataclass(frozen=True, slots=True)
 class Silence:
-    """Alerts that nobody is told of for a while."""
+    """A rule that suppresses notifications for matching alerts for a limited time."""
 
     id: str
     name: str
-    """Of the alerts, or `*`."""
+    """Name of the alerts to silence, or `*` for all."""
     labels: Mapping[str, str]
-    """What they must have; empty: whatever they have."""
+    """Labels that an alert must have to match; empty matches any labels."""
     at_ms: int
     until_ms: int
     actor: str
     reason: str
 
     def covers(self, fired: Fired, *, time_ms: int) -> bool:
-        """Whether this one is silent then."""
+        """Return whether this silence applies to the alert at `time_ms`."""
         return (
             time_ms < self.until_ms
             and self.name in (ALL, fired.name)
@@ -77,13 +80,13 @@ class Silence:
 
 @dataclass(slots=True)
 class Alerts:
-    """A part of the state. Only apply changes it."""
+    """The alerts and silences in the replicated state. Only the state machine changes them."""
 
     fired: dict[str, Fired] = field(default_factory=dict)
     silences: dict[str, Silence] = field(default_factory=dict)
 
     def is_silent(self, fired: Fired, *, time_ms: int) -> bool:
-        """True while it fires and somebody works on it or does not want to know."""
+        """Return whether the alert is firing and is either acknowledged or silenced."""
         return fired.is_firing and (
             fired.acknowledged is not None
             or any(one.covers(fired, time_ms=time_ms) for one in self.silences.values())

@@ -1,4 +1,4 @@
-"""Rows of alerts and silences: to bytes and back."""
+"""Encode and decode the snapshot rows of alerts and silences."""
 
 from collections.abc import Callable, Mapping
 from typing import Final

@@ -1,4 +1,4 @@
-"""Alerts as surfaces show them: what the state keeps, and what the table says of each."""
+"""Build JSON views of alerts and silences from the state and the alert catalogue."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -11,14 +11,14 @@ View = Mapping[str, Any]
 
 
 def alerts(state: ClusterState, *, also_over: bool) -> list[View]:
-    """Those that fire, pages first and each kind the newest first; then those that are over."""
+    """Return firing alerts, pages first and then newest first, and optionally resolved ones."""
     known = [one for one in state.alerts.fired.values() if one.is_firing or also_over]
     known.sort(key=lambda one: (not one.is_firing, one.severity != "page", -one.since_ms, one.id))
     return [alert(state, one) for one in known]
 
 
 def alert(state: ClusterState, fired: Fired) -> View:
-    """One of them."""
+    """Return the view of one alert."""
     known, by = ALERTS.get(fired.name), fired.acknowledged
     covering = [
         one.until_ms
@@ -44,13 +44,13 @@ def alert(state: ClusterState, fired: Fired) -> View:
 
 
 def silences(state: ClusterState) -> list[View]:
-    """Those that are not over, by their end."""
+    """Return the active silences, ordered by end time."""
     known = [one for one in state.alerts.silences.values() if state.time_ms < one.until_ms]
     return [silence(one) for one in sorted(known, key=lambda one: (one.until_ms, one.id))]
 
 
 def silence(known: Silence) -> View:
-    """One of them."""
+    """Return the view of one silence."""
     return {
         "id": known.id,
         "name": known.name,

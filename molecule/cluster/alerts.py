@@ -1,8 +1,10 @@
-"""What the leader and people say of alerts, as rules of the state.
+"""Handle commands that record, test, acknowledge and silence alerts.
 
-What the leader sees is its own affair (`scheduler/alerting.py`); here stands what was told, taken
-on and silenced, so that a new leader goes on with it. What stays true: both tables are bounded,
-and what fires is never dropped for what is over.
+The scheduler on the leader evaluates alert conditions. The state stores what was notified,
+acknowledged and silenced, so that a new leader can continue from there.
+
+Invariant: both tables are limited in size, and a firing alert is never dropped in favour of a
+resolved one.
 """
 
 from collections.abc import Mapping
@@ -18,7 +20,9 @@ from molecule.cluster.state import ClusterState
 from molecule.wire.v1 import commands_pb2 as wire
 
 FIRING_MAX: Final = 500
-"""Of each severity: a storm of tickets leaves room for a page."""
+"""The limit applies separately to pages and other alerts, so a flood of tickets cannot block a
+page.
+"""
 RESOLVED_MAX: Final = 200
 SILENCES_MAX: Final = 200
 SILENCE_MS_MAX: Final = 30 * 24 * 3_600_000
@@ -26,7 +30,7 @@ _LABELS_MAX: Final = 16
 
 
 def record_alerts(state: ClusterState, command: wire.RecordAlerts, changes: Changes) -> Outcome:
-    """The leader says what began, what is over and what people were told; how many changed."""
+    """Record fired, resolved and notified alerts; the outcome value is the number of changes."""
     if command.epoch != state.epoch:
         return Rejected("stale_epoch", {"current": state.epoch})
     fired = state.alerts.fired
@@ -59,7 +63,7 @@ _TOLD: Final = (FIRING, RESOLVED)
 
 
 def test_alert(state: ClusterState, command: wire.TestAlert, changes: Changes) -> Outcome:
-    """Let one fire that is about nothing; it is over soon after it was told."""
+    """Fire a test alert, which resolves soon after it has been notified."""
     if not command.id:
         return Rejected("invalid", {"field": "id"})
     if command.id in state.alerts.fired:
@@ -81,7 +85,7 @@ def test_alert(state: ClusterState, command: wire.TestAlert, changes: Changes) -
 def acknowledge_alert(
     state: ClusterState, command: wire.AcknowledgeAlert, changes: Changes
 ) -> Outcome:
-    """Somebody works on it: it is not told again while it fires."""
+    """Acknowledge an alert, which suppresses further notifications while it fires."""
     known = state.alerts.fired.get(command.id)
     if known is None:
         return Rejected("unknown_alert", {"alert": command.id})
@@ -95,7 +99,7 @@ def acknowledge_alert(
 
 
 def silence_alerts(state: ClusterState, command: wire.SilenceAlerts, changes: Changes) -> Outcome:
-    """Tell nobody of these for a while; until when, in cluster time."""
+    """Silence matching alerts; the outcome value is the cluster time at which the silence ends."""
     silences = state.alerts.silences
     if not command.id or not command.name or not 0 < command.for_ms <= SILENCE_MS_MAX:
         return Rejected("invalid", {"field": "for_ms" if command.id and command.name else "name"})
@@ -118,7 +122,7 @@ def silence_alerts(state: ClusterState, command: wire.SilenceAlerts, changes: Ch
 
 
 def end_silence(state: ClusterState, command: wire.EndSilence, changes: Changes) -> Outcome:
-    """What still fires is told now."""
+    """Remove a silence, so that alerts that are still firing are notified."""
     if command.id not in state.alerts.silences:
         return Rejected("unknown_silence", {"silence": command.id})
     changes.dirty.mark("silences", command.id)
@@ -147,14 +151,14 @@ def _keep(state: ClusterState, fired: Fired, changes: Changes) -> None:
 
 
 def room(state: ClusterState, severity: str) -> int:
-    """How many more of them may fire."""
+    """Return how many more alerts of this severity may fire."""
     is_page = severity == PAGE
     firing = (one for one in state.alerts.fired.values() if one.is_firing)
     return max(0, FIRING_MAX - sum((one.severity == PAGE) == is_page for one in firing))
 
 
 def _forget(state: ClusterState, changes: Changes) -> None:
-    """Drop silences that are over and the oldest of the alerts that are."""
+    """Remove expired silences, and the oldest resolved alerts beyond the limit."""
     fired, silences = state.alerts.fired, state.alerts.silences
     over = sorted((one.resolved_at_ms, one.id) for one in fired.values() if not one.is_firing)
     for _, id_ in over[: max(0, len(over) - RESOLVED_MAX)]:

@@ -1,7 +1,8 @@
-"""Answers to the HTTP callers of executions, said by the step `respond`.
+"""Store the response that the `respond` step sends to an execution's HTTP caller.
 
-The row holds the answer, the state only that there is one. What stays true: the first committed
-answer of an execution is the only one, whichever attempt said it.
+The response is stored in a payload row; the state only records that it exists.
+
+Invariant: the first committed response of an execution is final, whichever attempt produced it.
 """
 
 from typing import Final
@@ -14,12 +15,12 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 SLOT: Final = "answer"
 BYTES_MAX: Final = 96 * 1024
-"""Of a whole answer; the step keeps bodies well below it."""
+"""Size limit of a whole response. The step keeps bodies well below it."""
 _STATUSES: Final = range(200, 600)
 
 
 def is_sound(command: wire.RecordCheckpoint | wire.EndAttempt) -> bool:
-    """False for an answer that no gateway could send; True without one."""
+    """Return whether the command has no response, or one that a gateway can send."""
     if not command.HasField("answer"):
         return True
     return command.answer.status in _STATUSES and command.answer.ByteSize() <= BYTES_MAX
@@ -31,7 +32,7 @@ def keep(
     command: wire.RecordCheckpoint | wire.EndAttempt,
     changes: Changes,
 ) -> None:
-    """Keep the first answer; a later one leaves only a line in the timeline."""
+    """Store the first response; a later one only adds a timeline event."""
     if not command.HasField("answer"):
         return
     progress = progress_of(execution)

@@ -1,8 +1,9 @@
-"""The one door of the replicated state: an entry of the log goes in, outcomes and changes come out.
+"""The entry point of the state machine: apply a log entry and return its outcomes and changes.
 
-What commands mean belongs to the `apply_*` modules, writing rows to the storage. What stays true:
-the same entries give the same outcomes and the same hash on every replica, and no entry can make it
-raise, but one that this software must not judge (`StopNode`).
+The command handlers define what commands mean, and the storage layer writes the rows.
+
+Invariant: the same entries give the same outcomes and hash on every replica. No entry can cause an
+exception, except one that this software cannot safely apply (`StopNode`).
 """
 
 from collections.abc import Iterable, Iterator
@@ -29,7 +30,7 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 
 class StateMachine:
-    """A node's replica, for one caller at a time. Read `state`; only `apply_entry` changes it."""
+    """A node's replica of the state; not thread-safe. Only `apply_entry` may change `state`."""
 
     def __init__(
         self, state: ClusterState | None = None, *, term: int = 0, rolling_hash: bytes = b""
@@ -42,20 +43,20 @@ class StateMachine:
 
     @classmethod
     def restore(cls, rows: Iterable[Row], *, index: int, term: int, rolling_hash: bytes) -> Self:
-        """The machine as it was when it gave these rows; `DamagedData` when they cannot be read."""
+        """Build a state machine from snapshot rows; raise `DamagedData` if they are invalid."""
         return cls(restoring.state_from(rows, index=index), term=term, rolling_hash=rolling_hash)
 
     @property
     def index(self) -> int:
-        """Log index of the last entry applied."""
+        """Log index of the last applied entry."""
         return self.state.index
 
     def apply_entry(self, index: int, term: int, entry: bytes) -> EntryResult:
-        """Apply one committed entry; entries come once each, in the order of the log.
+        """Apply one committed entry. Each entry must be applied once, in log order.
 
-        Raises only `StopNode` and what means that this process cannot be trusted (MemoryError,
-        RecursionError, a broken invariant): the node must stop and apply the entry again after a
-        restart.
+        This raises only `StopNode`, or an error that means this process cannot be trusted
+        (MemoryError, RecursionError, a violated invariant). The node must then stop and apply the
+        entry again after a restart.
         """
         decoded = self._decode(entry)
         state = self.state
@@ -78,13 +79,13 @@ class StateMachine:
         return EntryResult(index, outcomes, changes)
 
     def dirty_count(self) -> int:
-        """How many rows `take_dirty` would have to encode."""
+        """Return the number of rows that `take_dirty` would have to encode."""
         return len(self._dirty.marks)
 
     def encode_dirty(self, count: int) -> None:
-        """Encode so many of the changed rows ahead of `take_dirty`, which then holds up nobody.
+        """Encode up to `count` changed rows in advance, so that `take_dirty` is fast.
 
-        Entries may be applied in between: what they change is encoded again.
+        Entries may be applied in between; rows that they change are encoded again.
         """
         marks = self._dirty.marks
         for table, key in list(islice(marks, count)):
@@ -92,10 +93,10 @@ class StateMachine:
             del marks[table, key]
 
     def take_dirty(self) -> DirtyRows:
-        """The rows that changed since the last call, true for the index they carry.
+        """Return the rows changed since the last call, with the log index they reflect.
 
-        The caller writes all of them in one transaction, together with the appended rows of the
-        same entries; a failed write means a restart, because nothing is marked twice.
+        The caller must write them in one transaction, together with the appended rows of the same
+        entries. A failed write requires a restart, because the rows are not marked again.
         """
         self.encode_dirty(len(self._dirty.marks))
         encoded, self._encoded = self._encoded, {}
@@ -103,11 +104,11 @@ class StateMachine:
         return DirtyRows(self.state.index, self.term, self.rolling_hash, changed)
 
     def rows(self) -> Iterator[Row]:
-        """Every row of the state: what a snapshot holds when nothing is dirty."""
+        """Yield every row of the state, which equals the snapshot when no row is dirty."""
         return rows.every(self.state)
 
     def state_hash(self) -> bytes:
-        """The hash of the whole state, equal on all replicas at one index. Reads every row."""
+        """Hash every row of the state; all replicas give the same hash at the same index."""
         return hashing.of_rows(self.rows())
 
     def _decode(self, entry: bytes) -> wire.Entry | None:

@@ -1,7 +1,7 @@
-"""Commands about credentials: by a person, through a node that has the master key.
+"""Handle credential commands, which an operator sends through a node with the master key.
 
-What must stay true: a version is used once. The seal of a value holds for its version alone, so
-what was replaced or deleted can never be put back as if it were the newest.
+Invariant: each version number is used once. A ciphertext is bound to its version, so a replaced or
+deleted value can never be replayed as the latest.
 """
 
 from dataclasses import replace
@@ -17,15 +17,15 @@ from molecule.model.credentials import is_name
 from molecule.wire.v1 import commands_pb2 as wire
 
 RULES: Final = 4
-"""Since these rules there are credentials."""
+"""First rules version that supports credentials."""
 _SEAL_BYTES: Final = 128
-"""What sealing adds to a value, at most."""
+"""The maximum number of bytes that encryption adds to a value."""
 _KEY_ID_LENGTH_MAX: Final = 64
 _ENVIRONMENT_LENGTH_MAX: Final = 128
 
 
 def set_credential(state: ClusterState, command: wire.SetCredential, changes: Changes) -> Outcome:
-    """Keep a sealed value as the newest one; its environment may come later."""
+    """Store an encrypted value as the latest; its environment need not exist yet."""
     name, sealed = CredentialName(command.environment, command.name), command.sealed
     if (refused := _refusal(state, name)) is not None:
         return refused
@@ -53,7 +53,7 @@ def set_credential(state: ClusterState, command: wire.SetCredential, changes: Ch
 
 
 def wrap_credential(state: ClusterState, command: wire.WrapCredential, changes: Changes) -> Outcome:
-    """Keep the data key of a value sealed with another master key; the value stays."""
+    """Store a credential's data key encrypted with another master key; the value is unchanged."""
     name = CredentialName(command.environment, command.name)
     if (refused := _refusal(state, name)) is not None:
         return refused
@@ -77,7 +77,7 @@ def wrap_credential(state: ClusterState, command: wire.WrapCredential, changes: 
 def delete_credential(
     state: ClusterState, command: wire.DeleteCredential, changes: Changes
 ) -> Outcome:
-    """Forget a credential; who needs it fails from now on."""
+    """Delete a credential; anything that needs it fails from now on."""
     name = CredentialName(command.environment, command.name)
     if (refused := _refusal(state, name)) is not None:
         return refused
@@ -117,7 +117,7 @@ def _keep(state: ClusterState, name: CredentialName, made: Credential, changes: 
 
 
 def _begin_triggers_anew(state: ClusterState, environment: str, changes: Changes) -> None:
-    """They keep their clients for as long as they run."""
+    """Restart the environment's triggers, because they keep their clients while they run."""
     for name in [name for name in state.triggers if name[0] == environment]:
         drop_trigger(state, changes, name)
 

@@ -1,7 +1,8 @@
-"""Commands that put versions and environments, make a version active, pause and let go.
+"""Handle commands that store versions and environments, activate versions and pause processes.
 
-Whether a definition is right was checked before it was proposed. What stays true: a version never
-changes, and an active version exists.
+Process definitions are validated before the command is proposed.
+
+Invariant: a version never changes, and every active version exists.
 """
 
 from dataclasses import replace
@@ -37,10 +38,10 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 FAILOVERS: Final = ("resume", "restart", "hold", "fail")
 CRASH_BUDGET: Final = 3
-"""How many workers of its own may die running an execution, unless its version says otherwise."""
+"""Default number of dedicated workers that may crash while running one execution."""
 
 HOLD_FOR_MS: Final = 600_000
-"""How long failover `hold` waits for the node, unless its version says otherwise."""
+"""Default time that failover `hold` waits for the node."""
 ISOLATIONS: Final = ("shared", "process")
 
 PAUSE_MODES: Final = ("", "freeze", "stop")
@@ -48,17 +49,17 @@ PAUSE_MODES: Final = ("", "freeze", "stop")
 DURABILITIES: Final = ("durable", "volatile")
 
 FORMER_MAX: Final = 10
-"""How many versions a deployment remembers on its way back."""
+"""Maximum number of rollback targets that a deployment remembers."""
 
 _WAY_BACK_RULES: Final = 3
-"""Since these rules deployments remember what was active before."""
+"""First rules version in which deployments remember previously active versions."""
 
 _ON_DEAD_LETTER: Final = ("", "continue", "hold_key")
 _SPREADS: Final = ("", "node", "zone")
 
 
 def put_version(state: ClusterState, command: wire.PutVersion, changes: Changes) -> Outcome:
-    """Keep a version; putting the same one again changes nothing."""
+    """Store a version; storing the same version again changes nothing."""
     options = command.options
     if not _is_name(command.process):
         return Rejected("invalid", {"field": "process"})
@@ -133,7 +134,7 @@ def _unsound_parts(state: ClusterState, options: wire.VersionOptions) -> str | N
 
 
 def put_environment(state: ClusterState, command: wire.PutEnvironment, changes: Changes) -> Outcome:
-    """Set the values of an environment; triggers that may read them start anew."""
+    """Set an environment's values and restart the triggers that may read them."""
     if not _is_name(command.environment):
         return Rejected("invalid", {"field": "environment"})
     known = state.environments.get(command.environment)
@@ -161,7 +162,7 @@ def put_environment(state: ClusterState, command: wire.PutEnvironment, changes: 
 def activate_version(
     state: ClusterState, command: wire.ActivateVersion, changes: Changes
 ) -> Outcome:
-    """Make a version the one that new executions get, and switch its trigger on or off."""
+    """Make a version active for new executions, and enable or disable its trigger."""
     name = (command.environment, ProcessName(command.process))
     version = state.versions.get((name[1], VersionId(command.version)))
     if command.environment not in state.environments:
@@ -206,9 +207,9 @@ def activate_version(
 
 
 def pause_process(state: ClusterState, command: wire.PauseProcess, changes: Changes) -> Outcome:
-    """Let nothing of a process start, or let it start again.
+    """Pause or resume a process.
 
-    What runs goes on, unless a mode says that its holders give it back.
+    Running executions continue, unless the pause mode makes their owners return them.
     """
     name = (command.environment, ProcessName(command.process))
     known = state.deployments.get(name)
@@ -232,7 +233,7 @@ def pause_process(state: ClusterState, command: wire.PauseProcess, changes: Chan
 
 
 def settle_key(state: ClusterState, command: wire.SettleKey, changes: Changes) -> Outcome:
-    """The dead letters that hold a concurrency key are settled: who comes next may start."""
+    """Release a concurrency key that dead letters block, so that the next execution can start."""
     process = ProcessName(command.process)
     key = KeyName(command.environment, process, command.concurrency_key)
     if key not in state.key_holds:
@@ -249,14 +250,14 @@ def _trigger_since_ms(
 ) -> int:
     if not command.trigger_on:
         return 0
-    # Another version goes on where the one before was; only what was off begins anew.
+    # A new version continues where the previous one was; only a disabled trigger starts from now.
     return known.trigger_since_ms if known is not None and known.trigger_on else state.time_ms
 
 
 def _is_overtaken(
     state: ClusterState, known: Deployment | None, command: wire.ActivateVersion
 ) -> bool:
-    """True when another version is active than the one that was seen by who decided."""
+    """Return whether the active version differs from the one the caller expected to replace."""
     if state.rules_version < _WAY_BACK_RULES or not command.replaces:
         return False
     return known is None or known.version != command.replaces
@@ -271,7 +272,10 @@ def _replaced(state: ClusterState, known: Deployment | None, version: VersionId)
 def _former(
     state: ClusterState, known: Deployment | None, version: VersionId
 ) -> tuple[FormerVersion, ...]:
-    """The way back from `version`. It never leads forward again to what was left on it."""
+    """Return the rollback targets after activating `version`.
+
+    After a rollback, the versions that were rolled back are no longer targets.
+    """
     if state.rules_version < _WAY_BACK_RULES or known is None:
         return ()
     if known.version == version:
@@ -284,17 +288,17 @@ def _former(
 
 
 def drop_trigger(state: ClusterState, changes: Changes, name: tuple[str, ProcessName]) -> None:
-    """Take the trigger from its node; the planner gives it out again under a new token."""
+    """Unassign a trigger; the planner assigns it again with a new fencing token."""
     changes.dirty.mark("triggers", "/".join(name))
     changes.triggers[name] = None
     del state.triggers[name]
 
 
 def actor_text(actor: wire.Actor) -> str:
-    """An actor as one word: `user:anna`."""
+    """Format an actor as one string, such as `user:anna`."""
     return f"{actor.kind}:{actor.name}" if actor.kind or actor.name else ""
 
 
 def _is_name(text: str) -> bool:
-    # Names are joined by a slash to make the keys of rows.
+    # Row keys join names with a slash.
     return bool(text) and "/" not in text

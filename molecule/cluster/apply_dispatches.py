@@ -1,8 +1,9 @@
-"""The command by which an execution starts another one.
+"""Handle the command by which one execution starts another.
 
-Accepting it is that of every submission. What stays true: one effect key starts one execution,
-whichever owner says it and however late; chains of them are bounded; and none waits for an
-execution that could only start after it.
+The new execution is accepted like any other submission.
+
+Invariant: one effect key starts one execution, whichever owner sends the command and however late.
+Dispatch chains are limited in depth, and no execution waits for one that can only start after it.
 """
 
 from typing import Final
@@ -26,13 +27,13 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 STARTED: Final = "started"
 _ANEW_MAX: Final = 100
-"""How often one that did not complete is started anew by retries of its caller."""
+"""How often retries of the caller may restart a dispatched execution that did not complete."""
 
 
 def dispatch_execution(
     state: ClusterState, command: wire.DispatchExecution, changes: Changes
 ) -> Outcome:
-    """Start an execution for an effect, unless it was started before."""
+    """Start an execution for an effect, unless that effect has already started one."""
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not tokens.may_dispatch(execution, command.token):
         return tokens.refuse(state, command.execution, command.token, changes, word="dispatch")
@@ -55,10 +56,10 @@ def dispatch_execution(
         child = state.executions[started]
         child.depth = execution.depth + 1
         if execution.progress is not None and execution.progress.assume:
-            # It may have been started before a restore, under an id that is forgotten.
+            # The child may have been started before a restore, under an id that was lost.
             progress_of(child).assume = execution.progress.assume
     if execution.id not in state.executions:
-        # What it started has taken its place (`overlap: replace`).
+        # The new execution has replaced its caller (`overlap: replace`).
         return Applied(0, {"answer": STARTED, "value": started})
     if command.wait:
         callers.wait_for(state, execution, started, changes)
@@ -80,7 +81,7 @@ def _refusal(
     deployment = state.deployments.get((said.environment, process))
     version = state.versions.get((process, deployment.version)) if deployment else None
     if version is None:
-        return None  # the submission is refused for it
+        return None  # the submission itself is rejected for the unknown process
     key = KeyName(said.environment, process, overlap.key_text(version, said))
     if key.key and callers.would_wait_for_itself(state, execution, key, queues.key_limit(version)):
         return Rejected("waits_for_itself", {"concurrency_key": key.key})
@@ -88,9 +89,9 @@ def _refusal(
 
 
 def _key_anew(state: ClusterState, key: str) -> str:
-    """The key under which it is accepted: what failed or was cancelled does not count as done.
+    """Return the idempotency key to submit with, skipping failed and cancelled executions.
 
-    Only a retry of the caller meets such a one, for it has the effect keys of the first run.
+    Only a retry of the caller encounters those, because it reuses the effect keys of the first run.
     """
     found = key
     for number in range(2, _ANEW_MAX):

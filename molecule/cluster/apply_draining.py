@@ -1,8 +1,10 @@
-"""Commands that empty a node and let it work again.
+"""Handle commands that drain and undrain a node.
 
-Handing back what it holds belongs to the node itself (`node.agent_draining`): only it knows where
-an execution can stop. What stays true: a node that drains gets nothing new, and loses at once what
-can start elsewhere without it, its triggers.
+The node's agent returns running executions itself, because only it knows where they can stop
+safely.
+
+Invariant: a draining node gets no new work, and immediately loses its triggers, which can start
+elsewhere without its help.
 """
 
 from molecule.cluster.apply_deployments import actor_text, drop_trigger
@@ -15,7 +17,7 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 
 def drain_node(state: ClusterState, command: wire.DrainNode, changes: Changes) -> Outcome:
-    """Begin to empty a node; said again, it changes only until when executions may go on."""
+    """Start draining a node; repeating the command only changes the drain timeout."""
     node = state.nodes.get(NodeId(command.node))
     if node is None:
         return Rejected("unknown_node")
@@ -23,7 +25,7 @@ def drain_node(state: ClusterState, command: wire.DrainNode, changes: Changes) -
         return Rejected("node_lost", {"reason": node.lost_reason})
     if command.life and command.life != node.life:
         return Rejected("unknown_life", {"incarnation": node.incarnation})
-    # A life that ends anyway may as well hand its work back where nobody takes it yet.
+    # A node that is shutting down anyway may return its work even if no other node can take it yet.
     if not command.life and not any(
         other.is_schedulable for other in state.nodes.values() if other.id != node.id
     ):
@@ -46,7 +48,7 @@ def drain_node(state: ClusterState, command: wire.DrainNode, changes: Changes) -
 
 
 def undrain_node(state: ClusterState, command: wire.UndrainNode, changes: Changes) -> Outcome:
-    """Let the node take work again."""
+    """Allow a drained node to take work again."""
     node = state.nodes.get(NodeId(command.node))
     if node is None:
         return Rejected("unknown_node")
@@ -64,7 +66,7 @@ def undrain_node(state: ClusterState, command: wire.UndrainNode, changes: Change
 
 
 def carry_over(before: Node | None, after: Node) -> None:
-    """A new life goes on draining when a person asked for it, not when the old life ended so."""
+    """Keep a restarted node draining if an operator, not a shutdown, started the drain."""
     if before is None or not before.is_draining or before.drain_life:
         return
     after.is_draining = True
@@ -75,7 +77,7 @@ def carry_over(before: Node | None, after: Node) -> None:
 
 
 def take_triggers(state: ClusterState, node: Node, changes: Changes) -> None:
-    """Take away the triggers that the node runs; the planner gives them to others."""
+    """Unassign the node's triggers; the planner assigns them to other nodes."""
     for name, trigger in list(state.triggers.items()):
         if trigger.node == node.id:
             drop_trigger(state, changes, name)

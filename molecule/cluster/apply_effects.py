@@ -1,7 +1,9 @@
-"""Commands about effects: begun, confirmed, resolved by a person.
+"""Handle commands that announce, confirm and manually resolve effects.
 
-The fence belongs to `tokens.py`. What stays true: an effect of class `once` that is in doubt is not
-begun again, and nobody may call it not done before its last possible request is over.
+`fencing.py` checks the tokens.
+
+Invariant: an in-doubt effect of class `once` is never started again, and it cannot be declared not
+done while one of its requests may be in flight.
 """
 
 from collections.abc import Collection, Mapping
@@ -42,12 +44,12 @@ _ANSWERS: Final = ("done", "not_done", "fail", "ask")
 
 
 def record_intents(state: ClusterState, command: wire.RecordIntents, changes: Changes) -> Outcome:
-    """Remember what is about to be sent; all of the batch or nothing."""
+    """Record effects that are about to be sent; the batch is applied atomically."""
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not tokens.may_intend(execution, command.token):
         return tokens.refuse(state, command.execution, command.token, changes, word="intent")
     if command.sequence and command.sequence != execution.sequence:
-        # A copy that was held up on its way: what it begins is over and must not be in doubt again
+        # This is a delayed duplicate. Its effects are finished and must not become in doubt again.
         return Rejected("stale_sequence", {"current": execution.sequence})
     fresh: dict[EffectKey, wire.Intent] = {}
     for asked in command.intents:
@@ -82,7 +84,7 @@ def _intent_refusal(execution: Execution, asked: wire.Intent) -> Rejected | None
 
 
 def _is_open_already(execution: Execution, key: EffectKey) -> bool:
-    # A repeat must keep the first bytes and the first deadline: they are what may have been sent.
+    # A repeat must keep the original request and deadline, because those may have been sent.
     known = execution.intents.get(key)
     return known is not None and known.is_open
 
@@ -119,15 +121,15 @@ def _begin(
 
 
 def confirm_effects(state: ClusterState, command: wire.ConfirmEffects, changes: Changes) -> Outcome:
-    """Note what became of effects; all of the batch or nothing.
+    """Record the results of effects; the batch is applied atomically.
 
-    An effect that is not remembered lies behind a checkpoint: the word was said and applied before.
+    An unknown effect is skipped: it was confirmed earlier and a checkpoint has since covered it.
     """
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not tokens.may_confirm(execution, command.token):
         return tokens.refuse(state, command.execution, command.token, changes, word="confirm")
     if 0 < command.sequence <= execution.sequence:
-        # A copy that was held up on its way: the same effect may be under way anew since.
+        # This is a delayed duplicate. The same effect may have been started again since.
         return Applied(0, {"repeated": True})
     told: dict[EffectKey, str] = {}
     for confirmation in command.confirmations:
@@ -154,7 +156,7 @@ def confirm_effects(state: ClusterState, command: wire.ConfirmEffects, changes: 
 
 
 def resolve_effects(state: ClusterState, command: wire.ResolveEffects, changes: Changes) -> Outcome:
-    """A person's answers to doubts; with the last one the execution goes on, or fails."""
+    """Apply an operator's answers to in-doubt effects; resume or fail once all are answered."""
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None:
         ended = state.ended.get(ExecutionId(command.execution))
@@ -170,7 +172,7 @@ def resolve_effects(state: ClusterState, command: wire.ResolveEffects, changes: 
             return Rejected("invalid", {"field": "answer"})
         if known is None or not known.is_in_doubt:
             return Rejected("unknown_effect", {"effect": answer.effect_key})
-        # Before this instant the old holder's request may still arrive behind the answer.
+        # Before this time, the old owner's request may still arrive after the answer.
         not_before_ms = instant(known.deadline_at_ms + state.lease_hold_ms)
         if answer.answer in ("not_done", "ask") and state.time_ms < not_before_ms:
             return Rejected(
@@ -198,10 +200,10 @@ def resolve_effects(state: ClusterState, command: wire.ResolveEffects, changes: 
 def _too_early_to_go_on(
     state: ClusterState, execution: Execution, answers: Mapping[EffectKey, str]
 ) -> Rejected | None:
-    """Why it must not run again behind these answers yet; None when it may, or stays, or ends.
+    """Return a rejection if these answers would resume the execution too early.
 
-    A request that is given up may still arrive: behind its undoing, and behind the next of its
-    key, for the next checkpoint forgets it.
+    An abandoned request may still arrive. The next checkpoint forgets it, so it could arrive after
+    its compensation or after the next execution of the concurrency key has started.
     """
     if state.rules_version < stragglers.GIVEN_UP_RULES or losing.only_ends(state, execution):
         return None
@@ -226,14 +228,17 @@ def _lacks_answers(intents: Collection[Intent]) -> bool:
 
 
 def _is_given_up(execution: Execution, intents: Collection[Intent]) -> bool:
-    """A document that a person gave up stops only itself: all must be, to end it at once."""
+    """Return whether all `once` effects were abandoned, so the execution can fail at once.
+
+    Abandoning one effect fails only its own document.
+    """
     if execution.undo or parts.are_open(execution):
         return False
     return all(one.resolution == "fail" for one in intents if one.effect is Effect.ONCE)
 
 
 def _go_on(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    """Leave IN_DOUBT when every doubt has its answer."""
+    """Leave IN_DOUBT once every in-doubt effect has an answer."""
     intents = execution.intents.values()
     if _lacks_answers(intents):
         return

@@ -1,8 +1,9 @@
-"""Commands that assign, checkpoint, end and cancel executions.
+"""Handle commands that assign, checkpoint, end, cancel and wake executions.
 
-Accepting them belongs to `apply_submissions.py`, moving them to `transitions.py`, the fence to
-`tokens.py`, effects to `apply_effects.py`. What stays true: what was accepted ends exactly once,
-and nothing that is terminal is brought back.
+See `submission_commands.py` for acceptance, `transitions.py` for state changes, `fencing.py` for
+token checks and `effect_commands.py` for effects.
+
+Invariant: an accepted execution finishes exactly once, and a finished execution never resumes.
 """
 
 from typing import Final
@@ -48,13 +49,15 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 _S: Final = ExecutionState
 _CANCEL_RULES: Final = 6
-"""Since these what was cancelled is always undone: no wait and no doubt holds it up for ever."""
+"""First rules version in which a cancelled execution is always compensated, so no wait or in-doubt
+effect blocks it forever.
+"""
 
 
 def assign_execution(
     state: ClusterState, command: wire.AssignExecution, changes: Changes
 ) -> Outcome:
-    """Give a pending execution to a node and mint its token; the plan is re-checked."""
+    """Revalidate the leader's plan, assign a pending execution and issue its fencing token."""
     if command.epoch != state.epoch:
         return Rejected("stale_epoch", {"current": state.epoch})
     execution = state.executions.get(ExecutionId(command.execution))
@@ -76,7 +79,7 @@ def assign_execution(
 
 
 def _cannot_run(state: ClusterState, execution: Execution, node: Node) -> str:
-    """Why the node cannot be given this pending execution now; empty when it can."""
+    """Return why the pending execution cannot be assigned to the node now; empty if it can."""
     if not node.is_schedulable:
         return "not_schedulable"
     if node.slots_free <= 0:
@@ -95,7 +98,7 @@ def _cannot_run(state: ClusterState, execution: Execution, node: Node) -> str:
 def record_checkpoint(
     state: ClusterState, command: wire.RecordCheckpoint, changes: Changes
 ) -> Outcome:
-    """Move the place from which the execution resumes; the same sequence again changes nothing."""
+    """Record the position from which the execution resumes; a repeated sequence is ignored."""
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not tokens.may_checkpoint(execution, command.token):
         return tokens.refuse(state, command.execution, command.token, changes, word="checkpoint")
@@ -133,9 +136,10 @@ def record_checkpoint(
 def _forget_covered(
     state: ClusterState, execution: Execution, command: wire.RecordCheckpoint, changes: Changes
 ) -> None:
-    """What is known of effects is in the position now, so it need not be remembered here.
+    """Remove the intents whose results the checkpoint now contains.
 
-    An effect that is still open stays, but for an idempotent one whose step is over: it was sent.
+    An open intent stays, unless it is idempotent and its step has finished, which means it was
+    sent.
     """
     passed = {step.step for step in command.steps}
     intents = progress_of(execution).intents
@@ -148,7 +152,7 @@ def _forget_covered(
 
 
 def end_attempt(state: ClusterState, command: wire.EndAttempt, changes: Changes) -> Outcome:
-    """The holder's last word on this attempt."""
+    """Apply the owner's final report for the current attempt."""
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not tokens.may_end(execution, command.token):
         if _was_said_before(state, command):
@@ -210,10 +214,11 @@ def _end_as(
 ) -> None:
     reason = records.text(state, command.reason)
     if command.state in _TERMINAL_ENDS and execution.is_to_be_given_back:
-        # It was cancelled before it ended: another holder undoes what it did.
+        # The execution was cancelled before it finished, so another attempt must compensate it.
         transitions.give_back(state, execution, changes, reason="cancelled")
         return
-    # Nor does it wait for anything then, perhaps for ever, but for what is in doubt.
+    # A cancelled execution must not start a possibly endless wait. It waits only for in-doubt
+    # effects.
     is_waiting = command.state == _S.WAITING and execution.is_to_be_given_back
     is_stopped = is_waiting and state.rules_version >= _CANCEL_RULES
     match ExecutionState(command.state):
@@ -266,7 +271,7 @@ def _wait(
     *,
     reason: str,
 ) -> None:
-    """Let it wait as its holder says; a signal that it asks for may be there already."""
+    """Start the wait that the owner requested; an awaited signal may already have arrived."""
     awaited = tuple(Awaited(one.name, one.correlation) for one in command.awaited)
     until_ms = max(command.wait_until_ms, state.time_ms + duration(command.wait_ms))
     is_timed = command.wait_until_ms > 0 or command.wait_ms > 0
@@ -292,9 +297,9 @@ def _wait(
 def cancel_execution(
     state: ClusterState, command: wire.CancelExecution, changes: Changes
 ) -> Outcome:
-    """End it as CANCELLED from wherever it is; what its holder says later is refused.
+    """End an execution as CANCELLED from any state; later commands of its owner are rejected.
 
-    When something must be undone first, it goes on for that alone.
+    If compensation is required, the execution continues only to run it.
     """
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None:
@@ -306,7 +311,8 @@ def cancel_execution(
         return Rejected("wrong_state", {"state": ended.state.value})
     is_parked = execution.state in apply_parked.RELEASABLE
     if execution.undo and is_parked and state.rules_version >= _CANCEL_RULES:
-        # It goes on to be undone, and nothing but a person's word lets it go on later.
+        # The execution resumes to compensate, and only an operator could resume it later, so reject
+        # the command if it is too early now.
         early = apply_parked.too_early(state, execution)
         if early is not None:
             return early
@@ -327,7 +333,7 @@ def cancel_execution(
 def release_execution(
     state: ClusterState, command: wire.ReleaseExecution, changes: Changes
 ) -> Outcome:
-    """End a wait whose time has come."""
+    """Resume a waiting execution whose time is up or that a connection gate admits."""
     if command.epoch != state.epoch:
         return Rejected("stale_epoch", {"current": state.epoch})
     execution = state.executions.get(ExecutionId(command.execution))
@@ -338,7 +344,7 @@ def release_execution(
         return Rejected("wrong_state", {"state": execution.state.value})
     if progress.wait_number != command.wait_number:
         return Rejected("stale_wait", {"current": progress.wait_number})
-    # A wait without a time may end at any moment, but not before what was sent is over.
+    # A wait without a time limit may end at any moment, but not while a request may be in flight.
     in_doubt_until_ms = transitions.doubt_ends_ms(state, execution)
     not_before_ms = max(progress.wait_until_ms, in_doubt_until_ms)
     connection = gates.connection_of(state, execution)

@@ -1,8 +1,9 @@
-"""Commands of connections: what became of calls, and permits for calls under a rate.
+"""Handle commands that report call results and request rate-limit permits for a connection.
 
-How a gate opens and closes is told by `gates.py`, the instants of a rate by `rates.py`. What stays
-true: no command here touches an execution but to take its pass, and a permit once given is never
-given again.
+`connection_gates.py` opens and closes gates, and `rate_limiter.py` computes permit times.
+
+Invariant: these commands change an execution only to consume its admission pass, and no permit is
+issued twice.
 """
 
 from molecule.cluster import gates, rates
@@ -15,18 +16,18 @@ from molecule.model.ids import ExecutionId
 from molecule.wire.v1 import commands_pb2 as wire
 
 PERMITS_MAX = 1_000
-"""How many one command may ask for."""
+"""Maximum number of permits that one command may request."""
 LEAD_MS_MAX = 60_000
 
 
 def record_calls(state: ClusterState, command: wire.RecordCalls, changes: Changes) -> Outcome:
-    """Count failures towards opening the breaker, and calls of those let through towards closing.
+    """Record call results, which open or close the circuit breaker.
 
-    While it is open to all, one more failure than its window allows opens it; while few try, the
-    failure of one of them does.
+    A closed breaker opens when the failures in its window reach the threshold. A half-open breaker
+    opens on the first failed probe.
     """
     connection = state.connections.get((command.environment, command.connection))
-    # Without a breaker those are told who go first after a person held all calls back.
+    # Without a breaker, results are reported only for the probes after an override is lifted.
     if connection is None or not (connection.policy.has_breaker or gates.is_closed(connection)):
         return Rejected("no_breaker")
     if not 0 <= command.failures <= gates.FAILURES_TOLD_MAX:
@@ -53,7 +54,7 @@ def record_calls(state: ClusterState, command: wire.RecordCalls, changes: Change
 
 
 def _is_too_much(state: ClusterState, connection: Connection, failures: int) -> bool:
-    """Count failures into the window; True when they are as many as open the breaker."""
+    """Add failures to the window and return whether they reach the breaker's threshold."""
     since_ms = state.time_ms - connection.policy.within_ms
     recent = [(at_ms, count) for at_ms, count in connection.failures if at_ms > since_ms]
     if recent and recent[-1][0] == state.time_ms:
@@ -63,10 +64,10 @@ def _is_too_much(state: ClusterState, connection: Connection, failures: int) -> 
 
 
 def take_permits(state: ClusterState, command: wire.TakePermits, changes: Changes) -> Outcome:
-    """Permits for calls, in the order in which they were asked for.
+    """Issue rate-limit permits in request order.
 
-    The facts say how to make the same instants again: `from_us`, `earliest_us`, `now_us`; the value
-    is how many were given.
+    The outcome value is the number of permits. The facts `from_us`, `earliest_us` and `now_us` let
+    the caller recompute their times.
     """
     connection = state.connections.get((command.environment, command.connection))
     if connection is None or not connection.policy.has_rate:
@@ -90,7 +91,7 @@ def take_permits(state: ClusterState, command: wire.TakePermits, changes: Change
         "from_us": before_us,
         "earliest_us": earliest_us,
         "now_us": now_us,
-        # It may be another one when the answer comes.
+        # Include the policy, because it may have changed by the time the caller gets the outcome.
         "limit": policy.rate_limit,
         "per_ms": policy.rate_per_ms,
         "burst": policy.rate_burst,
@@ -100,7 +101,7 @@ def take_permits(state: ClusterState, command: wire.TakePermits, changes: Change
     gates.mark(changes, connection.key)
     connection.next_permit_us = after_us
     if not gates.is_closed(connection):
-        # Half open, a pass lasts until it is known what became of the call.
+        # While the breaker is half open, a pass lasts until the result of the call is reported.
         for name in command.executions[: len(instants)]:
             gates.use_pass(state, connection, ExecutionId(name), changes)
     return Applied(len(instants), facts)

@@ -1,7 +1,9 @@
-"""Commands about queues: by the holder of an execution, or by a trigger.
+"""Handle queue commands from the owner of an execution or from a trigger.
 
-What a change comes to is told by `items.py`. What stays true: however often the same is said,
-something is put once, and what an effect took it gets again, until its execution has ended.
+`item_queues.py` makes the changes.
+
+Invariant: a repeated command adds its item only once, and an effect gets the same items again until
+its execution has finished.
 """
 
 from collections.abc import Iterable
@@ -22,11 +24,11 @@ from molecule.wire.v1 import commands_pb2 as wire
 PUT: Final = "put"
 _TAKEN_MAX: Final = 1_000
 _TAKEN_BYTES_MAX: Final = 1024 * 1024
-"""Of the values in one answer, unless the first one alone is larger."""
+"""Maximum size of the values in one response, unless the first value alone is larger."""
 
 
 def put_item(state: ClusterState, command: wire.PutItem, changes: Changes) -> Outcome:
-    """Put a value into a queue for an effect, unless it did so before."""
+    """Add a value to a queue for an effect, unless that effect has already added it."""
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not tokens.may_use_queues(execution, command.token):
         return tokens.refuse(state, command.execution, command.token, changes, word="queue")
@@ -62,7 +64,7 @@ def put_item(state: ClusterState, command: wire.PutItem, changes: Changes) -> Ou
 
 
 def take_items(state: ClusterState, command: wire.TakeItems, changes: Changes) -> Outcome:
-    """Give the next items of a queue to an effect, or those again that it took before."""
+    """Give the next items of a queue to an effect, or return the items it took before."""
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not tokens.may_use_queues(execution, command.token):
         return tokens.refuse(state, command.execution, command.token, changes, word="queue")
@@ -89,7 +91,7 @@ def take_items(state: ClusterState, command: wire.TakeItems, changes: Changes) -
 
 
 def set_item_aside(state: ClusterState, command: wire.SetItemAside, changes: Changes) -> Outcome:
-    """Put what a trigger cannot submit into the queue of what failed."""
+    """Move an item that a trigger cannot submit to the failed queue."""
     process = (command.environment, ProcessName(command.process))
     if not tokens.may_fire(state, process, command.trigger_token):
         trigger = state.triggers.get(process)

@@ -1,7 +1,9 @@
-"""The commands that settle dead letters: discard one, or accept an execution instead of it.
+"""Handle commands that resolve a dead letter by discarding or redriving it.
 
-What follows from it for keys and documents belongs to `letters.py`. What stays true: of all
-commands about one letter the first takes effect; the same again changes nothing and is told so.
+`dead_letter_resolution.py` updates the affected concurrency keys and documents.
+
+Invariant: the first command for a dead letter wins. Repeating it changes nothing and is reported as
+a repeat.
 """
 
 from molecule.cluster import documents, letters, records
@@ -17,7 +19,7 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 
 def discard_letter(state: ClusterState, command: wire.DiscardLetter, changes: Changes) -> Outcome:
-    """Nothing comes of this letter any more; it is kept for its time."""
+    """Discard a dead letter; it stays stored until retention purges it."""
     known = letters.settled(state, command.letter.id)
     if known is not None and known.execution:
         return Rejected("letter_redriven", {"execution": known.execution})
@@ -36,9 +38,10 @@ def discard_letter(state: ClusterState, command: wire.DiscardLetter, changes: Ch
 
 
 def first_answer(state: ClusterState, command: wire.SubmitExecution) -> Outcome | None:
-    """What became of the letter that is to be re-driven; None while it is open.
+    """Return the outcome of redriving an already resolved dead letter; None while it is open.
 
-    Keys are forgotten after a time, letters are not: what is asked for twice happens once.
+    The dead letter outlives its idempotency key, so a redrive that is requested twice still happens
+    once.
     """
     known = letters.settled(state, command.redrive.letter.id)
     if known is None:
@@ -53,7 +56,7 @@ def first_answer(state: ClusterState, command: wire.SubmitExecution) -> Outcome 
 def settle_by(
     state: ClusterState, command: wire.SubmitExecution, execution: Execution, changes: Changes
 ) -> None:
-    """The execution was accepted instead of the letter."""
+    """Resolve a dead letter as redriven by `execution`."""
     redrive = command.redrive
     edit = NO_PAYLOAD
     if redrive.edited:

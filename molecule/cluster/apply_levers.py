@@ -1,7 +1,9 @@
-"""Commands of people that stop processes, triggers, queues or everything, and let them go on.
+"""Handle operator commands that pause and resume processes, triggers, queues or the cluster.
 
-Levers of connections are in `levers.py`. What stays true: nothing that was accepted is lost by a
-lever but what a person names (`cancel`, `purge`), and each tells who moved it and why.
+Connection overrides are in `connection_overrides.py`.
+
+Invariant: an override loses no accepted work unless the operator asks for it (`cancel`, `purge`),
+and each override records who set it and why.
 """
 
 from dataclasses import replace
@@ -23,13 +25,13 @@ from molecule.model.ids import ExecutionId, GroupId, ProcessName
 from molecule.wire.v1 import commands_pb2 as wire
 
 _PURGED_MAX: Final = 1_000
-"""Items of a queue that one command removes at most."""
+"""Maximum number of queue items that one command removes."""
 
 _Reasoned = wire.PauseTrigger | wire.PauseQueue | wire.SetMaintenance
 
 
 def steer_process(state: ClusterState, command: wire.PauseProcess, changes: Changes) -> Outcome:
-    """Pause, freeze, stop or resume a process; with `cancel` what runs of it ends at once."""
+    """Pause, freeze, stop or resume a process; `cancel` also cancels its running executions."""
     outcome = pause_process(state, command, changes)
     is_cancelling = command.paused and command.cancel and state.rules_version >= RULES
     if not is_cancelling or not isinstance(outcome, Applied):
@@ -41,23 +43,24 @@ def steer_process(state: ClusterState, command: wire.PauseProcess, changes: Chan
         for execution in map(state.executions.__getitem__, node.held)
         if (execution.environment, execution.process) == name
     ]
-    # Nodes stand in another order after a restart, and ends are numbered.
+    # Sort explicitly: node order changes after a restart, and completions get serial numbers.
     in_order = sorted(running, key=lambda one: one.token)
 
     def is_cancelled(name: ExecutionId) -> bool:
         said = wire.CancelExecution(execution=name, actor=command.actor, reason=command.reason)
         return isinstance(apply_executions.cancel_execution(state, said, changes), Applied)
 
-    # Of what runs in parts the whole ends, and with it all of them.
+    # For a child execution, cancel the parent, which cancels all its children.
     wholes = dict.fromkeys(parts.whole(state, one).id for one in in_order)
     refused = [name for name in wholes if not is_cancelled(name)]
-    # One that is parked in doubt stays so for now, but nothing of it runs.
+    # A parked parent with an in-doubt effect cannot be cancelled yet, so cancel its running
+    # children.
     alone = [one.id for one in in_order if parts.whole(state, one).id in refused]
     return Applied(len(wholes) - len(refused) + sum(map(is_cancelled, alone)))
 
 
 def pause_trigger(state: ClusterState, command: wire.PauseTrigger, changes: Changes) -> Outcome:
-    """Take a trigger from its node until a person resumes it, whatever is deployed meanwhile."""
+    """Pause or resume a trigger; a pause persists across deployments."""
     name = (command.environment, ProcessName(command.process))
     deployment = state.deployments.get(name)
     if deployment is None:
@@ -80,7 +83,7 @@ def pause_trigger(state: ClusterState, command: wire.PauseTrigger, changes: Chan
 
 
 def order_trigger(state: ClusterState, command: wire.OrderTrigger, changes: Changes) -> Outcome:
-    """Have a trigger fire now or go back: it starts anew and finds the order in its group."""
+    """Make a trigger fire now or rewind; it restarts and reads the order from its group."""
     name = (command.environment, ProcessName(command.process))
     deployment = state.deployments.get(name)
     if deployment is None:
@@ -104,7 +107,8 @@ def order_trigger(state: ClusterState, command: wire.OrderTrigger, changes: Chan
     else:
         group.name, group.through = command.name, instant(command.through)
         state.steering.orders[group_id] = replace(order, round=order.round + 1)
-        # What passed while a trigger was off was not missed; what a person goes back to was.
+        # Times when a trigger was disabled do not count as missed, but times an operator rewinds to
+        # do.
         changes.dirty.mark("deployments", "/".join(name))
         since_ms = min(deployment.trigger_since_ms, group.through)
         state.deployments[name] = replace(deployment, trigger_since_ms=since_ms)
@@ -115,7 +119,7 @@ def order_trigger(state: ClusterState, command: wire.OrderTrigger, changes: Chan
 
 
 def fired(state: ClusterState, command: wire.RecordGroup, changes: Changes) -> None:
-    """A trigger carried out the order to fire, in the entry of what it submitted."""
+    """Clear an order to fire, in the same entry as the submissions that carried it out."""
     group_id = GroupId(command.group)
     order = state.steering.orders.get(group_id)
     if order is not None and command.fired and order.fire == command.fired:
@@ -124,7 +128,7 @@ def fired(state: ClusterState, command: wire.RecordGroup, changes: Changes) -> N
 
 
 def forget_fires(state: ClusterState, changes: Changes) -> None:
-    """Nothing that was ordered to fire does so any more."""
+    """Cancel all pending orders to fire."""
     for group_id, order in state.steering.orders.items():
         if order.fire:
             _mark(changes, "order", group_id)
@@ -132,13 +136,13 @@ def forget_fires(state: ClusterState, changes: Changes) -> None:
 
 
 def forget_order(state: ClusterState, group: GroupId, changes: Changes) -> None:
-    """The group is settled: nobody looks for an order in it."""
+    """Remove the order of a group that is being deleted."""
     if state.steering.orders.pop(group, None) is not None:
         _mark(changes, "order", group)
 
 
 def pause_queue(state: ClusterState, command: wire.PauseQueue, changes: Changes) -> Outcome:
-    """Hand nothing of a queue out until a person resumes it; what is put into it is kept."""
+    """Pause or resume delivery from a queue; items can still be added while it is paused."""
     name = QueueName(command.environment, command.queue)
     if command.environment not in state.environments:
         return Rejected("unknown_environment")
@@ -156,10 +160,10 @@ def pause_queue(state: ClusterState, command: wire.PauseQueue, changes: Changes)
 
 
 def purge_queue(state: ClusterState, command: wire.PurgeQueue, changes: Changes) -> Outcome:
-    """Remove the oldest items that nobody has; the fact `left` tells that there are more."""
+    """Remove the oldest items that are not taken; the fact `left` says whether more remain."""
     name = QueueName(command.environment, command.queue)
     if name in state.collections:
-        # Its documents belong to a step that waits for them.
+        # The documents belong to a `collect` step that is waiting for them.
         return Rejected("queue_collects")
     queue = state.item_queues.get(name)
     held = queue.items.values() if queue is not None else ()
@@ -172,7 +176,7 @@ def purge_queue(state: ClusterState, command: wire.PurgeQueue, changes: Changes)
 
 
 def set_maintenance(state: ClusterState, command: wire.SetMaintenance, changes: Changes) -> Outcome:
-    """Start nothing in the whole cluster, or go on. What runs goes on; triggers are paused."""
+    """Enter or leave maintenance mode; running executions continue and triggers are paused."""
     known = state.steering.maintenance
     if not command.mode:
         if known is None:
@@ -191,7 +195,7 @@ def set_maintenance(state: ClusterState, command: wire.SetMaintenance, changes: 
 
 
 def end_maintenance(state: ClusterState, command: wire.EndMaintenance, changes: Changes) -> Outcome:
-    """Its time is over, as the leader says; whether it is, is judged here."""
+    """End maintenance mode at the leader's request, after checking that its time is up."""
     if command.epoch != state.epoch:
         return Rejected("stale_epoch", {"current": state.epoch})
     known = state.steering.maintenance

@@ -1,8 +1,10 @@
-"""Commands about who may come into the cluster, and who has left it.
+"""Handle commands that create join tokens, admit nodes and remove them.
 
-Votes belong to the consensus group's own configuration (`raft.configuration`); here is what its
-members agreed on beside: tokens, admissions, and nodes that are refused. What stays true: a token
-lets one node in, once, and a node that left says nothing that counts until it is let in again.
+Voting membership is part of the Raft configuration. This module handles the additional replicated
+records: join tokens, admissions and removed nodes.
+
+Invariant: a join token admits one node once, and the commands of a removed node are ignored until
+it is admitted again.
 """
 
 from dataclasses import replace
@@ -19,7 +21,7 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 ROLES: Final = ("voter", "worker")
 _RULES: Final = 6
-"""Since these rules the leader forgets short-lived nodes; before, whoever was forgotten is gone."""
+"""First rules version in which the leader forgets short-lived nodes without banning them."""
 _TOKENS_MAX: Final = 256
 _GONE_MAX: Final = 1_000
 
@@ -27,7 +29,7 @@ _GONE_MAX: Final = 1_000
 def create_join_token(
     state: ClusterState, command: wire.CreateJoinToken, changes: Changes
 ) -> Outcome:
-    """Remember the digest of a secret until it is used or over; old ones are forgotten here."""
+    """Store the digest of a join token, and remove expired tokens."""
     if not command.digest or command.role not in ROLES:
         return Rejected("invalid", {"field": "role" if command.digest else "digest"})
     if command.digest in state.join_tokens:
@@ -48,7 +50,7 @@ def create_join_token(
 
 
 def admit_node(state: ClusterState, command: wire.AdmitNode, changes: Changes) -> Outcome:
-    """Use a token for a node. Its holder may repeat the very same request."""
+    """Use a join token to admit a node; the node may repeat the identical request."""
     node = NodeId(command.node)
     token = state.join_tokens.get(command.digest)
     if token is None:
@@ -72,22 +74,22 @@ def admit_node(state: ClusterState, command: wire.AdmitNode, changes: Changes) -
 
 
 def forget_node(state: ClusterState, command: wire.ForgetNode, changes: Changes) -> Outcome:
-    """Take a node that holds nothing out of the state, and refuse it from now on.
+    """Remove an idle node from the state and reject it from now on.
 
-    One that the leader forgets by itself may come again: nobody has sent it away.
+    A node that the leader forgets automatically may register again, because no operator removed it.
     """
     name = NodeId(command.node)
     node = state.nodes.get(name)
     is_sent_away = command.actor.kind != "node" or state.rules_version < _RULES
     if not is_sent_away and node is not None and node.is_up:
-        return Rejected("node_busy", {"held": len(node.held)})  # it came back a moment ago
+        return Rejected("node_busy", {"held": len(node.held)})  # the node has just come back
     if node is None and is_gone(state, name):
         return Applied(0, {"repeated": True})
     if node is None and name not in state.admissions:
         return Rejected("unknown_node")
     if node is not None and node.held:
         return Rejected("node_busy", {"held": len(node.held)})
-    # What has ended may still be at work there; its last word is worth waiting for.
+    # Stragglers may still be running on the node, so wait for its final acknowledgements.
     late = sum(straggler.node == name for straggler in state.stragglers.values())
     if late:
         return Rejected("node_busy", {"held": late})
@@ -109,7 +111,7 @@ def forget_node(state: ClusterState, command: wire.ForgetNode, changes: Changes)
 
 
 def is_gone(state: ClusterState, node: NodeId) -> bool:
-    """True for a node that left and was not let in again."""
+    """Return whether the node was removed and has not been admitted again."""
     known = state.admissions.get(node)
     return known is not None and known.gone
 

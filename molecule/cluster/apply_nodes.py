@@ -1,7 +1,9 @@
-"""Commands about leadership and the lives of nodes and workers.
+"""Handle leadership claims, node registrations, and the loss of nodes and workers.
 
-Taking work from a holder that is gone belongs to `losing.lose`. What stays true: epochs and
-incarnations only grow, and a life that ended never comes back.
+`failover.fail_over` takes executions from an owner that is gone. The `life` field identifies one
+run of a node process, and registering it issues an incarnation number.
+
+Invariant: epochs and incarnations only increase, and an incarnation that has ended never returns.
 """
 
 from dataclasses import asdict
@@ -31,11 +33,11 @@ from molecule.model.ids import Epoch, ExecutionId, Incarnation, NodeId
 from molecule.wire.v1 import commands_pb2 as wire
 
 _PAST_LIVES_MAX: Final = 8
-"""Enough to refuse a registration that was sent long ago and comes again."""
+"""Enough past runs to reject an old registration that is delivered again."""
 _RULES_OF_UNKNOWN_LIVES: Final = 6
-"""Since these the end of a life is remembered that never registered."""
+"""First rules version that remembers the end of a run that never registered."""
 _FORMER_LEASES_MAX: Final = 8
-"""Beyond it the shortest counts as the next longer one."""
+"""Beyond this number, the shortest lease is merged into the next longer one."""
 _CLOCK_FACTOR: Final = 2
 
 
@@ -55,7 +57,7 @@ def claim_leadership(
     state.epoch = Epoch(state.epoch + 1)
     state.leader = NodeId(command.node)
     state.bounds = given
-    # Leaders before may have granted their own, longer leases a moment ago.
+    # Earlier leaders may have just granted longer leases of their own.
     state.former_leases = former
     granted_ms = given.lease_ms + given.lease_margin_ms
     state.lease_hold_ms = max([granted_ms, *(hold_ms for hold_ms, _ in former)])
@@ -63,11 +65,11 @@ def claim_leadership(
 
 
 def _former_leases(state: ClusterState) -> tuple[tuple[int, int], ...]:
-    """What earlier leaders may have granted and what may not be over, the one before included."""
+    """Return the leases of earlier leaders, including the outgoing one, that may be valid."""
     alive = {hold_ms: until for hold_ms, until in state.former_leases if until > state.time_ms}
     if state.epoch:
         hold_ms = state.bounds.lease_ms + state.bounds.lease_margin_ms
-        # The cluster's clock may run faster than the clocks by which leases are counted.
+        # Cluster time may run faster than the local clocks that measure leases.
         alive[hold_ms] = bounds.instant(state.time_ms + _CLOCK_FACTOR * hold_ms)
     kept = sorted(alive.items())
     while len(kept) > _FORMER_LEASES_MAX:
@@ -77,7 +79,7 @@ def _former_leases(state: ClusterState) -> tuple[tuple[int, int], ...]:
 
 
 def register_node(state: ClusterState, command: wire.RegisterNode, changes: Changes) -> Outcome:
-    """Mint the incarnation of a new life; what an earlier life held goes back."""
+    """Issue an incarnation for a new run of a node, and fail over the previous run's work."""
     if not command.node or not command.life:
         return Rejected("invalid", {"field": "node" if command.life else "life"})
     if apply_membership.is_gone(state, NodeId(command.node)):
@@ -94,7 +96,7 @@ def register_node(state: ClusterState, command: wire.RegisterNode, changes: Chan
             return Rejected("ended_life", {"incarnation": known.incarnation})
         is_stale = command.HasField("follows") and command.follows != known.incarnation
         if is_stale and known.life != command.life:
-            # It may be of a life that is over, and late; one that lives asks again.
+            # This may be a delayed registration from a run that has ended. A live node will retry.
             return Rejected("stale_incarnation", {"current": known.incarnation})
 
     if known is not None and known.is_up:
@@ -127,14 +129,14 @@ def register_node(state: ClusterState, command: wire.RegisterNode, changes: Chan
 
 
 def note_watchdog(state: ClusterState, command: wire.NoteWatchdog, _changes: Changes) -> Outcome:
-    """Changes nothing; that it is in the log gives it a line in `cluster changes`."""
+    """Change nothing; the command exists only to add an entry to `cluster changes`."""
     return Applied() if NodeId(command.node) in state.nodes else Rejected("unknown_node")
 
 
 def report_node_death(
     state: ClusterState, command: wire.ReportNodeDeath, changes: Changes
 ) -> Outcome:
-    """A life ended and its workers are reaped: its work goes elsewhere at once."""
+    """Fail over a node immediately, because its process died and its workers were reaped."""
     node = state.nodes.get(NodeId(command.node))
     if node is None:
         return Rejected("unknown_node")
@@ -146,7 +148,7 @@ def report_node_death(
     changes.dirty.mark("nodes", node.id)
     node.past_lives = (*node.past_lives, command.life)[-_PAST_LIVES_MAX:]
     if node.life != command.life:
-        # Its registration may still be on its way, and would end the life that came behind it.
+        # The dead run's registration may still be in flight and would end the run that replaced it.
         return Applied(node.incarnation, {"repeated": True})
     if not node.is_up:
         return Applied(node.incarnation, {"moved": 0})
@@ -156,7 +158,7 @@ def report_node_death(
 
 
 def expire_node(state: ClusterState, command: wire.ExpireNode, changes: Changes) -> Outcome:
-    """Nothing was heard for lease and margin: its work goes elsewhere."""
+    """Fail over a node that has been silent for its lease plus the margin."""
     if command.epoch != state.epoch:
         return Rejected("stale_epoch", {"current": state.epoch})
     node = state.nodes.get(NodeId(command.node))
@@ -172,7 +174,7 @@ def expire_node(state: ClusterState, command: wire.ExpireNode, changes: Changes)
 def report_worker_death(
     state: ClusterState, command: wire.ReportWorkerDeath, changes: Changes
 ) -> Outcome:
-    """A worker died: take back what it held and charge what was running a step in it."""
+    """Fail over a dead worker's executions, attributing the crash to those in a step."""
     node = state.nodes.get(NodeId(command.node))
     if node is None:
         return Rejected("unknown_node")
@@ -184,7 +186,7 @@ def report_worker_death(
 
     moved = 0
     for execution, word in held:
-        # The same execution may be named twice; the first time took it away.
+        # The report may list an execution twice; the first entry has already moved it.
         if execution.state is ExecutionState.ASSIGNED:
             death = _death(state, node, command, word)
             charged = bool(word.running_step)
@@ -222,7 +224,7 @@ def _held(state: ClusterState, execution_id: str, node: Node, *, token: int) -> 
 
 
 def lose_node(state: ClusterState, node: Node, changes: Changes, evidence: Evidence) -> int:
-    """Mark it lost and take its executions and triggers away; returns how many executions moved."""
+    """Mark a node as lost and unassign its executions and triggers; return the number moved."""
     changes.dirty.mark("nodes", node.id)
     changes.nodes[node.id] = None
     node.is_up = False
@@ -233,7 +235,7 @@ def lose_node(state: ClusterState, node: Node, changes: Changes, evidence: Evide
     moved = 0
     for execution in held:
         if execution.state is not ExecutionState.ASSIGNED:
-            continue  # a part: it ended with its execution, which this node had as well
+            continue  # a child execution that ended with its parent on the same node
         moved += 1
         doubts = sum(intent.is_in_doubt for intent in execution.intents.values())
         losing.lose(state, execution, changes, reason=evidence.reason)
@@ -244,7 +246,7 @@ def lose_node(state: ClusterState, node: Node, changes: Changes, evidence: Evide
 
 
 def _release_held_for(state: ClusterState, node: Node, changes: Changes) -> None:
-    """Executions with failover `hold` go on when the node that had them is back."""
+    """Resume the executions with failover `hold` that were waiting for this node."""
     waiting = [
         execution
         for execution_id in state.parked

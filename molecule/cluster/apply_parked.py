@@ -1,7 +1,9 @@
-"""Commands that let a parked execution go: by a person's word, or when a hold is over.
+"""Handle commands that release or fail a parked execution, or end a failover hold.
 
-Doubts are answered in `apply_effects.py`. What stays true: nothing goes on while a request of its
-last holder may still be under way, and what ended stays ended.
+In-doubt effects are resolved in `effect_commands.py`.
+
+Invariant: no execution resumes while a request of its last owner may be in flight, and a finished
+execution never resumes.
 """
 
 from typing import Final
@@ -18,11 +20,11 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 _S: Final = ExecutionState
 RELEASABLE: Final = PARKED - {_S.IN_DOUBT}
-"""What a person lets go on; doubts are answered instead."""
+"""Parked states that an operator can release. IN_DOUBT is left by resolving the effects."""
 
 
 def release_parked(state: ClusterState, command: wire.ReleaseParked, changes: Changes) -> Outcome:
-    """Make it PENDING again with its crashes forgiven; one that was marked still runs alone."""
+    """Return a parked execution to PENDING and reset its crash count; isolation continues."""
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or execution.state not in RELEASABLE:
         return _wrong_state(state, command.execution)
@@ -40,9 +42,9 @@ def release_parked(state: ClusterState, command: wire.ReleaseParked, changes: Ch
 
 
 def too_early(state: ClusterState, execution: Execution) -> Rejected | None:
-    """Why it cannot go on yet; None when it can.
+    """Return a rejection if the execution cannot safely resume yet.
 
-    Its next holder may ask `verify`, which must not race a late request of the last one.
+    The next owner may call `verify`, which must not race with a delayed request of the last owner.
     """
     not_before_ms = transitions.doubt_ends_ms(state, execution)
     if state.time_ms >= not_before_ms:
@@ -57,7 +59,7 @@ def _doubts(execution: Execution) -> list[tuple[str, int]]:
 
 
 def fail_parked(state: ClusterState, command: wire.FailParked, changes: Changes) -> Outcome:
-    """End it as FAILED: a person gives it up."""
+    """End a parked execution as FAILED because an operator abandoned it."""
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or execution.state not in PARKED:
         return _wrong_state(state, command.execution)
@@ -69,7 +71,7 @@ def fail_parked(state: ClusterState, command: wire.FailParked, changes: Changes)
 
 
 def end_hold(state: ClusterState, command: wire.EndHold, changes: Changes) -> Outcome:
-    """It waited for its node long enough: from now on it may run anywhere."""
+    """End an expired failover hold, so that the execution may run on any node."""
     if command.epoch != state.epoch:
         return Rejected("stale_epoch", {"current": state.epoch})
     execution = state.executions.get(ExecutionId(command.execution))

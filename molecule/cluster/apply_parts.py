@@ -1,7 +1,7 @@
-"""The command by which an execution begins a part, and what its end waits for.
+"""Handle the command that starts a part: a child execution of a distributed `foreach`.
 
-What stays true: one effect key begins one part, whichever owner says it; and an execution that
-waits for parts always gets one, however full the cluster is.
+Invariant: one effect key starts one part, whichever owner sends the command. A parent without
+unfinished parts may always start one, however full the cluster is.
 """
 
 from typing import Final
@@ -27,11 +27,11 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 BEGUN: Final = "begun"
 _KEY_RULES: Final = 6
-"""Since these a part never has the idempotency key of another execution."""
+"""First rules version in which a part never shares an idempotency key with another execution."""
 
 
 def begin_part(state: ClusterState, command: wire.BeginPart, changes: Changes) -> Outcome:
-    """Accept a part for an effect of its execution, unless it was begun before."""
+    """Accept a part for an effect of its parent, unless that effect has already started one."""
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not tokens.may_begin_parts(execution, command.token):
         return tokens.refuse(state, command.execution, command.token, changes, word="part")
@@ -41,7 +41,8 @@ def begin_part(state: ClusterState, command: wire.BeginPart, changes: Changes) -
     if not command.step:
         return Rejected("invalid", {"field": "step"})
     if execution.is_to_be_given_back:
-        # Its parts have ended. Another one would do what nobody wants any more, beside the undoing.
+        # The parent was cancelled and its parts have ended. A new part would do unwanted work
+        # concurrently with compensation.
         return Rejected("cancelled")
     if part_ids.whole_of(execution.id) is not None:
         return Rejected("invalid", {"field": "execution"})
@@ -54,10 +55,10 @@ def begin_part(state: ClusterState, command: wire.BeginPart, changes: Changes) -
     part = _part(state, execution, command, changes, number=progress.parts_begun + 1)
     progress.parts_begun += 1
     progress.parts_open += (progress.parts_begun,)
-    # Begun anew it would not know of its parts, nor what they did.
+    # Prevent a restart, after which the parent would not know its parts or what they did.
     progress.once_begun = True
     if progress.assume:
-        # What it did before a restore may have been done by parts that nobody knows any more.
+        # Before a restore, parts that are now unknown may have done this work.
         progress_of(part).assume = progress.assume
     transitions.accept(state, part, changes)
     changes.tell(state, part, "accepted", {"actor": part.actor, "hint": "no_hint"})
@@ -66,10 +67,10 @@ def begin_part(state: ClusterState, command: wire.BeginPart, changes: Changes) -
 
 
 def wait_for_rest(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    """Its holder would end it, and knows nothing of parts that go on.
+    """Make a parent wait for its unfinished parts when its owner tries to end it.
 
-    They were begun by a holder that died, or this one broke down. Behind their end another one goes
-    on from the last checkpoint.
+    The owner does not know about these parts, because an earlier owner started them or this one
+    failed. Once they finish, a new attempt continues from the last checkpoint.
     """
     execution.token_ended = execution.token
     ends = (dispatches.signal_of(part.id) for part in parts.open_of(state, execution))
@@ -98,7 +99,7 @@ def _part(
         body_digest=b"",
         concurrency_key="",
         group=NO_GROUP,
-        # Effects have the keys that they would have in the execution itself, also in a retry of it.
+        # Effects get the same keys as they would in the parent, including in a retry of the parent.
         origin=execution.origin or execution.id,
         actor=f"execution:{execution.id}",
         track=(),
@@ -114,7 +115,10 @@ def _part(
 
 
 def _free_key(state: ClusterState, part: ExecutionId) -> IdempotencyKey:
-    """Callers choose their keys freely, and two executions with one key could not be forgotten."""
+    """Return an unused idempotency key for a part.
+
+    Callers can choose any key, and expiry would break if two executions shared one.
+    """
     key = IdempotencyKey(f"part:{part}")
     while state.rules_version >= _KEY_RULES and key in state.keys:
         key = IdempotencyKey(f"{key}~")

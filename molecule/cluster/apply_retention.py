@@ -1,8 +1,10 @@
-"""The command that purges what ended long ago.
+"""Handle the command that purges the data of executions that finished long ago.
 
-A horizon is committed; the references of documents behind it are taken back in slices, and each
-voter deletes rows behind it in its own time. What stays true: horizons never go back and never pass
-the cluster's time, so nothing that ends later can be behind one.
+The command commits retention cutoffs and releases document references in batches. Each voter
+deletes the rows before a cutoff at its own pace.
+
+Invariant: cutoffs never move back and never pass cluster time, so an execution that finishes later
+is never before one.
 """
 
 from dataclasses import replace
@@ -18,9 +20,9 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 
 def purge_ended(state: ClusterState, command: wire.PurgeEnded, changes: Changes) -> Outcome:
-    """Move horizons on; take back the references of at most `slice_max` executions behind them.
+    """Advance the cutoffs and release the references of up to `slice_max` expired executions.
 
-    `left` of the answer tells that more of them lie there: the same command goes on with the rest.
+    The fact `left` says that more remain; repeating the command continues with them.
     """
     if command.epoch and command.epoch != state.epoch:
         return Rejected("stale_epoch", {"current": state.epoch})
@@ -60,7 +62,7 @@ def _move_own(state: ClusterState, asked: wire.ProcessHorizon, changes: Changes)
 
 
 def has_left(state: ClusterState) -> bool:
-    """True while something lies behind the horizons that the next command is to take."""
+    """Return whether expired data remains for another purge command."""
     is_behind = any(retention.is_behind(state, name) for name in DOCUMENT_CLASSES)
     is_own = any(retention.behind_own(state, owner) for owner in state.retained_of)
     return is_behind or is_own or letters.is_behind(state)

@@ -1,9 +1,10 @@
-"""Signals: what somebody tells an execution, kept until its `await` takes it.
+"""Handle signals and approval decisions, which are stored until an `await` consumes them.
 
-A signal may come before its `await`, while nobody runs the execution, or between two owners. What
-stays true: an accepted signal is taken once, in a checkpoint, or dropped with the end of its
-execution; saying it again under its id changes nothing. Decisions are signals that a person is
-asked for.
+A signal may arrive before its `await`, while the execution is not running, or between two owners.
+An approval decision is a signal that a user was asked to send.
+
+Invariant: an accepted signal is consumed once, by a checkpoint, or is dropped when its execution
+finishes. Repeating a signal with the same id changes nothing.
 """
 
 from collections.abc import Iterable
@@ -24,7 +25,7 @@ from molecule.wire.v1 import commands_pb2 as wire
 def signal_execution(
     state: ClusterState, command: wire.SignalExecution, changes: Changes
 ) -> Outcome:
-    """Keep a signal for its execution, and let the execution go on when it waits for it."""
+    """Store a signal, and resume its execution if it is waiting for that signal."""
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None:
         return _told_after_the_end(state, command)
@@ -47,10 +48,10 @@ def signal_execution(
 
 
 def decide_approval(state: ClusterState, command: wire.DecideApproval, changes: Changes) -> Outcome:
-    """Take a decision, once, and let the execution that waits for it go on.
+    """Record an approval decision once, and resume the execution that waits for it.
 
-    Only while it waits: a holder could be acting on the time-out already, and a decision that was
-    accepted must count.
+    A decision is accepted only while the execution is waiting. Otherwise an owner could already be
+    acting on the timeout, and an accepted decision must take effect.
     """
     said = command.signal
     execution = state.executions.get(ExecutionId(said.execution))
@@ -113,9 +114,9 @@ def _keep(
 
 
 def take(state: ClusterState, execution: Execution, taken: Iterable[str], changes: Changes) -> None:
-    """What the position holds now need not be kept beside it; the ids stay, to know repeats."""
+    """Drop the payloads of signals that a checkpoint consumed; keep the ids to detect repeats."""
     signals = execution.signals
-    # A restart throws the position away, and with it what was taken from the signals.
+    # A restart discards the checkpoint, so with `failover: restart` the payloads are still needed.
     keeps = queues.version_of(state, execution).failover == "restart"
     for signal_id in map(SignalId, taken):
         signal = signals.get(signal_id)
@@ -131,7 +132,7 @@ def take(state: ClusterState, execution: Execution, taken: Iterable[str], change
                 mark=signal.payload,
             )
         if not is_kept and dispatches.execution_of(signal.awaited.name):
-            # Nobody says it again, and there may be many in the life of an execution.
+            # Completion signals are never repeated and can be numerous, so drop the id as well.
             del progress_of(execution).signals[signal_id]
             continue
         kept = signal.payload if is_kept else NO_PAYLOAD

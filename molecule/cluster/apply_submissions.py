@@ -1,9 +1,10 @@
-"""The command that accepts an execution, once per idempotency key.
+"""Handle the command that accepts an execution, once per idempotency key.
 
-Moving it belongs to `transitions.py`, whether a hint is valid to `placement.py`, what it means for
-those before it to `overlap.py`. What stays true:
-what was accepted is known by its key as long as that counts, and everything else was refused with
-a reason.
+See `transitions.py` for state changes, `placement.py` for placement hints and `overlap.py` for the
+effect on earlier executions.
+
+Invariant: an accepted execution can be found by its key while that key is remembered, and every
+other submission is rejected with a reason.
 """
 
 import sys
@@ -42,18 +43,21 @@ from molecule.model.trace_context import unpacked
 from molecule.wire.v1 import commands_pb2 as wire
 
 _UNDO_RULES: Final = 6
-"""Since these what is replaced undoes what it did."""
+"""First rules version in which a replaced execution is compensated."""
 _NAME_RULES: Final = 6
-"""Since these no submission has the id of a part, or the name under which other payloads lie."""
+"""First rules version that rejects ids that could collide with a child execution or another payload
+owner.
+"""
 _OTHERS: Final = frozenset({part_ids.MARK, "/"})
 
 
 def submit_from_outside(
     state: ClusterState, command: wire.SubmitExecution, changes: Changes
 ) -> Outcome:
-    """`submit_execution` for new work, which a maintenance may refuse.
+    """Submit new external work, which maintenance mode may reject.
 
-    What accepted work starts is never refused by it, and a known key has its first answer.
+    Maintenance never rejects work started by an accepted execution, and a known idempotency key
+    still gets its original outcome.
     """
     closed = maintaining.refusal(state)
     if closed is not None and _known(state, command) is None:
@@ -64,9 +68,9 @@ def submit_from_outside(
 def submit_execution(
     state: ClusterState, command: wire.SubmitExecution, changes: Changes, *, beside: bool = False
 ) -> Outcome:
-    """Accept an execution once per idempotency key; straight to its node when the hint is valid.
+    """Accept an execution once per idempotency key, and assign it at once if its hint is valid.
 
-    `beside`: it queues like others, whatever `overlap` of its process says.
+    With `ignore_overlap`, the execution queues regardless of the process's `overlap` policy.
     """
     is_redrive = command.HasField("redrive")
     known = _known(state, command)
@@ -79,7 +83,7 @@ def submit_execution(
         return Rejected("unknown_process")
     refusal = _refusal(state, command, version)
     if is_redrive:
-        # An old document neither gives way to newer ones of its key nor ends them: it queues.
+        # A redrive is neither skipped for newer executions of its key nor replaces them; it queues.
         refusal = refusal or letters.refusal(state, command.redrive.letter)
     elif not beside:
         refusal = refusal or overlap.refusal(state, version, command)
@@ -120,7 +124,7 @@ def submit_execution(
 
 
 def _give_way(state: ClusterState, older: Execution, changes: Changes, *, to: str) -> None:
-    """End it; when something is to be undone, as an earlier version may say, after that."""
+    """Cancel a replaced execution, after compensation if its version registered any."""
     is_to_undo = bool(older.undo) and state.rules_version >= _UNDO_RULES
     if is_to_undo and older.is_cancelled:
         return
@@ -132,14 +136,14 @@ def _give_way(state: ClusterState, older: Execution, changes: Changes, *, to: st
 
 
 def _known(state: ClusterState, command: wire.SubmitExecution) -> Outcome | None:
-    """The answer to what was asked for before: a letter that is settled, or a key."""
+    """Return the outcome for a repeated submission: a resolved dead letter or a known key."""
     is_redrive = command.HasField("redrive")
     known = apply_letters.first_answer(state, command) if is_redrive else None
     return known or _first_answer(state, command)
 
 
 def _first_answer(state: ClusterState, command: wire.SubmitExecution) -> Outcome | None:
-    """The answer to a key that is known already; None for a new one."""
+    """Return the outcome for a known idempotency key; None for a new key."""
     execution_id = state.keys.get(IdempotencyKey(command.idempotency_key))
     if execution_id is None:
         return None
@@ -164,7 +168,7 @@ def _version_for(state: ClusterState, command: wire.SubmitExecution) -> Version 
 def _refusal(
     state: ClusterState, command: wire.SubmitExecution, version: Version
 ) -> Rejected | None:
-    """Why a new submission is not accepted; None when it is."""
+    """Return a rejection if a new submission cannot be accepted."""
     if not command.execution or not command.idempotency_key:
         return Rejected("invalid", {"field": "execution" if command.idempotency_key else "key"})
     if state.rules_version >= _NAME_RULES and _OTHERS & set(command.execution):
@@ -180,7 +184,8 @@ def _refusal(
     if made_ms is not None:
         if dedup.is_too_old(state, name, version, made_ms):
             return Rejected("too_old", {"made_at_ms": made_ms})
-        # A key is remembered until its time has come, so a wrong clock must not set that far ahead.
+        # A key is remembered until its timestamp has passed, so limit how far ahead a wrong clock
+        # can set it.
         if made_ms > state.time_ms + KEY_AHEAD_MS_MAX:
             return Rejected("invalid", {"field": "key", "made_at_ms": made_ms})
     if command.trigger_token and not tokens.may_fire(state, name, command.trigger_token):
@@ -198,8 +203,9 @@ def _refusal(
 
 
 def limit_reached(state: ClusterState, name: DeploymentName) -> str:
-    """The limit by which nothing more of this process is accepted now; empty when there is room."""
-    # What holds a key counts like work, although it has ended: somebody must settle or stop it.
+    """Return the name of the limit that blocks submissions of this process; empty if none does."""
+    # Blocked keys and stragglers count as open work, because they still have to be resolved or
+    # stopped.
     open_ = len(state.executions) + len(state.key_holds) + len(state.stragglers)
     if open_ >= state.bounds.pending_executions_max:
         return "pending_executions_max"
@@ -209,7 +215,7 @@ def limit_reached(state: ClusterState, name: DeploymentName) -> str:
 
 
 def waits_for_room(state: ClusterState, command: wire.SubmitExecution) -> bool:
-    """True while it would be refused because too much is open."""
+    """Return whether the submission would be rejected because too many executions are open."""
     name = (command.environment, ProcessName(command.process))
     return bool(limit_reached(state, name)) and _known(state, command) is None
 
@@ -226,7 +232,7 @@ def _new_execution(
     state.serial_last += 1
     return Execution(
         id=ExecutionId(command.execution),
-        # Strings that many have are shared, so that a queued execution stays under 1 KB.
+        # Share common strings, so that a queued execution stays under 1 KB.
         environment=state.environments[command.environment].name,
         process=version.process,
         version=version.id,
@@ -249,7 +255,7 @@ def _new_execution(
 
 
 def _expires_at_ms(state: ClusterState, command: wire.SubmitExecution, version: Version) -> int:
-    """The earliest of what the submission and its process say; 0 when neither says anything."""
+    """Return the earliest expiry set by the submission or its process; 0 if neither sets one."""
     spans = [span for span in (command.expires_in_ms, version.expires_ms) if span > 0]
     instants = [state.time_ms + duration(span) for span in spans]
     instants += [command.expires_at_ms] if command.expires_at_ms > 0 else []

@@ -1,8 +1,9 @@
-"""Commands about key tables and claimed keys: by the holder of an execution, or by a person.
+"""Handle key table and key claim commands from the owner of an execution or an operator.
 
-What a change comes to is told by `key_tables.py` and `claims.py`. What stays true: however often
-the holder says the same, it is carried out once and answered the same, until it has confirmed the
-answer and a checkpoint holds the result.
+`table_changes.py` and `key_claims.py` make the changes.
+
+Invariant: a command that the owner repeats is applied once and gets the same result, until the
+owner has confirmed that result and a checkpoint includes it.
 """
 
 from dataclasses import replace
@@ -20,11 +21,11 @@ from molecule.model.ids import EffectKey, ExecutionId
 from molecule.wire.v1 import commands_pb2 as wire
 
 _OWN_RULES: Final = 6
-"""Since these an execution does not wait for its own end to claim a key."""
+"""First rules version in which an execution does not wait for a claim that it holds itself."""
 
 
 def use_table(state: ClusterState, command: wire.UseTable, changes: Changes) -> Outcome:
-    """Read or change a row for an execution, as its holder says."""
+    """Read or change a table row on behalf of an execution."""
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not tokens.may_use_tables(execution, command.token):
         return tokens.refuse(state, command.execution, command.token, changes, word="table")
@@ -45,7 +46,7 @@ def use_table(state: ClusterState, command: wire.UseTable, changes: Changes) -> 
 
 
 def edit_table(state: ClusterState, command: wire.EditTable, changes: Changes) -> Outcome:
-    """Change a row, as a person says; a condition that does not hold is a refusal."""
+    """Change a table row on behalf of an operator; a failed condition is a rejection."""
     name, change = TableName(command.environment, command.change.table), command.change
     if command.environment not in state.environments:
         return Rejected("unknown_environment")
@@ -61,7 +62,7 @@ def edit_table(state: ClusterState, command: wire.EditTable, changes: Changes) -
 
 
 def claim_key(state: ClusterState, command: wire.ClaimKey, changes: Changes) -> Outcome:
-    """Claim a key for an effect, unless another one has it."""
+    """Claim a key for an effect, unless another effect holds it."""
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not tokens.may_use_tables(execution, command.token):
         return tokens.refuse(state, command.execution, command.token, changes, word="claim")
@@ -90,20 +91,20 @@ def claim_key(state: ClusterState, command: wire.ClaimKey, changes: Changes) -> 
 
 
 def _has_claimed(state: ClusterState, execution: Execution, name: str) -> bool:
-    """True when another document of the same execution has the key: to wait for that is in vain."""
+    """Return whether the execution itself holds the claim, which makes waiting pointless."""
     known = execution.progress.claims if execution.progress is not None else {}
     return name in known and state.rules_version >= _OWN_RULES
 
 
 def confirm(execution: Execution, key: EffectKey) -> None:
-    """Its holder has the answer; the next checkpoint holds what came of it."""
+    """Mark a cached result as received by the owner; the next checkpoint will include it."""
     answers = progress_of(execution).answers
     if key in answers:
         answers[key] = replace(answers[key], confirmed=True)
 
 
 def forget_confirmed(execution: Execution) -> None:
-    """A checkpoint holds the results, so that nobody asks for these answers again."""
+    """Drop confirmed results, which a checkpoint now includes and no owner will request again."""
     answers = progress_of(execution).answers
     for key in [key for key, answer in answers.items() if answer.confirmed]:
         del answers[key]
@@ -112,14 +113,14 @@ def forget_confirmed(execution: Execution) -> None:
 def settled(
     state: ClusterState, execution: Execution, effect_key: str, sequence: int
 ) -> Outcome | None:
-    """The answer that was given before, or why there is none; None: it is to be carried out."""
+    """Return the cached outcome of an effect or a rejection; None if the effect should run."""
     if not effect_key:
         return Rejected("invalid", {"field": "effect_key"})
     known = execution.answers.get(EffectKey(effect_key))
     if known is not None:
         return Applied(0, {**_facts(known), "repeated": True})
     if sequence != execution.sequence:
-        # A copy that was held up on its way, perhaps behind the checkpoint that has its result.
+        # This is a delayed duplicate, possibly older than the checkpoint that contains its result.
         return Rejected("stale_sequence", {"current": execution.sequence})
     if len(execution.answers) >= state.bounds.intents_open_per_execution_max:
         return Rejected("limit", {"limit": "intents_open_per_execution_max"})
@@ -127,7 +128,7 @@ def settled(
 
 
 def answered(execution: Execution, key: str, answer: Answer, changes: Changes) -> Outcome:
-    """Remember the answer for whoever says the same again."""
+    """Cache the result of an effect for repeated commands and return it as an outcome."""
     changes.touch(execution)
     progress_of(execution).answers[EffectKey(key)] = answer
     return Applied(0, _facts(answer))

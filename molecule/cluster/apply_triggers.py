@@ -1,7 +1,8 @@
-"""Commands about triggers and the groups of executions that their events become.
+"""Handle commands that assign triggers and record the progress of their events.
 
-Which node should run a trigger belongs to `scheduler.triggers`. What stays true: a trigger runs on
-at most one node, and what a group has read never goes back.
+A group holds the executions of one trigger event. The scheduler chooses the node for each trigger.
+
+Invariant: a trigger runs on at most one node, and the read position of a group never moves back.
 """
 
 from typing import Final
@@ -16,11 +17,11 @@ from molecule.model.ids import GroupId, NodeId, ProcessName, Token
 from molecule.wire.v1 import commands_pb2 as wire
 
 _PLACE_RULES: Final = 6
-"""Since these what a name tells of a place goes back as little as the numbers."""
+"""First rules version in which a position stored in a group's name cannot move back either."""
 
 
 def assign_trigger(state: ClusterState, command: wire.AssignTrigger, changes: Changes) -> Outcome:
-    """Give a deployment's trigger to a node under a new token, or take it away (no node)."""
+    """Assign a trigger to a node with a new fencing token, or unassign it if no node is given."""
     if command.epoch != state.epoch:
         return Rejected("stale_epoch", {"current": state.epoch})
     name = (command.environment, ProcessName(command.process))
@@ -61,15 +62,15 @@ def assign_trigger(state: ClusterState, command: wire.AssignTrigger, changes: Ch
 
 
 def record_group(state: ClusterState, command: wire.RecordGroup, changes: Changes) -> Outcome:
-    """Note how far a trigger event was read; numbers only grow.
+    """Record how far a trigger event has been read; the counters only increase.
 
-    Refused when the same entry refused a submission of this trigger for lack of room.
+    The command is rejected if the same entry rejected a submission of this trigger as `overloaded`.
     """
     name = (command.environment, ProcessName(command.process))
     if not tokens.may_fire(state, name, command.trigger_token):
         return _late(state, name)
     if command.trigger_token in changes.turned_away:
-        # Progress over a record that had no room would lose it for ever.
+        # Advancing past a record that was rejected would lose that record permanently.
         return Rejected("overloaded")
     if not command.group:
         return Rejected("invalid", {"field": "group"})
@@ -81,9 +82,9 @@ def record_group(state: ClusterState, command: wire.RecordGroup, changes: Change
     changes.groups[command.group] = None
     if group is None:
         group = state.groups[GroupId(command.group)] = Group(GroupId(command.group), *name)
-    # The same word again must not write its bad records twice: it brings nothing new.
+    # A repeated command makes no progress and must not write its bad records twice.
     is_new = (command.through, command.rejected) > (group.through, group.rejected)
-    # A word whose outcome its node did not hear may come again, behind later ones.
+    # A command whose outcome the node missed may be resent after later commands.
     is_late = command.through < group.through and state.rules_version >= _PLACE_RULES
     if not is_late:
         group.name = command.name or group.name
@@ -99,7 +100,7 @@ def record_group(state: ClusterState, command: wire.RecordGroup, changes: Change
 
 
 def settle_group(state: ClusterState, command: wire.SettleGroup, changes: Changes) -> Outcome:
-    """Forget a group whose end was acted upon."""
+    """Delete a finished group after the trigger has handled its completion."""
     group = state.groups.get(GroupId(command.group))
     if group is None:
         return Applied(0, {"repeated": True})

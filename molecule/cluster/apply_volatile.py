@@ -1,8 +1,10 @@
-"""The command that writes volatile executions into history, after they have ended.
+"""Handle the command that writes finished volatile executions to history.
 
-Nothing of them is in the state, so nothing is counted and nothing can follow from it. What stays
-true: a record that is told again writes the same row, and none behind the horizon of history, for
-that would never be purged.
+Volatile executions are not in the state, so the command changes no counters and has no further
+effects.
+
+Invariant: a repeated record writes the same row. No row is written before the history cutoff,
+because it would never be purged.
 """
 
 from typing import Any, Final
@@ -20,14 +22,14 @@ from molecule.wire.v1 import commands_pb2 as wire
 RECORDS_MAX: Final = 1_000
 STEPS_MAX: Final = 100
 PREFIX: Final = "v"
-"""The ids of volatile executions begin with it, so no record ever hides an accepted execution."""
+"""Prefix of volatile execution ids, so that a record never hides a durable execution."""
 
 _STATES: Final = {state.value: state for state in (ExecutionState.COMPLETED, ExecutionState.FAILED)}
 _US: Final = 1_000
 
 
 def record_volatile(state: ClusterState, command: wire.RecordVolatile, changes: Changes) -> Outcome:
-    """Write a row of history for each record."""
+    """Write a history row for each record."""
     if len(command.records) > RECORDS_MAX:
         return Rejected("invalid", {"field": "records"})
     if any(not _is_sound(record) for record in command.records):
@@ -67,7 +69,7 @@ def _is_sound(record: wire.VolatileRecord) -> bool:
 
 
 def _view(state: ClusterState, record: wire.VolatileRecord, *, index: int) -> dict[str, Any]:
-    """As `views.execution` shows one that was kept, with what it never had left empty."""
+    """Build the same view as for a durable execution, leaving inapplicable fields empty."""
     submitted_ms = max(0, min(record.submitted_at_ms, state.time_ms))
     took_ms = max(0, record.duration_us) // _US
     ended_ms = min(submitted_ms + took_ms, state.time_ms)
@@ -122,7 +124,7 @@ def _view(state: ClusterState, record: wire.VolatileRecord, *, index: int) -> di
 def _lines(
     state: ClusterState, record: wire.VolatileRecord, ended_ms: int, *, index: int
 ) -> list[dict[str, Any]]:
-    """The timeline, inside the row: told again it is written once all the same."""
+    """Build the timeline, which is embedded in the row so that a repeat cannot duplicate it."""
     kept = [("step", records.facts(state, step)) for step in record.steps]
     ended: dict[str, Any] = {"state": record.state, "error_code": record.error_code}
     if record.dry_run:

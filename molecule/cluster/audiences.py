@@ -1,8 +1,10 @@
-"""Processes that are told of the ends of others, by their trigger `process`.
+"""Deliver completion events to processes that subscribe with the `process` trigger.
 
-Each end becomes an item of a queue of its own for each of them, in the entry by which the execution
-ends; the item leaves in the entry that accepts what it causes. What must stay true: so no end is
-told twice or not at all, whoever leads, and processes that cause each other come to an end.
+The log entry that finishes an execution adds an item to each subscriber's own queue. The entry that
+accepts the resulting execution removes the item.
+
+Invariant: no event is lost or delivered twice across leader changes, and processes that trigger
+each other eventually stop.
 """
 
 from collections.abc import Mapping
@@ -21,24 +23,24 @@ from molecule.model.ids import ProcessName
 from molecule.wire.v1 import commands_pb2 as wire
 
 RULES: Final = 4
-"""The rules of the state since which versions may have a hearing."""
+"""First rules version in which a version can have a subscription."""
 _STATES: Final = frozenset(state.value for state in TERMINAL)
 
 
 def hearing(told: wire.Hearing, *, rules_version: int = RULES) -> Hearing | None:
-    """From a command or a row; None for one that says nothing, or that earlier rules ignored."""
+    """Decode a subscription; return None if it is empty or the rules version ignores it."""
     if not told.process or rules_version < RULES:
         return None
     return Hearing(ProcessName(told.process), tuple(sorted(_STATES & set(told.states))))
 
 
 def hearing_row(kept: Hearing | None) -> wire.Hearing | None:
-    """The way back."""
+    """Encode a subscription for a row."""
     return None if kept is None else wire.Hearing(process=kept.process, states=kept.states)
 
 
 def of_all(state: ClusterState) -> dict[DeploymentName, tuple[DeploymentName, ...]]:
-    """For each process that somebody hears: who does, in order."""
+    """Return the sorted subscribers of each process that has any."""
     found: dict[DeploymentName, tuple[DeploymentName, ...]] = {}
     for name in sorted(state.deployments):
         deployment = state.deployments[name]
@@ -52,9 +54,9 @@ def of_all(state: ClusterState) -> dict[DeploymentName, tuple[DeploymentName, ..
 def tell_end(
     state: ClusterState, execution: Execution, changes: Changes, *, outcome: Mapping[str, str]
 ) -> None:
-    """Put the end of an execution, which has its last state, before all who want to hear it."""
+    """Queue a completion event for each subscriber; the execution must be in its final state."""
     if part_ids.whole_of(execution.id) is not None:
-        return  # a part is nobody's execution but that of its whole
+        return  # only the parent execution is visible to subscribers
     for name in state.audiences.get((execution.environment, execution.process), ()):
         heard = state.versions[name[1], state.deployments[name].version].hearing
         if heard is None or execution.state.value not in heard.states:

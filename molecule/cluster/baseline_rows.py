@@ -1,4 +1,4 @@
-"""Rows of whole sets that steps compare with: to bytes and back."""
+"""Encode and decode the snapshot rows of baselines: the document sets that steps compare with."""
 
 from collections.abc import Iterable, Mapping
 
@@ -10,7 +10,7 @@ from molecule.wire.v1 import commands_pb2, state_pb2
 
 
 def encode(state: ClusterState, key: str) -> bytes | None:
-    """The last set of a step; None when it has none."""
+    """Encode the baseline of a step; return None if it has none."""
     environment, process, step = row_parts.separated(key)
     known = state.baselines.get((environment, ProcessName(process), step))
     if known is None:
@@ -19,14 +19,14 @@ def encode(state: ClusterState, key: str) -> bytes | None:
 
 
 def restore(state: ClusterState, key: str, value: bytes) -> None:
-    """Put it back."""
+    """Load a baseline from its row."""
     environment, process, step = row_parts.separated(key)
     row = state_pb2.BaselineRow.FromString(value)
     state.baselines[environment, ProcessName(process), step] = _set(row.set)
 
 
 def compared_rows(compared: Mapping[str, Compared]) -> list[state_pb2.ComparedRow]:
-    """What an execution compares, as a part of its row."""
+    """Encode an execution's set comparisons for its row."""
     return [
         state_pb2.ComparedRow(
             step=step,
@@ -38,7 +38,7 @@ def compared_rows(compared: Mapping[str, Compared]) -> list[state_pb2.ComparedRo
 
 
 def compared(rows: Iterable[state_pb2.ComparedRow]) -> dict[str, Compared]:
-    """The way back from `compared_rows`."""
+    """Decode an execution's set comparisons."""
     return {
         row.step: Compared(_set(row.set), _set(row.before) if row.HasField("before") else None)
         for row in rows

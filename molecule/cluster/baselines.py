@@ -1,8 +1,9 @@
-"""Whole sets that steps compare with the last one, which is the one before until a completion.
+"""Track baselines: the previous complete set of documents that a step compares against.
 
-The sets are in the document store; the state knows which they are. What stays true: the baseline of
-a step is what the last execution brought there that completed, and it is in the store as long as it
-counts or somebody compares with it.
+The sets are in the document store; the state only references them.
+
+Invariant: a step's baseline is the set submitted by the last execution that completed. A set stays
+in the store while it is the baseline or an execution is comparing against it.
 """
 
 from typing import Final
@@ -21,7 +22,7 @@ COMPARED: Final = "compared"
 
 
 def compare_set(state: ClusterState, command: wire.CompareSet, changes: Changes) -> Outcome:
-    """Tell which set counted before, and remember this one for the end of the execution."""
+    """Return the current baseline, and store the new set until the execution finishes."""
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not tokens.may_compare(execution, command.token):
         return tokens.refuse(state, command.execution, command.token, changes, word="compare")
@@ -47,7 +48,7 @@ def compare_set(state: ClusterState, command: wire.CompareSet, changes: Changes)
 
 
 def settle(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    """Its end: completed, the sets that it brought are the last ones from now on."""
+    """Release the sets of a finished execution; if it completed, they become the baselines."""
     progress = execution.progress
     for step, compared in sorted(progress.compared.items()) if progress is not None else ():
         if execution.state is ExecutionState.COMPLETED:

@@ -1,8 +1,8 @@
-"""The settings that apply reads, as part of the replicated state.
+"""The limits and timings that the state machine uses, stored in the replicated state.
 
-Replicas must not read their own configuration, because two files may differ; a leader's claim
-carries the numbers instead. Defaults are those of `config`, and every number is kept inside a safe
-range.
+Replicas must not read their own configuration, because the files may differ between nodes. The
+leader's claim carries the values instead. Defaults come from `config`, and every value is clamped
+to a safe range.
 """
 
 from dataclasses import dataclass
@@ -12,10 +12,10 @@ from molecule.config import Limits, Timing
 from molecule.wire.v1 import commands_pb2 as wire
 
 INSTANT_MS_MAX: Final = 253_402_300_799_000
-"""The end of the year 9999: a damaged instant must not overflow a row."""
+"""The end of the year 9999. Clamping to it keeps a corrupt timestamp from overflowing a row."""
 
 KEY_AHEAD_MS_MAX: Final = 60_000
-"""How far a key that holds its time may be ahead of the cluster's clock."""
+"""How far the timestamp in an idempotency key may be ahead of cluster time."""
 
 DURATION_MS_MAX: Final = 10 * 366 * 86_400_000
 _COUNT_MAX: Final = 1 << 40
@@ -26,7 +26,7 @@ _timing = Timing()
 
 @dataclass(frozen=True, slots=True)
 class Bounds:
-    """Numbers of `config.Timing` and `config.Limits` that the rules of the state need."""
+    """The values of `config.Timing` and `config.Limits` that the state machine needs."""
 
     lease_ms: int = _timing.lease_ms
     lease_margin_ms: int = _timing.lease_margin_ms
@@ -57,23 +57,23 @@ NAMES: Final = tuple(Bounds.__dataclass_fields__)
 
 
 def from_wire(message: wire.Bounds) -> Bounds:
-    """The bounds of a claim; a number that is absent or senseless gives way to its default."""
+    """Decode the limits in a leadership claim; missing or non-positive values get defaults."""
     given = {name: int(getattr(message, name)) for name in NAMES}
     return Bounds(**{name: min(n, _COUNT_MAX) for name, n in given.items() if n > 0})
 
 
 def to_wire(limits: Limits, timing: Timing) -> wire.Bounds:
-    """What a leader with this configuration puts into its claim."""
+    """Encode the limits that a leader with this configuration puts into its claim."""
     return wire.Bounds(
         **{name: getattr(timing if name.startswith("lease_") else limits, name) for name in NAMES}
     )
 
 
 def duration(value_ms: int) -> int:
-    """A duration from a command, kept between 0 and ten years."""
+    """Clamp a duration from a command to between 0 and ten years."""
     return min(max(value_ms, 0), DURATION_MS_MAX)
 
 
 def instant(value_ms: int) -> int:
-    """An instant from a command, kept between 1970 and the year 9999."""
+    """Clamp a timestamp from a command to between 1970 and the year 9999."""
     return min(max(value_ms, 0), INSTANT_MS_MAX)

@@ -1,8 +1,9 @@
-"""Actions for many: begun with their list, worked off by the leader, each item once.
+"""Handle bulk actions, which start with a fixed list that the leader processes item by item.
 
-What to say for an item is found out by `node.bulk_work`. What stays true: an item is done in the
-very command that notes its outcome, so neither a new leader nor a late word of an old one does it
-twice, and the list never grows.
+The leader's node builds the command for each item.
+
+Invariant: an item is processed by the same command that records its outcome, so neither a new
+leader nor a stale command of an old one processes it twice. The list never grows.
 """
 
 from collections.abc import Callable, Iterator
@@ -21,10 +22,12 @@ from molecule.model.bulk import ACTIONS, DONE, ITEMS_MAX
 from molecule.wire.v1 import commands_pb2 as wire
 
 PAGE: Final = 200
-"""Items of one row: a step changes one row or two, however long the list is."""
+"""Items per row, so that each batch changes only one or two rows however long the list is."""
 RUNNING_MAX: Final = 10
 KEPT_ITEMS_MAX: Final = 50_000
-"""Of all that are remembered; the oldest that are over are forgotten first."""
+"""Maximum number of items across all stored bulk actions; the oldest finished ones are dropped
+first.
+"""
 _ID_LENGTH_MAX: Final = 100
 _COUNT_MAX: Final = 1_000_000
 _SAYABLE: Final = frozenset(
@@ -39,7 +42,7 @@ Dispatch = Callable[[ClusterState, wire.Command, Changes], Outcome]
 
 
 def begin_bulk(state: ClusterState, command: wire.BeginBulk, changes: Changes) -> Outcome:
-    """Remember what is to be done to which; the same id again changes nothing."""
+    """Store a bulk action and its items; repeating the same id changes nothing."""
     if not 0 < len(command.bulk) <= _ID_LENGTH_MAX:
         return Rejected("invalid", {"field": "id"})
     known = state.steering.bulks
@@ -82,9 +85,10 @@ def begin_bulk(state: ClusterState, command: wire.BeginBulk, changes: Changes) -
 def work_bulk(
     state: ClusterState, command: wire.WorkBulk, changes: Changes, dispatch: Dispatch
 ) -> Outcome:
-    """Do it for some items and note what became of each; those with an outcome are passed over.
+    """Process a batch of items and record their outcomes, skipping items that have one.
 
-    Where something has no room now, it and all behind it are for later: they keep their order.
+    If the cluster cannot accept an item now, that item and all later ones are deferred, which
+    preserves their order.
     """
     if command.epoch != state.epoch:
         return Rejected("stale_epoch", {"current": state.epoch})
@@ -114,7 +118,7 @@ def work_bulk(
 
 
 def stop_bulk(state: ClusterState, command: wire.StopBulk, changes: Changes) -> Outcome:
-    """Do nothing more for it; what was done stays done."""
+    """Stop a bulk action; items that were already processed are not reverted."""
     bulk = state.steering.bulks.get(command.bulk)
     if bulk is None:
         return Rejected("unknown_bulk")
@@ -125,7 +129,7 @@ def stop_bulk(state: ClusterState, command: wire.StopBulk, changes: Changes) -> 
 
 
 def stop_all(state: ClusterState, changes: Changes, *, stopped_by: str) -> None:
-    """Do nothing more for any of them."""
+    """Stop all running bulk actions."""
     for bulk in running(state):
         _stop(state, bulk, changes, by=stopped_by)
 
@@ -137,12 +141,12 @@ def _stop(state: ClusterState, bulk: Bulk, changes: Changes, *, by: str) -> None
 
 
 def running(state: ClusterState) -> list[Bulk]:
-    """Those that are not over, the oldest first."""
+    """Return the unfinished bulk actions, oldest first."""
     return [one for one in state.steering.bulks.values() if not one.is_over]
 
 
 def open_items(bulk: Bulk, count: int) -> list[str]:
-    """The next items without an outcome."""
+    """Return up to `count` items that have no outcome yet."""
     return list(islice(_open(bulk), count))
 
 
@@ -155,7 +159,7 @@ def _open(bulk: Bulk) -> Iterator[str]:
 def _carried_out(
     state: ClusterState, step: wire.BulkStep, changes: Changes, dispatch: Dispatch
 ) -> str:
-    """Its outcome; empty when the cluster takes no such work now."""
+    """Apply one item's command and return its outcome; empty if it must be deferred."""
     if not step.HasField("command"):
         return f"{step.refused or 'refused'}: {step.detail}"
     if step.command.WhichOneof("kind") not in _SAYABLE:

@@ -1,7 +1,9 @@
-"""Executions that wait for the end of others, which they started.
+"""Notify executions that wait for an execution they started.
 
-The end is told to them as a signal, in the entry that brings it. What stays true: whoever waits is
-told once, whatever ends the other one, and also when that ended before the wait began.
+The completion is delivered as a signal in the log entry that finishes the awaited execution.
+
+Invariant: each waiting caller is signalled exactly once, however the awaited execution finishes,
+even if it finished before the wait started.
 """
 
 from collections.abc import Mapping
@@ -20,7 +22,7 @@ from molecule.wire.v1 import commands_pb2 as wire
 def wait_for(
     state: ClusterState, caller: Execution, started: ExecutionId, changes: Changes
 ) -> None:
-    """Have the end of `started` told to `caller`; at once when it has ended."""
+    """Register `caller` for the completion of `started`; signal it now if already finished."""
     other = state.executions.get(started)
     if other is None:
         _tell(state, caller, started, _known_of(state, state.ended[started]), changes)
@@ -38,7 +40,10 @@ def tell_end(
     outcome: Mapping[str, str],
     has_result: bool,
 ) -> list[Execution]:
-    """Tell those who wait for it; they are to go on. `outcome` is its error, if any."""
+    """Signal the callers of a finished execution and return them so that they can resume.
+
+    `outcome` holds the execution's error, if any.
+    """
     told = {**outcome, "state": ended.state.value, "result": "kept" if has_result else "none"}
     if part_ids.whole_of(ended.id):
         told["node"] = ended.node
@@ -50,7 +55,10 @@ def tell_end(
 
 
 def would_wait_for_itself(state: ClusterState, caller: Execution, key: KeyName, limit: int) -> bool:
-    """True when those who would wait for an execution with this key take all places of the key."""
+    """Return whether waiting for an execution with this concurrency key would deadlock.
+
+    That happens if `caller` and the executions that wait for it already fill the key's limit.
+    """
     holding, seen, waiting = 0, set(), [caller.id]
     while waiting:
         execution = state.executions.get(waiting.pop())

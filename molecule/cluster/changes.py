@@ -1,9 +1,9 @@
-"""What one entry changed, for the shells: rows to write, executions to look at, alarms to raise.
+"""The side effects of one log entry: rows to write, executions to check and alarms to raise.
 
-Apply fills it and reads nothing back but `turned_away`. What each execution brings several of is a
-named tuple: making a frozen dataclass costs several times as much. The rows of tables that change
-in place are only marked here, in `DirtyMarks`, and encoded when the storage writer asks
-(`apply.StateMachine.take_dirty`).
+The state machine fills `Changes` for the surrounding I/O code and reads back only
+`overloaded_triggers`. Records that are created several times per execution are named tuples,
+because a frozen dataclass is several times slower to build. Rows that are updated in place are only
+marked in `DirtyMarks`; they are encoded when the storage writer calls `StateMachine.take_dirty`.
 """
 
 from collections.abc import Mapping
@@ -19,17 +19,17 @@ from molecule.model.ids import Digest, ExecutionId, NodeId, ProcessName, Token
 from molecule.model.retention import RetentionClass
 
 Row = tuple[str, str, bytes | None]
-"""Table, key, encoded value; None: the row is gone."""
+"""A snapshot row: table, key and encoded value. A value of None means the row was deleted."""
 
 _ROWS_BEYOND: Final = ("ended", "truncated")
-"""Kinds that are told even when an execution's timeline is full."""
+"""Event kinds that are recorded even when an execution's timeline is full."""
 
 
 class TimelineRow(NamedTuple):
-    """One line of an execution's timeline; (execution, index, number) is its key."""
+    """One event in an execution's timeline, keyed by (execution, index, number)."""
 
     execution: ExecutionId
-    index: int  # type: ignore[assignment]  # nobody looks a value up in this tuple
+    index: int  # type: ignore[assignment]  # shadows `tuple.index`, which is never used
     number: int
     at_ms: int
     kind: str
@@ -40,10 +40,10 @@ class TimelineRow(NamedTuple):
 
 
 class HistoryRow(NamedTuple):
-    """A terminal execution; `view` is all that `execution show` tells (see `views.execution`)."""
+    """The history record of a finished execution; `view` holds what `execution show` prints."""
 
     execution: ExecutionId
-    index: int  # type: ignore[assignment]  # nobody looks a value up in this tuple
+    index: int  # type: ignore[assignment]  # shadows `tuple.index`, which is never used
     environment: str
     process: str
     version: str
@@ -55,11 +55,10 @@ class HistoryRow(NamedTuple):
 
 
 class PayloadRow(NamedTuple):
-    """A payload to keep: the encoded wire `Payload`, or None to remove what is there.
+    """A payload to store (the encoded wire `Payload`), or None to delete the stored one.
 
-    `owner` is an execution's id with slot `input`, `position` or `result`; or
-    `version/PROCESS/VERSION` with slot `package`; or `environment/NAME` with slot `settings`; or
-    `letter/ID` with slot `edit`.
+    `owner` is an execution id with slot `input`, `position` or `result`; `version/PROCESS/VERSION`
+    with slot `package`; `environment/NAME` with slot `settings`; or `letter/ID` with slot `edit`.
     """
 
     owner: str
@@ -69,10 +68,10 @@ class PayloadRow(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class DeadLetterRow:
-    """A failed document kept for repair; (index, number) is its key.
+    """A failed document stored for repair, keyed by (index, number).
 
-    `execution` may be empty for a
-    record that never became one: then `group` names where it came from.
+    `execution` is empty for a trigger record that never became an execution; `group` then
+    identifies its source.
     """
 
     index: int
@@ -90,11 +89,11 @@ class DeadLetterRow:
     error: str
     payload: bytes
     stood_at: str = ""
-    """The step that had the document; `step` may be one inside of it. Empty: not known."""
+    """The step that held the document (`step` may be nested inside it); empty if unknown."""
 
 
 class Transition(NamedTuple):
-    """An execution changed its state; `source` is None when it was accepted."""
+    """A state change of an execution; `source` is None for a newly accepted execution."""
 
     execution: ExecutionId
     source: ExecutionState | None
@@ -104,16 +103,17 @@ class Transition(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Alarm:
-    """Something apply survived and a person must know."""
+    """A problem that the state machine survived and that an operator must know about."""
 
     name: str
     facts: Mapping[str, Any]
 
 
 class DirtyMarks:
-    """Which rows changed since the last flush, in the order of their first change.
+    """The rows changed since the last flush, in the order of their first change.
 
-    `count` grows with every mark: a command that raised after marking may be half installed.
+    `count` grows with every mark. If it grew before a command raised, that command may be partially
+    applied.
     """
 
     __slots__ = ("count", "marks")
@@ -123,14 +123,14 @@ class DirtyMarks:
         self.count = 0
 
     def mark(self, table: str, key: str) -> None:
-        """Say that this row changes now."""
+        """Mark a row as changed."""
         self.count += 1
         self.marks[table, key] = None
 
 
 @dataclass(slots=True)
 class Changes:
-    """All that one entry changed. Only apply fills it; afterwards it is for reading."""
+    """Everything that one log entry changed. Read-only once the entry has been applied."""
 
     index: int
     at_ms: int
@@ -140,34 +140,34 @@ class Changes:
     payloads: list[PayloadRow] = field(default_factory=list)
     dead_letters: list[DeadLetterRow] = field(default_factory=list)
     letters_gone: list[tuple[int, int]] = field(default_factory=list)
-    """Index and number of dead letters that are purged: their rows are to be deleted."""
+    """The (index, number) keys of purged dead letters, whose rows must be deleted."""
     transitions: list[Transition] = field(default_factory=list)
     documents: dict[Digest, int] = field(default_factory=dict)
-    """Counts of references after this entry, of the documents whose count changed."""
+    """The new reference count of each document whose count this entry changed."""
     touched: dict[ExecutionId, None] = field(default_factory=dict)
-    """Executions that changed in any way, in order: waiters look at these."""
+    """Executions that changed in any way, in order. Waiting callers check these."""
     answered: list[ExecutionId] = field(default_factory=list)
-    """Executions whose HTTP caller has an answer from now on."""
+    """Executions whose HTTP response became available with this entry."""
     nodes: dict[NodeId, None] = field(default_factory=dict)
-    """Nodes whose registration or work changed."""
+    """Nodes whose registration or assignments changed."""
     triggers: dict[tuple[str, str], None] = field(default_factory=dict)
-    """Deployments whose trigger was given to a node or taken away."""
+    """Deployments whose trigger was assigned to a node or unassigned."""
     groups: dict[str, None] = field(default_factory=dict)
     turned_away: set[int] = field(default_factory=set)
-    """Tokens of triggers of which this entry refused a submission that may be accepted later."""
+    """Fencing tokens of triggers that had a submission rejected as `overloaded` in this entry."""
     deployments_changed: bool = False
     frozen: list[tuple[str, ProcessName]] = field(default_factory=list)
-    """Processes whose executions are to be given back by their holders."""
+    """Processes whose running executions must be returned by their owners."""
     gate_opened: bool = False
-    """Somebody who waits before a gate may go on."""
+    """True if an execution waiting at a connection gate may now proceed."""
     horizons_moved: bool = False
-    """A purge was committed: this voter has rows to delete."""
+    """True if a purge was committed, so this voter has rows to delete."""
     alarms: list[Alarm] = field(default_factory=list)
     breaches: list[tuple[str, str]] = field(default_factory=list)
-    """Of deadlines: the process, and which kind it was."""
+    """Deadline breaches, as (process, kind of breach)."""
 
     def touch(self, execution: Execution) -> None:
-        """Its row changes now."""
+        """Mark the row of an execution as changed."""
         self.dirty.mark("executions", execution.id)
         self.touched[execution.id] = None
 
@@ -180,7 +180,10 @@ class Changes:
         *,
         always: bool = False,
     ) -> None:
-        """Add a line to the timeline; when that is full only the end, and `always`, are told."""
+        """Append an event to the timeline of a live execution.
+
+        Once the timeline is full, only the final event and events with `always` are recorded.
+        """
         limit = state.bounds.timeline_rows_per_execution_max
         if execution.timeline_rows >= limit and not (always or kind in _ROWS_BEYOND):
             if execution.timeline_rows > limit:
@@ -193,9 +196,9 @@ class Changes:
     def tell_ended(
         self, state: ClusterState, ended: Ended, kind: str, facts: Mapping[str, Any]
     ) -> None:
-        """Add a line to the timeline of an execution that is terminal.
+        """Append an event to the timeline of a finished execution.
 
-        Nothing is added to one that was purged: nobody would ever delete it.
+        Nothing is appended to a purged timeline, because the event would never be deleted.
         """
         known = state.deployments.get((ended.environment, ProcessName(ended.process)))
         own_ms = known.purged_before_ms if known is not None else 0
@@ -206,10 +209,10 @@ class Changes:
     def tell_first(
         self, state: ClusterState, execution: Execution, kind: str, facts: Mapping[str, Any]
     ) -> None:
-        """Add a line to the timeline of the execution that this one tries again.
+        """Append an event to the timeline of the original execution that this one retries.
 
-        Nothing is added when that may be purged, but for a purge by `retain`: a third try must find
-        it, although the first one is gone.
+        Nothing is appended if that timeline may have been purged. A purge by the `retain` option is
+        ignored, because a third attempt must find the event even if the original execution is gone.
         """
         first = ExecutionId(execution.origin)
         ended = state.ended.get(first)
@@ -232,13 +235,13 @@ class Changes:
 
 
 def _timelines_kept_from_ms(state: ClusterState) -> int:
-    """The timelines of what ended before this instant are purged."""
+    """Return the cutoff: timelines of executions that finished before it are purged."""
     return max(state.horizons[RetentionClass.TIMELINES], state.horizons[RetentionClass.HISTORY])
 
 
 @dataclass(frozen=True, slots=True)
 class DirtyRows:
-    """The rows that changed since the last flush, with the point of the log they are true for."""
+    """The rows changed since the last flush, and the log position at which they are valid."""
 
     index: int
     term: int
@@ -248,7 +251,7 @@ class DirtyRows:
 
 @dataclass(frozen=True, slots=True)
 class EntryResult:
-    """What came of one entry: an outcome per command, in order, and all that changed."""
+    """The result of applying one entry: an outcome per command, in order, and all changes."""
 
     index: int
     outcomes: tuple[Outcome, ...]

@@ -1,8 +1,10 @@
-"""Who changed what, when and why: the lines of `cluster changes`.
+"""Record who changed what, when and why, for `cluster changes`.
 
-One line for each command that changed how the cluster runs; none for work and documents. What stays
-true: a line is part of the entry that made the change, so there is none without it; lines are kept
-for 30 days unless there are more than `steering.LINES_MAX`.
+Each command that changes how the cluster runs gets one entry; executions and documents get none.
+The entries are replicated state, so their wording cannot change without a new rules version.
+
+Invariant: an entry is written by the log entry that made the change, so no change lacks one.
+Entries are stored for 30 days, up to `operator_controls.HISTORY_ENTRIES_MAX`.
 """
 
 from collections.abc import Callable, Mapping
@@ -21,17 +23,18 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 _SAME_WITHIN_MS: Final = 3_600_000
 _SAME_AMONG: Final = 8
-"""What comes about again and again, as a node that cannot stay up, is one line with a count.
-
-What a person does again directly afterwards, row by row, is one, too."""
+"""How many recent entries are searched to merge a recurring automatic change, such as a flapping
+node, into one entry with a count. An operator's change is merged only with the entry directly
+before it.
+"""
 _SHORT: Final = 12
 
 Told = tuple[str, str, str]
-"""Kind, subject, text."""
+"""The kind, subject and text of an entry."""
 
 
 def seen(state: ClusterState, command: wire.Command) -> Happening | None:
-    """The line for a command that is about to be applied; None for one that gets none."""
+    """Return the entry for a command that is about to be applied; None if it gets none."""
     kind = command.WhichOneof("kind")
     teller = _TELLERS.get(kind or "")
     if teller is None or kind is None or state.rules_version < RULES:
@@ -53,7 +56,7 @@ def seen(state: ClusterState, command: wire.Command) -> Happening | None:
 
 
 def add(state: ClusterState, line: Happening | None, outcome: Outcome, changes: Changes) -> None:
-    """Keep the line of a command that was applied and changed something."""
+    """Store the entry of a command if the command was applied and was not a repeat."""
     if line is None or not isinstance(outcome, Applied) or outcome.facts.get("repeated"):
         return
     lines = state.steering.happenings
@@ -141,7 +144,7 @@ def _rows(_state: ClusterState, said: wire.EditTable) -> Told:
 
 def _purged(_state: ClusterState, said: wire.PurgeEnded) -> Told | None:
     if said.epoch:
-        return None  # by the leader, as the settings say
+        return None  # a routine purge by the leader, as configured
     what = [horizon.retention_class.replace("_", " ") for horizon in said.horizons]
     what += [f"all of {own.environment}/{own.process}" for own in said.processes]
     return "purge", "cluster", f"purged of what had ended: {', '.join(what)}"
@@ -205,7 +208,7 @@ def _token(_state: ClusterState, said: wire.CreateJoinToken) -> Told:
 
 
 def _leaving(_state: ClusterState, said: wire.ForgetNode) -> Told | None:
-    # What the leader forgets by itself was told when it ended, and may come again.
+    # A node that the leader forgets automatically was recorded when it ended, and may return.
     return None if said.actor.kind == "node" else ("membership", said.node, "left for good")
 
 

@@ -1,7 +1,8 @@
-"""Keys that executions claim, so that a message that comes twice is worked on once.
+"""Let executions claim keys, so that a message delivered twice is processed once.
 
-A claim belongs to an effect, which is the same on every attempt, retry and re-drive. What stays
-true: as long as a key counts, nobody but that effect is told that it may go on.
+A claim belongs to an effect key, which is the same in every attempt, retry and redrive.
+
+Invariant: while a claim is valid, only the effect that made it is allowed to proceed.
 """
 
 import heapq
@@ -20,18 +21,18 @@ CLAIMED: Final = "claimed"
 DUPLICATE: Final = "duplicate"
 
 _SHARING_RULES: Final = 6
-"""Since these two tries of the same that go on at a time both have the claim."""
+"""First rules version in which concurrent retries of the same execution share a claim."""
 _FORGOTTEN_PER_ENTRY: Final = 64
-"""Claims that an entry forgets, beside two for each of its commands: it keeps up."""
+"""Expired claims removed per entry, plus two per command so that removal keeps pace."""
 
 
 def name_of(environment: str, scope: str, key: str) -> str:
-    """The name of a claim: a digest, because keys may be long."""
+    """Return the id of a claim, which is a digest because keys can be long."""
     return fingerprint(f"{environment}\0{scope}\0{key}").hex()
 
 
 def holder(state: ClusterState, name: str) -> Claim | None:
-    """The claim that counts now."""
+    """Return the claim with this id, or None if there is none or it has expired."""
     claim = state.claims.get(name)
     if claim is None or 0 < claim.until_ms <= state.time_ms:
         return None
@@ -47,7 +48,7 @@ def take(
     effect: bytes,
     window_ms: int,
 ) -> None:
-    """Give a key that does not count to an effect of this execution, which has progress."""
+    """Grant an unclaimed key to an effect of `execution`, which must have a progress record."""
     changes.dirty.mark("claims", name)
     state.claims[name] = Claim(effect, execution.id)
     if execution.progress is not None:
@@ -57,7 +58,7 @@ def take(
 def share(
     state: ClusterState, execution: Execution, changes: Changes, *, name: str, window_ms: int
 ) -> None:
-    """Another try claims what one that has not ended has; nothing happens for who has it."""
+    """Share the claim of an unfinished execution with a retry; do nothing if it has it already."""
     claim, known = state.claims[name], progress_of(execution).claims
     if claim.until_ms or name in known or state.rules_version < _SHARING_RULES:
         return
@@ -67,9 +68,10 @@ def share(
 
 
 def settle(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    """Its end: completed, its keys count from now for their windows; else they are free.
+    """Update the claims of a finished execution.
 
-    Unless another try goes on that has them, too.
+    If the execution completed, each claim stays valid for its window. Otherwise the claim is
+    released, unless an unfinished retry shares it.
     """
     progress = execution.progress
     for name, window_ms in (progress.claims if progress is not None else {}).items():
@@ -89,20 +91,20 @@ def settle(state: ClusterState, execution: Execution, changes: Changes) -> None:
 
 
 def put(state: ClusterState, name: str, claim: Claim) -> None:
-    """Put a claim into the table, and into the line of those that end."""
+    """Insert a claim into the table and, if it expires, into the expiry heap."""
     state.claims[name] = claim
     if claim.until_ms:
         heapq.heappush(state.claim_ends, (claim.until_ms, name))
 
 
 def forget(state: ClusterState, dirty: DirtyMarks, *, commands_now: int) -> None:
-    """Let keys go whose window is over."""
+    """Remove a batch of expired claims."""
     left = 2 * commands_now + _FORGOTTEN_PER_ENTRY
     ends = state.claim_ends
     while left and ends and ends[0][0] <= state.time_ms:
         until_ms, name = heapq.heappop(ends)
         claim = state.claims.get(name)
-        # Else it was claimed anew meanwhile; other replicas may not have this left-over.
+        # Skip keys that were claimed again; other replicas may not have this leftover heap entry.
         if claim is not None and claim.until_ms == until_ms:
             dirty.mark("claims", name)
             del state.claims[name]

@@ -1,7 +1,7 @@
-"""Documents of many executions that become one list, with which another execution goes on.
+"""Handle commands that collect documents from many executions into the input of a new one.
 
-What stays true: a document is in a list that waits, or in the input of the one execution that was
-accepted for it, in the same entry. Said again it is not added again.
+Invariant: a document is either in a pending list or in the input of the one execution accepted for
+that list, and it moves within one log entry. A repeated command does not add it again.
 """
 
 from typing import Final
@@ -30,13 +30,13 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 COLLECTED: Final = "collected"
 _ROOM_RULES: Final = 6
-"""Since these the last document of a list needs no room in it."""
+"""First rules version in which the last document of a list is exempt from the queue limits."""
 
 
 def collect_document(
     state: ClusterState, command: wire.CollectDocument, changes: Changes
 ) -> Outcome:
-    """Add a document to its list; with the last one the list begins its execution."""
+    """Add a document to its list; the last document starts the execution for the list."""
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not tokens.may_collect(execution, command.token):
         return tokens.refuse(state, command.execution, command.token, changes, word="collect")
@@ -50,7 +50,7 @@ def collect_document(
     effect = fingerprint(command.effect_key).hex()
     queue = state.item_queues.get(name)
     if queue is not None and effect in queue.lines:
-        # After `failover: restart` it begins anew, and brings its documents again.
+        # With `failover: restart`, the execution starts over and submits its documents again.
         return apply_tables.answered(execution, command.effect_key, Answer(COLLECTED), changes)
     count = 1 + (len(queue.items) if queue is not None else 0)
     is_complete = command.last or 0 < command.count <= count
@@ -74,7 +74,7 @@ def collect_document(
 
 
 def end_collection(state: ClusterState, command: wire.EndCollection, changes: Changes) -> Outcome:
-    """Let a list whose time is over begin its execution, with what it has."""
+    """Start the execution for a list that has timed out, with the documents collected so far."""
     if command.epoch != state.epoch:
         return Rejected("stale_epoch", {"current": state.epoch})
     name = QueueName(command.environment, command.name)
@@ -87,7 +87,7 @@ def end_collection(state: ClusterState, command: wire.EndCollection, changes: Ch
 
 
 def name_of(execution: Execution, step: str, key: str) -> QueueName:
-    """Of the list that a document belongs to: a digest, because keys may be long."""
+    """Return the queue name of a document's list; it uses a digest because keys can be long."""
     told = joined((execution.process, step, fingerprint(key).hex()))
     return QueueName(execution.environment, f"{gathered.PREFIX}{told}")
 
@@ -102,7 +102,8 @@ def _refusal(
     if there_bytes + size_bytes > state.bounds.collection_bytes_max:
         return Rejected("limit", {"limit": "collection_bytes_max"})
     if is_complete and state.rules_version >= _ROOM_RULES:
-        return None  # it makes room: refused for the lack of it, none of all lists could ever end
+        # completing a list frees space; if it needed space, no list could complete
+        return None
     limit = items.limit_reached(state, name, size_bytes, by=by)
     return Rejected("queue_full", {"limit": limit}) if limit else None
 
@@ -131,15 +132,15 @@ def _begin(
     changes: Changes,
     *last: tuple[str, int],
 ) -> Outcome:
-    """Submit the execution that has the list; what is refused leaves the list as it was.
+    """Submit the execution for a list; a rejection leaves the list unchanged.
 
-    `last`: a document that is not in it yet, and since when it counts as put.
+    `last` is an optional final document that is not in the list yet, with its enqueue time.
     """
     queue = state.item_queues.get(name)
     there = list(queue.items.values()) if queue is not None else []
     put = [*((item.value, item.put_at_ms) for item in there), *last]
     documents = ",".join(document for document, _ in put)
-    # Unlike any other: the serial number grows with each execution that is accepted.
+    # This string is unique, because the serial increases with every accepted execution.
     own = f"{joined(name)} {state.serial_last}"
     bits = int.from_bytes(fingerprint(own), "big") % (1 << execution_ids.BITS)
     submission = wire.SubmitExecution(
@@ -154,7 +155,7 @@ def _begin(
         track=dict(collection.track),
         priority=collection.priority,
         begins_at=collection.step,
-        # Older than a restore, the same list may have begun its execution before.
+        # If the list predates a restore, it may already have started an execution.
         came_at_ms=min((put_at_ms for _, put_at_ms in put), default=0),
         actor=wire.Actor(kind="collect", name=collection.step),
     )

@@ -1,7 +1,7 @@
-"""A list that is being collected: what is known of it beside its documents.
+"""The metadata of a list that the `collect` step is building.
 
-The documents are items of a queue with the same name (`item.py`); how both change is told by
-`collecting.py`.
+The documents are stored as items of a queue with the same name (`queue_item.py`).
+`collect_commands.py` changes both.
 """
 
 from dataclasses import dataclass
@@ -11,16 +11,19 @@ from molecule.model.ids import ProcessName, VersionId
 
 @dataclass(frozen=True, slots=True)
 class Collection:
-    """The execution that will have the list is like the one that brought the newest document."""
+    """A list being collected, with the settings of the execution that will receive it.
+
+    The settings are copied from the execution that added the newest document.
+    """
 
     process: ProcessName
     version: VersionId
     step: str
-    """Path of the step that collects."""
+    """Path of the `collect` step."""
     key: str
-    """For people; cut when it is long."""
+    """The collection key, for display only; truncated if long."""
     until_ms: int
-    """Cluster time from which on the list is complete, whatever it holds."""
+    """Cluster time at which the list is complete, however many documents it has."""
     concurrency_key: str
     track: tuple[tuple[str, str], ...]
     priority: int

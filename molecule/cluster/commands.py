@@ -1,7 +1,8 @@
-"""Which function applies which command.
+"""Dispatch each command to its handler.
 
-What a command means is told by the function; its fields by `commands.proto`. What stays true: every
-kind in the proto has its line in `APPLY`.
+The handler defines what a command does, and `commands.proto` documents its fields.
+
+Invariant: every command kind in the proto file has an entry in `APPLY`.
 """
 
 from collections.abc import Callable, Mapping
@@ -48,47 +49,49 @@ from molecule.cluster.state import RULES_VERSION, ClusterState
 from molecule.wire.v1 import commands_pb2 as wire
 
 VERSION: Final = 1
-"""Of the meaning of commands that this software understands."""
+"""The command format version that this software understands."""
 
 
 def check_known(command: wire.Command) -> None:
-    """Stop the node at a command of a newer software: to skip it would make replicas differ."""
+    """Raise `StopNode` for a command from newer software; skipping it would cause divergence."""
     kind = command.WhichOneof("kind")
     if command.version != VERSION or kind is None:
         raise StopNode(
-            f"a command of version {command.version} that this software does not know; install"
-            " the version that the other nodes run"
+            f"the log contains an unsupported command (format version {command.version}); "
+            "install the same version of Molecule as on the other nodes"
         )
     if kind == "claim_leadership":
         rules = command.claim_leadership.rules_version
         if rules > RULES_VERSION:
             raise StopNode(
-                f"a leader of rules {rules} that this software does not know; install the version"
-                " that the other nodes run"
+                f"the leader uses the unsupported rules version {rules}; install the same "
+                "version of Molecule as on the other nodes"
             )
 
 
 def carry_out(state: ClusterState, command: wire.Command, changes: Changes) -> Outcome:
-    """Apply one command whatever it holds: a fault that changed nothing is a rejection."""
+    """Apply any command, turning an exception into a rejection if nothing was changed yet."""
     before = changes.dirty.count
     told = len(changes.timeline)
     try:
         return dispatch(state, command, changes)
     except (MemoryError, RecursionError) as error:
-        raise StopNode("this process ran out of memory or stack while it applied") from error
-    except Exception as error:  # the boundary named in docs/style.md: apply is total
+        raise StopNode(
+            "this process ran out of memory or stack while applying a command"
+        ) from error
+    except Exception as error:  # error boundary: a command must always yield an outcome
         if changes.dirty.count != before or len(changes.timeline) != told:
-            raise StopNode(f"a command was half installed: {error!r}") from error
+            raise StopNode(f"a command failed after it was partially applied: {error!r}") from error
         facts = {"kind": str(command.WhichOneof("kind")), "error": repr(error)}
         changes.alarms.append(Alarm("apply_failed", facts))
         return Rejected("internal")
 
 
 def dispatch(state: ClusterState, command: wire.Command, changes: Changes) -> Outcome:
-    """Apply one command; what is rejected has changed nothing but the timeline."""
+    """Call the handler of a command; a rejected command changes only the timeline."""
     kind = command.WhichOneof("kind")
     if kind is None:
-        raise StopNode("a command without a kind")
+        raise StopNode("the command has no kind")
     return APPLY[kind](state, getattr(command, kind), changes)
 
 
@@ -179,4 +182,4 @@ APPLY: Final[Mapping[str, Callable[[ClusterState, Any, Changes], Outcome]]] = {
     "record_notices": notices.record_notices,
     "send_notice": notices.send_notice,
 }
-"""By kind; a test finds one that is missing, or has the function of another."""
+"""Handlers by command kind. A test detects a missing or mismatched entry."""

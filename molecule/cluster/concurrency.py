@@ -1,6 +1,7 @@
-"""Concurrency keys as the replicated state keeps them, beside the queues of those that want one.
+"""Replicated records of concurrency keys that are blocked by dead letters or stragglers.
 
-Who comes next is told by `queues.py`, when a key waits for what has ended by `stragglers.py`.
+`run_queues.py` decides which execution gets a key next. `stragglers.py` decides how long a key
+stays blocked after its execution has finished.
 """
 
 from dataclasses import dataclass
@@ -10,7 +11,7 @@ from molecule.model.ids import ExecutionId, NodeId, ProcessName, Token
 
 
 class KeyName(NamedTuple):
-    """A concurrency key in its scope."""
+    """A concurrency key, scoped to an environment and a process."""
 
     environment: str
     process: ProcessName
@@ -18,41 +19,42 @@ class KeyName(NamedTuple):
 
 
 class HeldFor(NamedTuple):
-    """An execution that has ended and whose open dead letters hold its key."""
+    """A finished execution whose open dead letters block its concurrency key."""
 
     execution: ExecutionId
     dead_letters: int
     key_serial: int
-    """The place that it had in the queue of the key; what is accepted instead of its letters gets
-    it. 0: not known."""
+    """The execution's position in the key's queue, which redrives of its dead letters inherit; 0 if
+    unknown.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class KeyHold:
-    """Why nobody of a key may start: dead letters of `execution`, the first of them, and others."""
+    """A concurrency key blocked by open dead letters; `execution` is the first that left any."""
 
     execution: ExecutionId
     dead_letters: int
     held_at_ms: int
     held_for: tuple[HeldFor, ...] = ()
-    """In the order in which they ended; empty under earlier rules."""
+    """The blocking executions in the order they finished; empty under older rules versions."""
 
     @property
     def key_serial(self) -> int:
-        """The first place that is held: whoever stands behind it waits."""
+        """The earliest reserved queue position; executions after it must wait."""
         return min((one.key_serial for one in self.held_for), default=0)
 
 
 @dataclass(frozen=True, slots=True)
 class Straggler:
-    """An execution that has ended, and whose last holder or last request may go on."""
+    """A finished execution whose last owner or last request may still be running."""
 
     execution: ExecutionId
     key: KeyName
     token: Token
-    """Of its last assignment."""
+    """Fencing token of the last assignment."""
     node: NodeId
-    """Which has not said that it stopped; empty: only the time is waited for."""
+    """The node that has not yet confirmed that it stopped; empty if only `until_ms` is awaited."""
     until_ms: int
-    """Cluster time at which its last effect in doubt is over; 0: it has none."""
+    """Cluster time at which the last in-doubt effect can no longer be in flight; 0 if none."""
     ended_at_ms: int

@@ -1,4 +1,7 @@
-"""A connection as the replicated state keeps it: its policy, and how its gate stands."""
+"""The replicated record of a connection: its policy and the state of its gate.
+
+A connection gate combines a circuit breaker, a rate limit and a concurrency limit.
+"""
 
 from dataclasses import dataclass, field
 
@@ -8,7 +11,7 @@ from molecule.model.ids import ExecutionId, ProcessName
 
 @dataclass(frozen=True, slots=True)
 class Lever:
-    """What a person has set: when, who, why, and the log index of the command."""
+    """An operator override: when it was set, by whom, why, and at which log index."""
 
     at_ms: int
     actor: str
@@ -18,47 +21,49 @@ class Lever:
 
 @dataclass(slots=True)
 class Connection:
-    """A connection in an environment, and how its gate stands. Only apply changes it."""
+    """A connection in an environment and its gate state. Only the state machine changes it."""
 
     environment: str
     policy: GatePolicy
     failures: tuple[tuple[int, int], ...] = ()
-    """Within the window of its breaker: when, and how many."""
+    """Failures within the circuit breaker's window, as (time, count)."""
     opened_at_ms: int = 0
     opened_index: int = 0
-    """When its breaker opened last, and the log index of the command that told of the failures."""
+    """Log index of the command that last opened the breaker, at `opened_at_ms`."""
     open_until_ms: int = 0
-    """Nobody calls before, and only who was let through after; 0: all may."""
+    """No calls are allowed before this time, and only calls with a pass after it. 0 if the breaker
+    is closed.
+    """
     trips: int = 0
     successes: int = 0
-    """Calls of those let through that went well since it opened."""
+    """Successful probe calls since the breaker opened."""
     passes: dict[ExecutionId, int] = field(default_factory=dict)
-    """Who was let through and has not called yet, and when."""
+    """Executions that were admitted but have not called yet, with the time of admission."""
     next_permit_us: int = 0
     places: dict[str, int] = field(default_factory=dict)
-    """Requests that may be under way, and until when each may be if nothing is heard of it."""
+    """Occupied concurrency slots, each with the latest time its request can be in flight."""
     levers: dict[str, Lever] = field(default_factory=dict)
-    """What people have set, by `levers.py`: `pause`, `trip`, `limit`."""
+    """Active operator overrides by name: `pause`, `trip` or `limit`."""
     written: GatePolicy | None = None
-    """What its file says, while `policy` has a limit that a person set."""
+    """The configured policy, saved while a `limit` override replaces `policy`."""
     waited_ms: int = 0
-    """How long executions waited before it, all together."""
+    """Total time that executions have waited at this gate."""
     waiting: list[tuple[int, ExecutionId]] = field(default_factory=list)
-    """Who waits before it, in the order of acceptance; made anew after a restore."""
+    """Executions waiting at the gate, in acceptance order; rebuilt when a snapshot is loaded."""
     lines: dict[ProcessName, list[tuple[int, ExecutionId]]] = field(default_factory=dict)
-    """The same by process: those of one that is paused must not hide the others."""
+    """`waiting` grouped by process, so that a paused process does not hide the others."""
 
     @property
     def key(self) -> tuple[str, str]:
-        """Its name among the connections of the cluster."""
+        """The (environment, name) pair that identifies the connection in the cluster."""
         return (self.environment, self.policy.connection)
 
     @property
     def is_held(self) -> bool:
-        """True while a person lets nobody call."""
+        """True while a `pause` or `trip` override blocks all calls."""
         return "pause" in self.levers or "trip" in self.levers
 
     @property
     def is_steered(self) -> bool:
-        """True while calls must ask here although its file may bound nothing."""
+        """True while calls must check the gate even if the configuration sets no limits."""
         return bool(self.levers) or self.open_until_ms > 0

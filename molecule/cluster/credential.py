@@ -1,14 +1,14 @@
-"""A credential as every voter keeps it: sealed, so nothing here can tell what it is."""
+"""The replicated record of a credential. The value is encrypted and cannot be read here."""
 
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
 _KEPT_BYTES: Final = 400
-"""What one takes beside its texts, about: many small ones must not fill the memory."""
+"""Approximate memory overhead per credential, so that many small ones count against the limit."""
 
 
 class CredentialName(NamedTuple):
-    """A credential in its environment."""
+    """The name of a credential, scoped to an environment."""
 
     environment: str
     name: str
@@ -16,12 +16,12 @@ class CredentialName(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Credential:
-    """The newest value of a credential. Earlier ones are forgotten."""
+    """The latest encrypted value of a credential. Earlier values are not stored."""
 
     version: int
-    """Grows over all credentials of the cluster and never comes back."""
+    """A cluster-wide counter across all credentials; a version is never reused."""
     master_key: str
-    """Id of the key with which `data_key` is sealed."""
+    """Id of the master key that encrypts `data_key`."""
     data_key: bytes
     value: bytes
     set_at_ms: int
@@ -29,5 +29,5 @@ class Credential:
 
     @property
     def size_bytes(self) -> int:
-        """What it takes in the memory of a voter, about."""
+        """Approximate memory that the credential uses on a voter."""
         return _KEPT_BYTES + len(self.data_key) + len(self.value)

@@ -1,4 +1,4 @@
-"""Rows of credentials: to bytes and back, for `rows.py` and `restoring.py`."""
+"""Encode and decode the snapshot rows of credentials."""
 
 from molecule.cluster import row_parts
 from molecule.cluster.credential import Credential, CredentialName
@@ -7,7 +7,7 @@ from molecule.wire.v1 import commands_pb2, state_pb2
 
 
 def encode(state: ClusterState, key: str) -> bytes | None:
-    """A credential as it is kept; None when there is none."""
+    """Encode a credential; return None if it does not exist."""
     name = CredentialName(*row_parts.separated(key))
     known = state.credentials.get(name)
     if known is None:
@@ -23,7 +23,7 @@ def encode(state: ClusterState, key: str) -> bytes | None:
 
 
 def restore(state: ClusterState, _key: str, value: bytes) -> None:
-    """Put a credential back."""
+    """Load a credential from its row."""
     row = state_pb2.CredentialRow.FromString(value)
     state.credentials[CredentialName(row.environment, row.name)] = Credential(
         version=row.version,
@@ -36,7 +36,7 @@ def restore(state: ClusterState, _key: str, value: bytes) -> None:
 
 
 def sealed(known: Credential) -> commands_pb2.SealedValue:
-    """What who has the master key opens."""
+    """Return the encrypted value, which only a node with the master key can decrypt."""
     return commands_pb2.SealedValue(
         master_key=known.master_key, data_key=known.data_key, value=known.value
     )

@@ -1,4 +1,4 @@
-"""Credentials as others see them: people their names, workers what is sealed. Pure."""
+"""Build views of credentials: metadata for users and encrypted values for workers."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -12,7 +12,7 @@ View = Mapping[str, Any]
 
 
 def credentials(state: ClusterState, environment: str) -> list[View]:
-    """All of an environment by name; of every one when none is named."""
+    """Return an environment's credentials by name, or all if `environment` is empty."""
     return [
         credential(name, state.credentials[name])
         for name in sorted(state.credentials)
@@ -21,7 +21,7 @@ def credentials(state: ClusterState, environment: str) -> list[View]:
 
 
 def credential(name: CredentialName, known: Credential) -> View:
-    """Everything but the value, sealed or not."""
+    """Return the metadata of a credential, without its value in any form."""
     return {
         "environment": name.environment,
         "credential": name.name,
@@ -33,7 +33,7 @@ def credential(name: CredentialName, known: Credential) -> View:
 
 
 def sealed(state: ClusterState, environment: str) -> w.SealedCredentials:
-    """What workers get before they run something of this environment."""
+    """Return the encrypted credentials that workers need to run work in this environment."""
     return w.SealedCredentials(
         version=state.credentials_version,
         credentials=[

@@ -1,8 +1,9 @@
-"""By when an execution must have begun, and by when it must have ended; both in cluster time.
+"""Fail executions that expire before they start or exceed their timeout, in cluster time.
 
-While it is parked the time-out stands still. What stays true: no execution ends as FAILED while
-nobody knows what became of a `once` effect of it, or while something is to be undone; its deadline
-then only hurries whoever does that.
+The timeout is suspended while an execution is parked.
+
+Invariant: no execution ends as FAILED while a `once` effect is in doubt or compensation is
+outstanding. In that case the timeout only wakes the execution so that an owner can deal with them.
 """
 
 from molecule.cluster import parts, transitions, undoing
@@ -21,7 +22,7 @@ _S = ExecutionState
 
 
 def fail_execution(state: ClusterState, command: wire.FailExecution, changes: Changes) -> Outcome:
-    """The leader says that a time is over; whether it is, is judged here."""
+    """Apply a timeout or expiry at the leader's request, after checking that it is due."""
     if command.epoch != state.epoch:
         return Rejected("stale_epoch", {"current": state.epoch})
     execution = state.executions.get(ExecutionId(command.execution))
@@ -47,7 +48,7 @@ def fail_execution(state: ClusterState, command: wire.FailExecution, changes: Ch
 
 
 def refusal_of(state: ClusterState, execution: Execution) -> Rejected | None:
-    """Why its time-out changes nothing now; None when the leader should act on it."""
+    """Return a rejection if the timeout has no effect now; None if the leader should apply it."""
     if not execution.deadline_at_ms or execution.state in PARKED:
         return Rejected("wrong_state", {"state": execution.state.value})
     if state.time_ms < execution.deadline_at_ms:
@@ -61,15 +62,15 @@ def refusal_of(state: ClusterState, execution: Execution) -> Rejected | None:
 
 
 def is_held_up(state: ClusterState, execution: Execution, *, now_ms: int) -> bool:
-    """True when its time-out must wait until what it did is known and undone."""
+    """Return whether the timeout must wait for children, in-doubt effects or compensation."""
     if parts.are_open(execution):
-        return True  # they have the same deadline, and it ends behind them
+        return True  # the children share the deadline, and the parent ends after them
     if not _needs_holder(execution):
         return False
     if execution.undo == undoing.RUNNING:
         return True
-    # Its holder counts the same deadline, begins nothing new and asks `verify`; without a holder
-    # it gets one. Only a wait for something else is cut short.
+    # The owner tracks the same deadline, starts nothing new and calls `verify`. An execution
+    # without an owner will get one. Only a wait for something else is cut short.
     settled_ms = transitions.doubt_ends_ms(state, execution)
     hurried_ms = max(settled_ms, execution.deadline_at_ms, now_ms)
     waits_longer = execution.wait_until_ms == 0 or execution.wait_until_ms > hurried_ms
@@ -77,7 +78,7 @@ def is_held_up(state: ClusterState, execution: Execution, *, now_ms: int) -> boo
 
 
 def expiry_refusal(state: ClusterState, execution: Execution) -> Rejected | None:
-    """Why it is not over before it began; None when it is."""
+    """Return a rejection unless the execution has expired without starting."""
     if execution.state is not _S.PENDING or execution.started_at_ms or not execution.expires_at_ms:
         return Rejected("wrong_state", {"state": execution.state.value})
     if state.time_ms < execution.expires_at_ms:
@@ -94,7 +95,7 @@ def _doubts(execution: Execution) -> int:
 
 
 def _hurry(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    """Let it go on when nobody's late request can be under way: what is not known is asked."""
+    """Wake the execution once no request can be in flight, so that its effects are verified."""
     settled_ms = transitions.doubt_ends_ms(state, execution)
     until_ms = max(settled_ms, execution.deadline_at_ms)
     transitions.wait_no_longer_than(state, execution, changes, until_ms=until_ms)

@@ -1,7 +1,9 @@
-"""How long keys of ended executions count: each process's own window, bounded in number.
+"""Remember the idempotency keys of finished executions for each process's dedup window.
 
-A key that holds its time is refused once it may have been forgotten. What stays true: as long as a
-key is remembered it gives the first execution, and a forgotten one that tells its age is never new.
+The total number of keys is limited. A timestamped key is rejected once it may have been forgotten.
+
+Invariant: a remembered key always returns the original execution, and a forgotten timestamped key
+is never accepted as new.
 """
 
 from collections import OrderedDict
@@ -16,24 +18,24 @@ from molecule.model.ids import ExecutionId, ProcessName
 from molecule.model.keys import made_at_ms
 
 _AGAIN_RULES: Final = 6
-"""Since these a key counts on while its trigger brings the same again."""
+"""First rules version in which a trigger's resubmission extends the window of a key."""
 _FORGOTTEN_PER_ENTRY: Final = 64
-"""Ended executions that an entry forgets, beside two for each of its commands: it keeps up."""
+"""Finished executions removed per entry, plus two per command so that removal keeps pace."""
 
 
 def window_ms(state: ClusterState, version: Version) -> int:
-    """How long keys of this version count after the end."""
+    """Return how long this version's idempotency keys are remembered after completion."""
     return version.dedup_window_ms or state.bounds.dedup_window_ms
 
 
 def is_too_old(state: ClusterState, name: DeploymentName, version: Version, made_ms: int) -> bool:
-    """True for a key made so long ago that it may have been used and forgotten."""
+    """Return whether a key is so old that it may have been used and then forgotten."""
     forgotten_ms = state.keys_forgotten.get(name, 0)
     return made_ms <= max(forgotten_ms, state.time_ms - window_ms(state, version))
 
 
 def remember(state: ClusterState, execution: Execution, version: Version, changes: Changes) -> None:
-    """Keep of an execution that just ended what its key still needs."""
+    """Finalize a finished execution's claims, items and baselines, and store its dedup record."""
     is_part = part_ids.whole_of(execution.id) is not None
     claims.settle(state, execution, changes)
     items.settle(state, execution, changes)
@@ -60,19 +62,20 @@ def remember(state: ClusterState, execution: Execution, version: Version, change
 
 
 def put(state: ClusterState, ended: Ended) -> None:
-    """Put it into the table and its window's line; to be called in the order of ending."""
+    """Insert a record into the table and its window's list; call in completion order."""
     state.ended[ended.id] = ended
     state.windows.setdefault(ended.window_ms, OrderedDict())[ended.id] = None
 
 
 def bring_again(state: ClusterState, execution: ExecutionId, changes: Changes) -> None:
-    """A trigger brought it once more, because its source keeps no mark of what was taken.
+    """Restart the window of a key that a trigger submitted again.
 
-    Its key counts from now on, or all of it would run anew after each window. So as not to write a
-    row each time, that is noted once in half a window.
+    Some sources do not record what was consumed, so without this every event would run again after
+    each window. To avoid a row write per resubmission, the window restarts at most once per half
+    window.
     """
     ended = state.ended.get(execution)
-    # The order of stragglers is that in which they ended.
+    # Do not renew a straggler: stragglers are ordered by when they finished.
     if ended is None or execution in state.stragglers or state.rules_version < _AGAIN_RULES:
         return
     window = ended.window_ms
@@ -86,9 +89,9 @@ def bring_again(state: ClusterState, execution: ExecutionId, changes: Changes) -
 
 
 def forget(state: ClusterState, dirty: DirtyMarks, *, commands_now: int) -> None:
-    """Let keys go whose window is over, and the oldest of all when they are too many."""
+    """Remove a batch of expired keys, and the oldest keys if there are too many."""
     left = 2 * commands_now + _FORGOTTEN_PER_ENTRY
-    # Sorted: every replica must forget the same ones, whatever order its own dictionary has.
+    # Sort so that every replica removes the same keys, whatever its dictionary order.
     for window in sorted(state.windows):
         line = state.windows[window]
         allowed_ms = window or state.bounds.dedup_window_ms
@@ -109,7 +112,7 @@ def forget(state: ClusterState, dirty: DirtyMarks, *, commands_now: int) -> None
 
 def _forget(state: ClusterState, dirty: DirtyMarks, oldest: Ended) -> bool:
     made_ms = made_at_ms(oldest.idempotency_key) or 0
-    # Forgetting it now would make every key of the next moments too old.
+    # Removing a future-dated key would make all keys created before then count as too old.
     if made_ms > state.time_ms:
         return False
     dirty.mark("ended", oldest.id)

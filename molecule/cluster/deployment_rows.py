@@ -1,4 +1,4 @@
-"""Rows of deployments in a snapshot, both ways; see `rows.py` and `restoring.py`."""
+"""Encode and decode the snapshot rows of deployments."""
 
 from dataclasses import asdict
 
@@ -9,7 +9,7 @@ from molecule.wire.v1 import state_pb2
 
 
 def encode(state: ClusterState, key: str) -> bytes | None:
-    """The row of one deployment; None when it is gone."""
+    """Encode a deployment; return None if it does not exist."""
     environment, _, process = key.partition("/")
     deployment = state.deployments.get((environment, ProcessName(process)))
     if deployment is None:
@@ -46,7 +46,7 @@ def _pause(pause: Pause | None) -> state_pb2.PauseRow | None:
 
 
 def restore(state: ClusterState, _key: str, value: bytes) -> None:
-    """Put the deployment of a row back."""
+    """Load a deployment from its row."""
     row = state_pb2.DeploymentRow.FromString(value)
     state.deployments[row.environment, ProcessName(row.process)] = Deployment(
         environment=row.environment,

@@ -1,7 +1,9 @@
-"""Counts of references to stored documents, and the rows of payloads.
+"""Count references to stored documents and write payload rows.
 
-Apply only counts: which bytes may be deleted is each voter's own affair (no reference, no touch for
-an hour). What stays true: a document that anything kept refers to has a count above zero.
+The state machine only counts. Each voter decides for itself when to delete a document (no
+references, and unused for an hour).
+
+Invariant: a document that any stored record references has a count above zero.
 """
 
 import re
@@ -19,19 +21,19 @@ from molecule.model.ids import Digest, SignalId
 from molecule.wire.v1 import commands_pb2 as wire
 
 _RULES: Final = 6
-"""Since these the state knows from which entry on a document is referred to."""
+"""First rules version that records the log index since which a document is referenced."""
 _DIGEST: Final = re.compile(rb"[0-9a-f]{64}")
 
 
 def signal_slot(signal: SignalId) -> str:
-    """Where the payload of a signal lies, beside its execution's input and position."""
+    """Return the payload slot of a signal; an execution's other slots hold input and position."""
     return f"signal/{signal}"
 
 
 def keep(
     state: ClusterState, changes: Changes, owner: str, *, slot: str, payload: wire.Payload
 ) -> PayloadMark:
-    """Write the row of a payload, count what it refers to, return what the state remembers."""
+    """Write a payload row, count its references and return its summary."""
     changes.payloads.append(PayloadRow(owner, slot, payload.SerializeToString(deterministic=True)))
     return count(state, changes, payload)
 
@@ -45,7 +47,7 @@ def keep_instead(
     payload: wire.Payload,
     of: PayloadMark,
 ) -> PayloadMark:
-    """As `keep`, in the place of another one: what both refer to was referred to ever since."""
+    """Store a payload in place of `previous`, keeping shared documents referenced throughout."""
     if state.rules_version < _RULES:
         release(state, changes, of.digests)
         return keep(state, changes, owner, slot=slot, payload=payload)
@@ -57,7 +59,7 @@ def keep_instead(
 def drop(
     state: ClusterState, changes: Changes, owner: str, *, slot: str, mark: PayloadMark
 ) -> None:
-    """Remove the payload's row and its references."""
+    """Delete a payload row and release its references."""
     if not mark.size_bytes and not mark.digests:
         return
     changes.payloads.append(PayloadRow(owner, slot, None))
@@ -65,7 +67,7 @@ def drop(
 
 
 def count(state: ClusterState, changes: Changes, payload: wire.Payload) -> PayloadMark:
-    """Count the references of a payload whose bytes another row holds."""
+    """Count the references of a payload that is stored in another row; return its summary."""
     stored = payload.WhichOneof("body") == "stored"
     size = payload.stored.size_bytes if stored else len(payload.inline)
     if not stored and not payload.refers_to:
@@ -78,7 +80,7 @@ def count(state: ClusterState, changes: Changes, payload: wire.Payload) -> Paylo
 
 
 def refer(state: ClusterState, changes: Changes, *, digest: str, size_bytes: int) -> None:
-    """Count one reference."""
+    """Add one reference to a document."""
     name = Digest(digest)
     changes.dirty.mark("documents", name)
     use = state.documents.get(name)
@@ -90,7 +92,7 @@ def refer(state: ClusterState, changes: Changes, *, digest: str, size_bytes: int
 
 
 def release(state: ClusterState, changes: Changes, digests: Iterable[str]) -> None:
-    """Take references back; a document without any leaves the table."""
+    """Release one reference per digest; a document without references leaves the table."""
     for digest in digests:
         name = Digest(digest)
         use = state.documents[name]
@@ -102,13 +104,13 @@ def release(state: ClusterState, changes: Changes, digests: Iterable[str]) -> No
 
 
 def named(entry: bytes) -> Iterator[Digest]:
-    """The stored documents that an entry of the log names; some more than once."""
+    """Yield the digests of the stored documents that a log entry references, with duplicates."""
     if _DIGEST.search(entry) is None:
-        return  # most name none, and reading them takes long
+        return  # most entries reference none, and decoding is slow
     try:
         yield from _named(wire.Entry.FromString(entry))
     except DecodeError:
-        return  # it changes nothing, either
+        return  # a malformed entry changes no state either
 
 
 def _named(message: Message) -> Iterator[Digest]:

@@ -1,8 +1,7 @@
-"""An index of instants: which ids are due now, without looking at those that are not.
+"""A timer index that finds due executions without scanning the others.
 
-Waits and deadlines use it. Adding and removing cost the same however many there are; the planner
-reads due ids in order. It holds nothing of its own: it is rebuilt from the executions after a
-restore.
+Waits and deadlines use it. Adding and removing take constant time, and the planner reads due ids in
+order. The index is derived data and is rebuilt when a snapshot is loaded.
 """
 
 from collections.abc import Iterable, Iterator
@@ -12,11 +11,11 @@ from molecule.model.ids import ExecutionId
 
 _BUCKET_MS: Final = 1_000
 _SORTED_MAX: Final = 10_000
-"""With more in a second, putting them in order for each round would hold up the leader's loop."""
+"""Larger buckets are not sorted, because sorting them on every tick would stall the leader loop."""
 
 
 class DueTimes:
-    """Executions by an instant each, in buckets of a second. Only apply changes it."""
+    """Executions indexed by due time in one-second buckets. Only the state machine changes it."""
 
     __slots__ = ("_buckets",)
 
@@ -24,11 +23,11 @@ class DueTimes:
         self._buckets: dict[int, dict[ExecutionId, int]] = {}
 
     def add(self, at_ms: int, execution: ExecutionId) -> None:
-        """Remember that `execution` is due at `at_ms`."""
+        """Register `execution` as due at `at_ms`."""
         self._buckets.setdefault(at_ms // _BUCKET_MS, {})[execution] = at_ms
 
     def remove(self, at_ms: int, execution: ExecutionId) -> None:
-        """Forget it; nothing happens when it is not there."""
+        """Remove `execution` from the index, if present."""
         bucket = at_ms // _BUCKET_MS
         held = self._buckets.get(bucket)
         if held is None:
@@ -38,7 +37,7 @@ class DueTimes:
             del self._buckets[bucket]
 
     def due(self, now_ms: int) -> Iterator[ExecutionId]:
-        """Ids whose instant has come, earliest first; of very many in a second, as they came."""
+        """Yield the due ids, earliest first; very large buckets keep their insertion order."""
         last = now_ms // _BUCKET_MS
         for bucket in sorted(bucket for bucket in self._buckets if bucket <= last):
             held = self._buckets[bucket]

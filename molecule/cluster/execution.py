@@ -1,6 +1,7 @@
-"""One accepted execution as every voter keeps it: headers, progress, effects; no payloads.
+"""The replicated record of an execution: its metadata, progress and effects, without payloads.
 
-Tables and indexes are in `state.py`; how it changes in `transitions.py` and the `apply_*` modules.
+The tables and indexes are in `cluster_state.py`. `transitions.py` and the command handlers change
+these records.
 """
 
 from dataclasses import dataclass, field
@@ -39,7 +40,7 @@ NO_EPOCH: Final = Epoch(0)
 
 
 class PayloadMark(NamedTuple):
-    """What the state knows of a payload: how large it is and which documents it keeps alive."""
+    """A summary of a payload: its size and the stored documents that it references."""
 
     size_bytes: int
     digests: tuple[Digest, ...] = ()
@@ -50,10 +51,11 @@ NO_PAYLOAD: Final = PayloadMark(0)
 
 @dataclass(frozen=True, slots=True)
 class Intent:
-    """An effect that was about to be sent, and what is known of it since.
+    """An effect that was announced before it was sent, and what is known about its result.
 
-    `resolution` is empty while nobody knows, `ask` when `verify` shall be asked again, `done`,
-    `not_done` or `fail` once it is known; what is known is kept until the next checkpoint.
+    `resolution` is empty while the result is unknown, `ask` if `verify` should be called again, and
+    `done`, `not_done` or `fail` once resolved. A resolved intent is stored until the next
+    checkpoint.
     """
 
     effect_key: EffectKey
@@ -71,20 +73,21 @@ class Intent:
 
     @property
     def is_open(self) -> bool:
-        """True while nobody knows whether it happened."""
+        """True while it is unknown whether the effect happened."""
         return self.resolution in ("", "ask")
 
     @property
     def is_in_doubt(self) -> bool:
-        """True while nobody knows whether something happened that must not happen twice."""
+        """True while it is unknown whether an effect of class `once` happened."""
         return self.effect is Effect.ONCE and self.is_open
 
 
 @dataclass(frozen=True, slots=True)
 class Death:
-    """The death of a worker that is charged to an execution: the evidence that people get.
+    """A worker crash attributed to an execution, with the evidence shown to operators.
 
-    `alone`: the worker was its own, so nothing else can be to blame; `step` is what ran then.
+    `alone` means the worker ran only this execution, so no other can have caused the crash. `step`
+    is the step that was running.
     """
 
     node: NodeId
@@ -98,7 +101,7 @@ class Death:
 
 
 class Awaited(NamedTuple):
-    """A signal that an execution waits for: one with this name and correlation."""
+    """The name and correlation of a signal that an execution waits for."""
 
     name: str
     correlation: str = ""
@@ -106,9 +109,10 @@ class Awaited(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Signal:
-    """What somebody told an execution; kept until its `await` took it, its id until the end.
+    """A signal sent to an execution.
 
-    `body_digest` tells a repeat from another signal under the same id.
+    The payload is stored until `await` consumes it, and the id until the execution finishes.
+    `body_digest` distinguishes a repeat from a different signal with the same id.
     """
 
     id: SignalId
@@ -118,16 +122,16 @@ class Signal:
     arrived_at_ms: int
     consumed: bool = False
     choice: str = ""
-    """Of a decision; empty: it is a signal."""
+    """The chosen option if this is an approval decision; empty for a plain signal."""
     actor: str = ""
-    """Who decided."""
+    """The actor who made the approval decision."""
 
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """What a write to a table, or a claim, came to: a repeat gets the same.
+    """The cached result of a table write or claim, returned again if the command is repeated.
 
-    Kept until the holder has confirmed it and a checkpoint has the result.
+    The result is stored until the owner has confirmed it and a checkpoint includes it.
     """
 
     answer: str
@@ -136,14 +140,14 @@ class Answer:
 
 
 class StoredSet(NamedTuple):
-    """A whole set of documents, in the document store."""
+    """A reference to a complete set of documents in the document store."""
 
     digest: Digest
     size_bytes: int
 
 
 class Compared(NamedTuple):
-    """The whole set that an execution brings to a step, and the one that counted before."""
+    """The set that an execution submitted at a step, and the baseline it is compared with."""
 
     brought: StoredSet
     before: StoredSet | None
@@ -151,7 +155,7 @@ class Compared(NamedTuple):
 
 @dataclass(slots=True)
 class Progress:
-    """What an execution has once it was assigned; most of those that are pending have none."""
+    """The state an execution gains once assigned; most pending executions have none."""
 
     sequence: int = 0
     position: PayloadMark = NO_PAYLOAD
@@ -160,55 +164,59 @@ class Progress:
     dead_letters: int = 0
     documents_failed: int = 0
     crashes: int = 0
-    """Workers of its own that died while they ran it; only these count against its budget."""
+    """Crashes of workers that ran only this execution. Only these count against the crash
+    budget.
+    """
     is_marked: bool = False
-    """A worker died while it ran a step of it, so each attempt gets a worker of its own."""
+    """True if a worker died during one of its steps; each attempt then gets a dedicated worker."""
     last_death: Death | None = None
     once_begun: bool = False
-    """An effect that must not happen twice began at some time: it is never started anew."""
+    """True once a `once` effect has started; the execution is then never restarted from the top."""
     wait_number: int = 0
     wait_until_ms: int = 0
-    """Cluster time at which WAITING ends; 0: only a signal or the leader ends it."""
+    """Cluster time at which WAITING ends; 0 if only a signal or the leader ends it."""
     awaited: tuple[Awaited, ...] = ()
-    """Signals that end WAITING."""
+    """Signals that end the WAITING state."""
     signals: dict[SignalId, Signal] = field(default_factory=dict)
     answers: dict[EffectKey, Answer] = field(default_factory=dict)
     claims: dict[str, int] = field(default_factory=dict)
-    """Keys that it claimed, and how long each counts once it has completed."""
+    """Claimed keys, each with how long the claim stays valid after the execution completes."""
     items: dict[int, str] = field(default_factory=dict)
-    """Serials of what it took out of queues, and which queue that was."""
+    """Queue items taken by the execution: item serial -> queue name."""
     compared: dict[str, Compared] = field(default_factory=dict)
-    """By step: whole sets that count once it has completed."""
+    """Compared sets by step; they become the baselines when the execution completes."""
     held_for: NodeId = NO_NODE
-    """With failover `hold`: the node whose return it waits for, and where it must run then."""
+    """With failover `hold`, the node that the execution waits for and must run on."""
     held_until_ms: int = 0
-    """Cluster time from which on it may run anywhere."""
+    """Cluster time from which the execution may run on any node."""
     key_serial: int = 0
-    """Its place in the queue of its key when it joined that anew; 0: as it was accepted."""
+    """Position in the concurrency key's queue after rejoining it; 0 means the acceptance order."""
     undo: str = ""
-    """`registered`: what it did must be undone if it fails; `running`: that is under way."""
+    """Compensation status: `registered` if a failure requires it, `running` while in progress."""
     cancelled: str = ""
-    """Why it was cancelled: it ends so as soon as what it did is undone."""
+    """The cancellation reason. The execution ends as CANCELLED once compensation finishes."""
     cancelled_token: Token = NO_TOKEN
-    """Of the holder that began before that, and gives it back."""
+    """Fencing token of the owner at the time of cancellation, which must return the execution."""
     answered: bool = False
-    """Its HTTP caller has an answer, whatever is still to be done."""
+    """True once the HTTP caller's response is stored, even if steps remain."""
     lost_with: str = ""
-    """The post-mortem of its last node, until its next attempt told a step."""
+    """Id of the failover report of the last owner, until the next attempt reports a step."""
     gate: str = ""
-    """The connection whose gate it waits at, or was let through and has not called yet."""
+    """The connection at whose gate the execution waits or holds an unused pass."""
     assume: str = ""
-    """What a person said of `once` effects that it may have had before a restore."""
+    """What to assume about `once` effects that may have happened before a restore."""
     is_unheard: bool = False
-    """A holder may have sent what no checkpoint tells; see `unheard.py`."""
+    """True if an owner may have sent requests after its last checkpoint; see
+    `unrecorded_requests.py`.
+    """
     parts_begun: int = 0
     parts_open: tuple[int, ...] = ()
-    """Numbers of its parts that go on; see `parts.py`."""
+    """Numbers of the unfinished child executions; see `child_executions.py`."""
 
 
 @dataclass(slots=True)
 class Execution:
-    """One accepted execution that is not terminal. Only apply changes it."""
+    """An accepted execution that has not finished. Only the state machine changes it."""
 
     id: ExecutionId
     environment: str
@@ -225,99 +233,99 @@ class Execution:
     priority: int
     accepted_at_ms: int
     deadline_at_ms: int
-    """Cluster time after which it fails; 0: never."""
+    """Cluster time after which the execution times out; 0 means never."""
     accepted_serial: int
-    """Order of commit, in which concurrency keys are honoured."""
+    """Commit order, which is also the order in which concurrency keys are granted."""
 
     expires_at_ms: int = 0
-    """Cluster time after which it does not begin any more; 0: it always may."""
+    """Cluster time after which the execution may no longer start; 0 means no expiry."""
     begins_at: str = ""
-    """The step at which its input stands; empty: the first one."""
+    """The step that receives the input; empty for the first step."""
     state: ExecutionState = ExecutionState.PENDING
     ready_serial: int = 0
-    """Place in its lane while it may be assigned; 0 when blocked by its key or not pending."""
+    """Position in its lane while assignable; 0 if blocked by its concurrency key or not pending."""
     node: NodeId = NO_NODE
     incarnation: Incarnation = NO_INCARNATION
     token: Token = NO_TOKEN
-    """Of the current or the last assignment."""
+    """Fencing token of the current or last assignment."""
     token_ended: Token = NO_TOKEN
-    """Of the last attempt that its own holder ended: a repeat of that word gets the same answer."""
+    """Fencing token of the last attempt ended by its owner, used to recognise a repeated report."""
     attempts: int = 0
     changed_at_ms: int = 0
     started_at_ms: int = 0
     timeline_rows: int = 0
     reason: str = ""
     depth: int = 0
-    """So many executions started each other before this one; 0: somebody outside submitted it."""
+    """Length of the chain of executions that led to this one; 0 for an external submission."""
     callers: tuple[ExecutionId, ...] = ()
-    """Those that wait for its end."""
+    """Executions that wait for this one to finish."""
     is_late: bool = False
-    """That it broke the deadline of its process is told."""
+    """True once a breach of the process deadline has been reported."""
     trace: bytes = b""
-    """The span that caused it, packed; see `model/trace_context.py`."""
+    """The packed trace context of the parent span; see `model/trace_context.py`."""
     progress: Progress | None = None
 
     @property
     def intents(self) -> dict[EffectKey, Intent]:
-        """Effects that began and stand after the last checkpoint; for reading only."""
+        """Effects started since the last checkpoint. Read-only."""
         return self.progress.intents if self.progress is not None else {}
 
     @property
     def sequence(self) -> int:
-        """Number of the last checkpoint; 0 when there is none."""
+        """Number of the last checkpoint; 0 if there is none."""
         return self.progress.sequence if self.progress is not None else 0
 
     @property
     def key_serial(self) -> int:
-        """Its place in the queue of its concurrency key."""
+        """Position of the execution in the queue of its concurrency key."""
         joined_anew = self.progress.key_serial if self.progress is not None else 0
         return joined_anew or self.accepted_serial
 
     @property
     def signals(self) -> dict[SignalId, Signal]:
-        """What it was told, in the order of arrival; for reading only."""
+        """Signals received, in order of arrival. Read-only."""
         return self.progress.signals if self.progress is not None else {}
 
     @property
     def answers(self) -> dict[EffectKey, Answer]:
-        """Answers to its writes and claims that may be asked for again; for reading only."""
+        """Cached results of writes and claims that may be requested again. Read-only."""
         return self.progress.answers if self.progress is not None else {}
 
     @property
     def undo(self) -> str:
-        """Whether something that it did must be undone before it may end as FAILED."""
+        """Compensation status; if set, compensation must run before the execution can fail."""
         return self.progress.undo if self.progress is not None else ""
 
     @property
     def is_cancelled(self) -> bool:
-        """True when nothing more shall be done for it but to undo what it did."""
+        """True if the execution was cancelled and only compensation remains."""
         return self.progress is not None and bool(self.progress.cancelled)
 
     @property
     def is_to_be_given_back(self) -> bool:
-        """True while its holder does not know that it was cancelled."""
+        """True while the current owner does not know that the execution was cancelled."""
         return self.progress is not None and 0 < self.token == self.progress.cancelled_token
 
     @property
     def wait_until_ms(self) -> int:
-        """Cluster time at which WAITING ends; 0: no time ends it."""
+        """Cluster time at which WAITING ends; 0 if the wait has no time limit."""
         return self.progress.wait_until_ms if self.progress is not None else 0
 
     @property
     def is_alone(self) -> bool:
-        """True when a worker died running it: its attempts get a worker of their own."""
+        """True if a worker died running the execution, so attempts get a dedicated worker."""
         return self.progress is not None and self.progress.is_marked
 
     @property
     def held_for(self) -> NodeId:
-        """The only node where it may run now (failover `hold`); empty: any."""
+        """The only node allowed to run the execution (failover `hold`); empty for any node."""
         return self.progress.held_for if self.progress is not None else NO_NODE
 
 
 class Ended(NamedTuple):
-    """What is kept of a terminal execution while its idempotency key counts.
+    """The record of a finished execution, stored while its idempotency key is remembered.
 
-    `window_ms` is that of its version; 0: the cluster's own.
+    `window_ms` is the deduplication window of its version; 0 means the cluster default.
     """
 
     id: ExecutionId
@@ -330,16 +338,16 @@ class Ended(NamedTuple):
     token: Token
     token_ended: Token
     ended_at_ms: int
-    """Or when its trigger brought it again, as `dedup.bring_again` says."""
+    """When the execution finished, or when `dedup_window.renew` last extended its window."""
     serial: int
     late_words: int = 0
-    """How many late words its timeline tells; a bound keeps them from growing without end."""
+    """Number of stale commands recorded in the timeline; limited so that it cannot grow forever."""
     signals: tuple[bytes, ...] = ()
-    """Fingerprints of the signals it was told, so that a repeat still gets its answer."""
+    """Fingerprints of the signals received, so that a repeated signal gets the same result."""
 
 
 def progress_of(execution: Execution) -> Progress:
-    """Its progress, made when it has none yet."""
+    """Return the progress record of an execution, creating it if necessary."""
     if execution.progress is None:
         execution.progress = Progress()
     return execution.progress

@@ -1,6 +1,6 @@
-"""Rows of executions: to bytes and back.
+"""Encode and decode the snapshot rows of live and finished executions.
 
-Which tables there are is told by `rows.py` and `restoring.py`; indexes are made anew there.
+`state_encoder.py` and `state_decoder.py` list the tables, and the latter rebuilds the indexes.
 """
 
 import sys
@@ -38,7 +38,7 @@ _S: Final = ExecutionState
 
 
 def encode(state: ClusterState, key: str) -> bytes | None:
-    """The row of an execution that is not terminal; None when there is none."""
+    """Encode a live execution; return None if it does not exist."""
     execution = state.executions.get(ExecutionId(key))
     if execution is None:
         return None
@@ -140,7 +140,7 @@ def _signal_row(signal: Signal) -> state_pb2.SignalRow:
 
 
 def execution_row(execution: Execution) -> state_pb2.ExecutionRow:
-    """The row of one execution."""
+    """Return the protobuf row of an execution."""
     return state_pb2.ExecutionRow(
         id=execution.id,
         environment=execution.environment,
@@ -180,7 +180,7 @@ def execution_row(execution: Execution) -> state_pb2.ExecutionRow:
 
 
 def encode_ended(state: ClusterState, key: str) -> bytes | None:
-    """The row of what is kept of a terminal execution; None when it is forgotten."""
+    """Encode the record of a finished execution; return None if it has expired."""
     ended = state.ended.get(ExecutionId(key))
     if ended is None:
         return None
@@ -284,7 +284,7 @@ def _signal(row: state_pb2.SignalRow) -> Signal:
 
 
 def restore(state: ClusterState, key: str, value: bytes) -> None:
-    """Put an execution back from its row."""
+    """Load a live execution from its row."""
     row = state_pb2.ExecutionRow.FromString(value)
     state.executions[ExecutionId(key)] = Execution(
         id=ExecutionId(key),
@@ -325,7 +325,7 @@ def restore(state: ClusterState, key: str, value: bytes) -> None:
 
 
 def restore_ended(state: ClusterState, key: str, value: bytes) -> None:
-    """Put back what is kept of a terminal execution."""
+    """Load the record of a finished execution from its row."""
     row = state_pb2.EndedRow.FromString(value)
     state.ended[ExecutionId(key)] = Ended(
         id=ExecutionId(key),

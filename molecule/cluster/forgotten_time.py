@@ -1,8 +1,10 @@
-"""New executions that a restored cluster may have carried out already, in the time it forgot.
+"""Flag new executions that may already have run in the data-loss window of a restore.
 
-A message that is delivered again, a file that still lies there, an item, a dead letter, what a
-person tries again: what is older than the restore may have been worked on. What stays true: no
-`once` effect of such an execution is sent before somebody was asked whether it happened.
+Any input older than the restore may already have been processed: a redelivered message, a file that
+is still there, a queue item, a dead letter or a manual retry.
+
+Invariant: no `once` effect of such an execution is sent before the target system or an operator has
+been asked whether it already happened.
 """
 
 from collections.abc import Iterable, Mapping
@@ -16,13 +18,16 @@ from molecule.model.execution_ids import made_at_ms
 from molecule.wire.v1 import commands_pb2 as wire
 
 FACT: Final[Mapping[str, str]] = {"older_than": "restore"}
-"""In the timeline of such an execution."""
+"""The timeline facts that mark such an execution."""
 
 
 def is_asked(
     state: ClusterState, execution: Execution, command: wire.SubmitExecution, item: Item | None
 ) -> bool:
-    """Have its `once` effects asked about when it may have been there before; True when it may."""
+    """Require verification of `once` effects if the input predates the restore.
+
+    Return whether the execution was flagged.
+    """
     restored_at_ms = state.generation.number
     if not restored_at_ms or _may_repeat(state, execution):
         return False
@@ -40,7 +45,7 @@ def is_asked(
 
 
 def note_taken(state: ClusterState, execution: Execution, taken: Iterable[Item]) -> None:
-    """Have the effects of who takes items asked about when they may have been taken before."""
+    """Require verification of an execution's effects if it took items older than the restore."""
     restored_at_ms = state.generation.number
     is_old = restored_at_ms and any(item.put_at_ms <= restored_at_ms for item in taken)
     if is_old and not _may_repeat(state, execution):
@@ -49,7 +54,7 @@ def note_taken(state: ClusterState, execution: Execution, taken: Iterable[Item])
 
 
 def note_result(state: ClusterState, caller: Execution, ended: Execution, changes: Changes) -> None:
-    """Have the effects of a caller asked about when it goes on with what may have been there."""
+    """Require verification of a caller's effects if the execution it waited for was flagged."""
     progress = ended.progress
     if progress is not None and progress.assume and not _may_repeat(state, caller):
         changes.touch(caller)
@@ -57,18 +62,25 @@ def note_result(state: ClusterState, caller: Execution, ended: Execution, change
 
 
 def put_at_ms(state: ClusterState, execution: Execution) -> int:
-    """Since when an item of this execution counts as put: it may have been there before, too."""
+    """Return the enqueue time for an item from this execution.
+
+    If the execution is flagged, the time is backdated to the restore so that the item's consumer is
+    flagged too.
+    """
     is_assumed = execution.progress is not None and execution.progress.assume
     return min(state.time_ms, state.generation.number) if is_assumed else state.time_ms
 
 
 def _may_repeat(state: ClusterState, execution: Execution) -> bool:
-    """True when a person said of its process that what was done may be done again."""
+    """Return whether an operator allowed this process to repeat effects after the restore."""
     deployment = state.deployments.get((execution.environment, execution.process))
     return deployment is not None and deployment.repeats == state.generation.number
 
 
 def _is_letter_before(state: ClusterState, letter: str) -> bool:
-    """True for a letter of the generation before; a record that was never read has no execution."""
+    """Return whether a dead letter is from the previous generation.
+
+    This uses the dead letter's id, because an unreadable trigger record has no execution.
+    """
     index = letter.partition(".")[0]
     return bool(index) and int(index) <= state.generation.from_index

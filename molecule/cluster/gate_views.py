@@ -1,4 +1,4 @@
-"""Connections as people and programs see them: their gates, who waits, how they stand."""
+"""Build JSON views of connections: circuit breaker, limits, overrides and waiting executions."""
 
 from typing import Any, Final
 
@@ -7,16 +7,16 @@ from molecule.cluster.connection import Connection
 from molecule.cluster.state import ClusterState
 
 _NEXT_TOLD: Final = 100
-"""Of those that wait, in the order in which they leave."""
+"""Number of waiting executions to list, in the order they will be admitted."""
 
 
 def connections(state: ClusterState) -> list[dict[str, Any]]:
-    """Every connection that a deployed process uses, by environment and name."""
+    """Return every connection that a deployed process uses, by environment and name."""
     return [connection(state, state.connections[key]) for key in sorted(state.connections)]
 
 
 def connection(state: ClusterState, known: Connection) -> dict[str, Any]:
-    """One connection, its breaker and its rate; None for what it does not have."""
+    """Return the view of one connection; a breaker or limit that it lacks is None."""
     waiting = [state.executions[execution_id] for _, execution_id in known.waiting]
     return {
         "environment": known.environment,

@@ -1,8 +1,10 @@
-"""Connections and who waits before them: how a gate opens, closes and lets executions through.
+"""Open and close connection gates, and admit the executions that wait at them.
 
-Which command may do what is checked by `apply_gates.py`; whom to let through next is the planner's.
-What stays true: who waits stands in the order of acceptance, and while a gate is closed nobody
-calls without a pass that the leader gave.
+A gate combines a circuit breaker, a rate limit and a concurrency limit. `gate_commands.py`
+validates the commands, and the planner chooses which execution to admit next.
+
+Invariant: executions wait in acceptance order, and while a gate is restricted no execution calls
+without an admission pass from the leader.
 """
 
 import bisect
@@ -20,30 +22,30 @@ from molecule.model.gate import GatePolicy
 from molecule.model.ids import ExecutionId
 
 PASS_MS: Final = 10_000
-"""So long a pass that nothing is heard of takes the place of another one."""
+"""How long an unused admission pass counts against the capacity of the gate."""
 FAILURES_TOLD_MAX: Final = 1_000
 
 _MOVING: Final = (ExecutionState.PENDING, ExecutionState.ASSIGNED)
 
 
 def connection_of(state: ClusterState, execution: Execution) -> Connection | None:
-    """The connection at whose gate it stands, or through which it was let."""
+    """Return the connection at whose gate the execution waits or holds a pass, if any."""
     name = execution.progress.gate if execution.progress is not None else ""
     return state.connections.get((execution.environment, name)) if name else None
 
 
 def is_closed(connection: Connection) -> bool:
-    """True while only those with a pass may call: its breaker is open, or tries to close."""
+    """Return whether calls need a pass: the breaker is open or half open, or is overridden."""
     return connection.open_until_ms > 0 or connection.is_held
 
 
 def closed_by(connection: Connection) -> WaitReason:
-    """Why nobody calls without a pass."""
+    """Return the reason why calls need a pass."""
     return WaitReason.CONNECTION_PAUSED if connection.is_held else WaitReason.BREAKER
 
 
 def phase(connection: Connection, *, time_ms: int) -> str:
-    """`closed` (all may call), `open` (nobody may) or `half_open` (few try)."""
+    """Return `closed` (all calls allowed), `open` (no calls) or `half_open` (probes only)."""
     if not is_closed(connection):
         return "closed"
     is_open = connection.is_held or time_ms < connection.open_until_ms
@@ -51,9 +53,9 @@ def phase(connection: Connection, *, time_ms: int) -> str:
 
 
 def breaker(connection: Connection, *, time_ms: int) -> str:
-    """How the breaker alone stands, whoever has paused the connection; `none` without one.
+    """Return the circuit breaker's state, ignoring any pause; `none` if there is no breaker.
 
-    A connection without one has it for as long as a person has tripped it.
+    A connection that an operator has tripped is `open` even if it has no breaker.
     """
     if "trip" in connection.levers:
         return "open"
@@ -65,9 +67,10 @@ def breaker(connection: Connection, *, time_ms: int) -> str:
 
 
 def are_before(state: ClusterState, connection: Connection, place: tuple[int, ExecutionId]) -> bool:
-    """True when somebody waits who was accepted before `place`; whose process is paused does not.
+    """Return whether an execution accepted before `position` is waiting at the gate.
 
-    Those may wait for days, and would send everybody else to the end of the line meanwhile.
+    Executions of paused processes are ignored. They may wait for days and would force all others to
+    queue behind them.
     """
     if not connection.waiting or connection.waiting[0] > place:
         return False
@@ -78,18 +81,18 @@ def are_before(state: ClusterState, connection: Connection, place: tuple[int, Ex
 
 
 def passes_out(connection: Connection, *, time_ms: int) -> int:
-    """How many were let through and are about to call."""
+    """Return the number of executions that were admitted and are about to call."""
     return sum(given_ms + PASS_MS > time_ms for given_ms in connection.passes.values())
 
 
 def under_way(state: ClusterState, connection: Connection, *, time_ms: int, but: str = "") -> int:
-    """How many requests may be under way, where only so many may at a time; `but` is over."""
+    """Return the number of occupied concurrency slots, not counting the slot `excluding`."""
     since_ms = time_ms - state.lease_hold_ms
     return sum(until > since_ms for name, until in connection.places.items() if name != but)
 
 
 def forget_over(state: ClusterState, connection: Connection) -> None:
-    """Free the places of requests that nobody told of and that are certainly over."""
+    """Free the slots of requests that were never reported but can no longer be in flight."""
     since_ms = state.time_ms - state.lease_hold_ms
     connection.places = {
         name: until_ms for name, until_ms in connection.places.items() if until_ms > since_ms
@@ -97,7 +100,7 @@ def forget_over(state: ClusterState, connection: Connection) -> None:
 
 
 def put_off(state: ClusterState, late_ms: int, changes: Changes, *, before_ms: int) -> None:
-    """Requests may be under way for that much longer, but for those that were over `before_ms`."""
+    """Extend occupied slots by `delay_ms`, and drop those that had expired by `before_ms`."""
     since_ms = before_ms - state.lease_hold_ms
     for connection in state.connections.values():
         if connection.places:
@@ -110,11 +113,11 @@ def put_off(state: ClusterState, late_ms: int, changes: Changes, *, before_ms: i
 
 
 def room(state: ClusterState, connection: Connection, *, time_ms: int) -> int:
-    """How many more of those that wait may be let through now.
+    """Return how many more waiting executions may be admitted now.
 
-    Half open: one, and with each call that went well one more, so that they double from round to
-    round. A rate lets through as many as may call within its horizon, `at_once` as many as find
-    a place.
+    A half-open breaker admits one probe plus one per successful call, so the number doubles each
+    time. A rate limit admits as many as can call within its look-ahead. `at_once` admits as many as
+    there are free slots.
     """
     policy = connection.policy
     phase_now = phase(connection, time_ms=time_ms)
@@ -136,7 +139,7 @@ def room(state: ClusterState, connection: Connection, *, time_ms: int) -> int:
 def configure(
     state: ClusterState, environment: str, policies: tuple[GatePolicy, ...], changes: Changes
 ) -> None:
-    """Let these policies hold from now on; what was counted stays."""
+    """Apply new gate policies to an environment's connections, preserving their counters."""
     for policy in policies:
         name = (environment, policy.connection)
         known = state.connections.get(name)
@@ -156,12 +159,12 @@ def configure(
 
 
 def limited(policy: GatePolicy, *, limit: int, per_ms: int) -> GatePolicy:
-    """The same with another rate."""
+    """Return a copy of `policy` with a different rate limit."""
     return replace(policy, rate_limit=limit, rate_per_ms=per_ms, rate_burst=0)
 
 
 def wait_before(state: ClusterState, execution: Execution, name: str) -> None:
-    """Put a WAITING execution before the gate, in its place by acceptance."""
+    """Add a WAITING execution to the gate's queue, in acceptance order."""
     connection = state.connections.get((execution.environment, name))
     if connection is None or execution.progress is None:
         return
@@ -172,7 +175,7 @@ def wait_before(state: ClusterState, execution: Execution, name: str) -> None:
 
 
 def leave(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    """It waits no longer, for whatever reason."""
+    """Remove an execution from the gate's queue, whatever ended its wait."""
     connection = connection_of(state, execution)
     if connection is None:
         return
@@ -188,7 +191,7 @@ def leave(state: ClusterState, execution: Execution, changes: Changes) -> None:
 
 
 def let_through(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    """Give it a pass, so that it may call while others may not. To be called before it moves."""
+    """Give a waiting execution an admission pass. Call this before changing its state."""
     connection = connection_of(state, execution)
     if connection is not None:
         mark(changes, connection.key)
@@ -196,7 +199,10 @@ def let_through(state: ClusterState, execution: Execution, changes: Changes) -> 
 
 
 def forget_pass(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    """It came to another state than to run: its pass is gone, and nothing is known by it."""
+    """Revoke the pass of an execution that is no longer PENDING or ASSIGNED.
+
+    This counts as neither a successful nor a failed probe.
+    """
     connection = connection_of(state, execution)
     if connection is None or execution.state in _MOVING:
         return
@@ -210,7 +216,7 @@ def forget_pass(state: ClusterState, execution: Execution, changes: Changes) -> 
 def use_pass(
     state: ClusterState, connection: Connection, execution_id: ExecutionId, changes: Changes
 ) -> bool:
-    """Take the pass of an execution that called; False when it had none."""
+    """Consume the pass of an execution that made its call; return False if it had none."""
     if connection.passes.pop(execution_id, None) is None:
         return False
     execution = state.executions[execution_id]
@@ -221,13 +227,13 @@ def use_pass(
 
 
 def take_passes(state: ClusterState, connection: Connection, changes: Changes) -> None:
-    """Of all who were let through and have not called yet."""
+    """Revoke all passes that have not been used yet."""
     for execution_id in list(connection.passes):
         use_pass(state, connection, execution_id, changes)
 
 
 def trip(state: ClusterState, connection: Connection, changes: Changes) -> None:
-    """Open the breaker: nobody calls before its time is over."""
+    """Open the circuit breaker, which blocks all calls for the configured time."""
     take_passes(state, connection, changes)
     connection.failures = ()
     connection.successes = 0
@@ -240,7 +246,7 @@ def trip(state: ClusterState, connection: Connection, changes: Changes) -> None:
 
 
 def open_slowly(state: ClusterState, connection: Connection, changes: Changes) -> None:
-    """Let go who waits, few at first, as after the time of a breaker; else all may call."""
+    """Make the breaker half open if executions are waiting; otherwise close it."""
     close(state, connection, changes)
     if connection.waiting:
         connection.opened_at_ms = connection.open_until_ms = state.time_ms
@@ -249,14 +255,14 @@ def open_slowly(state: ClusterState, connection: Connection, changes: Changes) -
 
 
 def settle(state: ClusterState, connection: Connection, changes: Changes) -> None:
-    """Close a breaker that was tried with success when nobody waits before it any more."""
+    """Close a half-open breaker once a probe has succeeded and no execution is waiting."""
     is_over = phase(connection, time_ms=state.time_ms) == "half_open"
     if is_over and connection.successes and not connection.waiting and not connection.passes:
         close(state, connection, changes)
 
 
 def close(state: ClusterState, connection: Connection, changes: Changes) -> None:
-    """Its breaker lets all call, as far as no person holds them back."""
+    """Close the circuit breaker, which allows all calls unless an override blocks them."""
     connection.open_until_ms = 0
     connection.successes = 0
     connection.failures = ()
@@ -264,5 +270,5 @@ def close(state: ClusterState, connection: Connection, changes: Changes) -> None
 
 
 def mark(changes: Changes, name: tuple[str, str]) -> None:
-    """Its row changes now."""
+    """Mark the row of a connection as changed."""
     changes.dirty.mark("connections", "/".join(name))

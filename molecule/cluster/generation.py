@@ -1,6 +1,7 @@
-"""What the state knows of a restore: since when it lives from a backup, and what is held for that.
+"""Replicated records of restores, backups and the log archive.
 
-How it changes is in `generations.py`. A cluster that was never restored has the empty values.
+Each restore starts a new generation of the cluster. `restore_commands.py` changes these records. A
+cluster that was never restored has the default values.
 """
 
 from dataclasses import asdict, dataclass
@@ -11,28 +12,28 @@ from molecule.wire.v1 import state_pb2
 
 @dataclass(frozen=True, slots=True)
 class Generation:
-    """The instant at which it began is its number: greater than that of every one before."""
+    """The period since a restore. `number` is its start time and exceeds all earlier numbers."""
 
     number: int = 0
     cause: str = ""
     from_ms: int = 0
-    """Cluster time of the last entry before it: what came later is not known."""
+    """Cluster time of the last entry before the restore; anything later is unknown."""
     from_index: int = 0
 
 
 @dataclass(frozen=True, slots=True)
 class Held:
-    """What is held of a deployment until a person lets it go."""
+    """The hold that a restore puts on a deployment until an operator releases it."""
 
     from_ms: int
     serial: int
-    """Executions that were accepted up to here are of the generation before."""
+    """Executions with an acceptance serial up to this one belong to the previous generation."""
     trigger_only: bool = False
 
 
 @dataclass(frozen=True, slots=True)
 class Backup:
-    """The last one that is complete."""
+    """The most recent complete backup."""
 
     node: str = ""
     name: str = ""
@@ -44,15 +45,15 @@ class Backup:
 
 @dataclass(frozen=True, slots=True)
 class Archived:
-    """How much of the log lies beside the backups, without a gap.
+    """The gap-free range of the log that is archived next to the backups.
 
-    A backup of `since_index` or later can be brought forward up to `index`.
+    A backup taken at `since_index` or later can be rolled forward up to `index`.
     """
 
     since_index: int = 0
     index: int = 0
     through_ms: int = 0
-    """Cluster time of that entry."""
+    """Cluster time of the entry at `index`."""
 
 
 FIRST: Final = Generation()
@@ -61,23 +62,26 @@ NOT_ARCHIVED: Final = Archived()
 
 
 def generation_row(known: Generation) -> state_pb2.GenerationRow | None:
-    """None for a cluster that was never restored: its rows are those of earlier releases."""
+    """Encode a generation; return None if the cluster was never restored.
+
+    The rows of such a cluster are then identical to those of earlier releases.
+    """
     return state_pb2.GenerationRow(**asdict(known)) if known.number else None
 
 
 def generation_of(row: state_pb2.HeaderRow) -> Generation:
-    """The way back."""
+    """Decode the generation from the header row."""
     known = row.generation
     return Generation(known.number, known.cause, known.from_ms, known.from_index)
 
 
 def backup_row(known: Backup) -> state_pb2.BackupRow | None:
-    """None when there was none."""
+    """Encode the latest backup; return None if there is none."""
     return state_pb2.BackupRow(**asdict(known)) if known.name else None
 
 
 def backup_of(row: state_pb2.HeaderRow) -> Backup:
-    """The way back."""
+    """Decode the latest backup from the header row."""
     known = row.backup
     return Backup(
         known.node,
@@ -90,23 +94,23 @@ def backup_of(row: state_pb2.HeaderRow) -> Backup:
 
 
 def archived_row(known: Archived) -> state_pb2.ArchivedRow | None:
-    """None while the log is not archived."""
+    """Encode the archived range; return None if the log is not archived."""
     return state_pb2.ArchivedRow(**asdict(known)) if known.index else None
 
 
 def archived_of(row: state_pb2.HeaderRow) -> Archived:
-    """The way back."""
+    """Decode the archived range from the header row."""
     known = row.archived
     return Archived(known.since_index, known.index, known.through_ms)
 
 
 def held_row(held: Held | None) -> state_pb2.HeldRow | None:
-    """None: nothing is held."""
+    """Encode a restore hold; return None if there is none."""
     return state_pb2.HeldRow(**asdict(held)) if held is not None else None
 
 
 def held_of(row: state_pb2.DeploymentRow) -> Held | None:
-    """The way back."""
+    """Decode the restore hold from a deployment row, if it has one."""
     if not row.HasField("held"):
         return None
     return Held(row.held.from_ms, row.held.serial, row.held.trigger_only)

@@ -1,8 +1,11 @@
-"""A new generation of the cluster, begun from a backup or from what one survivor had.
+"""Handle commands for backups and for restoring from a backup or a single surviving node.
 
-What was done after that copy is forgotten here, and stays done outside. So all that was active is
-held until a person says of each process what to assume of it. What stays true: no `once` effect is
-repeated without that word, and no word of the generation before counts.
+A restore starts a new generation. Work done after the copy was taken is lost from the state, but
+its external effects remain. All active work is therefore held until an operator says, for each
+process, what to assume about those effects.
+
+Invariant: no `once` effect is repeated without that decision, and no command from the previous
+generation is accepted.
 """
 
 from dataclasses import replace
@@ -33,14 +36,16 @@ REASON: Final = "restored"
 ASSUMED: Final = ("done", "verify", "repeat")
 _CAUSES: Final = ("restore", "recover")
 _TOKENS_PER_MS: Final = 1_024
-"""More than any cluster gives out, so that the first token of a generation is above all before."""
+"""More tokens than any cluster issues per millisecond, so a new generation's tokens exceed all
+earlier ones.
+"""
 _RESOLUTIONS: Final = {"done": "done", "repeat": "not_done"}
 
 
 def begin_generation(
     state: ClusterState, command: wire.BeginGeneration, changes: Changes
 ) -> Outcome:
-    """Hold all that was active; nothing of the nodes, tokens and keys before counts any more."""
+    """Hold all active work, and invalidate the previous generation's nodes, tokens and keys."""
     if command.cause not in _CAUSES:
         return Rejected("invalid", {"field": "cause"})
     if command.generation > INSTANT_MS_MAX:
@@ -50,12 +55,13 @@ def begin_generation(
 
     changes.dirty.mark("header", "")
     state.generation = Generation(command.generation, command.cause, state.time_ms, state.index)
-    # Pieces of the generation before may have the same numbers: another archive begins.
+    # Start a new archive, because segments of the previous generation may have the same indexes.
     state.archived = NOT_ARCHIVED
     floor = command.generation * _TOKENS_PER_MS
     state.token_last = Token(max(state.token_last, floor))
     state.incarnation_last = Incarnation(state.incarnation_last + 1)
-    # Worker nodes may have heard of later leaders, and there are seals for later versions.
+    # Worker nodes may have seen later epochs, and ciphertexts may exist for later credential
+    # versions.
     state.epoch = Epoch(max(state.epoch, command.generation))
     state.credentials_version = max(state.credentials_version, command.generation)
     active = [one for one in state.executions.values() if one.state in ACTIVE or one.held_for]
@@ -68,7 +74,7 @@ def begin_generation(
         changes.dirty.mark("deployments", "/".join(name))
         held = Held(state.time_ms, state.serial_last)
         state.deployments[name] = replace(deployment, held=held)
-        # A key that was made before may have been used in the time that is forgotten.
+        # An idempotency key created before the restore may have been used in the data-loss window.
         changes.dirty.mark("forgotten", "/".join(name))
         state.keys_forgotten[name] = max(state.keys_forgotten.get(name, 0), command.generation)
     changes.deployments_changed = True
@@ -76,28 +82,28 @@ def begin_generation(
 
 
 def _hold(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    # It was accepted in time; how long nobody could begin it is not its fault.
+    # The execution was accepted in time and must not expire because of the outage.
     state.expiries.remove(execution.expires_at_ms, execution.id)
     execution.expires_at_ms = 0
-    # The node that it waited for is lost for good. It would go on with another one of that name.
+    # The awaited node is permanently lost, and a new node with the same name must not resume it.
     holding.end(state, execution)
     facts = {"generation": state.generation.number}
     transitions.park(state, execution, ExecutionState.HELD, changes, reason=REASON, facts=facts)
 
 
 def _lose_all_nodes(state: ClusterState, changes: Changes) -> None:
-    # By name: the table stands in another order after a restart.
+    # Sort by name, because table order changes after a restart.
     for node in sorted(state.nodes.values(), key=lambda node: node.id):
         if node.is_up:
             apply_nodes.lose_node(state, node, changes, Evidence(REASON))
         if node.voter:
-            # It may come again with an empty folder only, as a newcomer does.
+            # A voter may only rejoin with an empty data directory, like a new node.
             changes.dirty.mark("nodes", node.id)
             del state.nodes[node.id]
 
 
 def _forget_wishes(state: ClusterState, changes: Changes) -> None:
-    """What people asked for may have been done since; done now it would be done again, as new."""
+    """Cancel pending operator requests, which may have been carried out after the backup."""
     bulk.stop_all(state, changes, stopped_by=REASON)
     apply_levers.forget_fires(state, changes)
     for digest in list(state.join_tokens):
@@ -106,7 +112,7 @@ def _forget_wishes(state: ClusterState, changes: Changes) -> None:
 
 
 def release_process(state: ClusterState, command: wire.ReleaseProcess, changes: Changes) -> Outcome:
-    """Let go what a restore holds of a process; nothing happens when that was done before."""
+    """Release a process that a restore holds; do nothing if it was already released."""
     name = (command.environment, ProcessName(command.process))
     deployment = state.deployments.get(name)
     if deployment is None:
@@ -114,7 +120,7 @@ def release_process(state: ClusterState, command: wire.ReleaseProcess, changes: 
     if command.assume not in ASSUMED:
         return Rejected("invalid", {"field": "assume"})
     held = deployment.held
-    # Whoever has the past repeated means what comes again from outside, too.
+    # Choosing `repeat` also applies to input that external systems deliver again.
     repeats = state.generation.number if command.assume == "repeat" else 0
     if held is None or (held.trigger_only and not command.triggers):
         if repeats == deployment.repeats:
@@ -131,7 +137,7 @@ def release_process(state: ClusterState, command: wire.ReleaseProcess, changes: 
     changes.dirty.mark("deployments", "/".join(name))
     since_ms = deployment.trigger_since_ms
     if deployment.trigger_on and command.assume != "repeat":
-        since_ms = state.time_ms  # times that fell into the gap are not made up for
+        since_ms = state.time_ms  # do not catch up on schedule times that fell into the gap
     left = None if command.triggers else replace(held, trigger_only=True)
     state.deployments[name] = replace(
         deployment, held=left, trigger_since_ms=since_ms, repeats=repeats
@@ -149,7 +155,7 @@ def release_process(state: ClusterState, command: wire.ReleaseProcess, changes: 
 
 
 def _former(state: ClusterState, deployment: Deployment, held: Held) -> list[Execution]:
-    """What is known of the generation before, in the order of acceptance."""
+    """Return the process's executions from the previous generation, in acceptance order."""
     mine = (deployment.environment, deployment.process)
     found = [
         execution
@@ -164,7 +170,8 @@ def _let_go(state: ClusterState, execution: Execution, changes: Changes, *, assu
     changes.touch(execution)
     progress = progress_of(execution)
     progress.assume = "" if assume == "repeat" else assume
-    # Whoever is IN_DOUBT already waits for a person's answer to each doubt, and leaves by no other.
+    # An execution that is already IN_DOUBT leaves that state only when an operator answers each
+    # effect.
     is_asked = execution.state is ExecutionState.IN_DOUBT
     said = None if is_asked else _RESOLUTIONS.get(assume)
     for key, intent in list(progress.intents.items()):
@@ -175,7 +182,7 @@ def _let_go(state: ClusterState, execution: Execution, changes: Changes, *, assu
 
 
 def record_backup(state: ClusterState, command: wire.RecordBackup, changes: Changes) -> Outcome:
-    """Remember the newest backup: when the next one is due, and what people are told."""
+    """Record the latest backup, for scheduling the next one and for status reports."""
     if not command.name:
         return Rejected("invalid", {"field": "name"})
     changes.dirty.mark("header", "")
@@ -191,7 +198,7 @@ def record_backup(state: ClusterState, command: wire.RecordBackup, changes: Chan
 
 
 def record_archived(state: ClusterState, command: wire.RecordArchived, changes: Changes) -> Outcome:
-    """Remember how far the archive of the log goes; never that it has a gap."""
+    """Record how far the log has been archived; reject a range that would leave a gap."""
     known = state.archived
     if command.index > state.index or command.above < 0:
         return Rejected("invalid", {"field": "index"})

@@ -1,4 +1,4 @@
-"""What a restored cluster holds, as plain JSON: for who decides what to assume of it."""
+"""Build JSON views of the work held after a restore, for the operator who must release it."""
 
 from typing import Any, Final
 
@@ -7,11 +7,11 @@ from molecule.cluster.generation import Held
 from molecule.cluster.state import ClusterState, Deployment
 
 _NAMED_MAX: Final = 1_000
-"""Executions that are named for each process; the others are counted."""
+"""Maximum number of executions listed per process; the rest are only counted."""
 
 
 def held(state: ClusterState) -> list[dict[str, Any]]:
-    """By environment and process: executions of the time before, and whether the trigger is off."""
+    """Return each held process with its pre-restore executions and its trigger status."""
     found: dict[tuple[str, str], list[Execution]] = {}
     for execution in state.executions.values():
         found.setdefault((execution.environment, execution.process), []).append(execution)
@@ -39,7 +39,7 @@ def _process(
 
 
 def _execution(execution: Execution) -> dict[str, Any]:
-    """Whatever it would do behind its last checkpoint may have been done since."""
+    """Return the view of a held execution; any work after its checkpoint may already be done."""
     doubts = [intent for intent in execution.intents.values() if intent.is_in_doubt]
     return {
         "execution": execution.id,

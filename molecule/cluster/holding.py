@@ -1,7 +1,9 @@
-"""Failover `hold`: an execution waits for the node it ran on, but not for ever.
+"""Implement failover `hold`: an execution waits a limited time for the node it ran on.
 
-When it may begin is told by `losing.lose`. What stays true: whoever waits for one certain node
-is in `state.holds` until it is assigned, let go or ended, in whatever state it stands.
+`failover.fail_over` decides when a hold starts.
+
+Invariant: an execution that waits for a specific node is in `state.holds`, whatever its state,
+until it is assigned, released or finished.
 """
 
 from molecule.cluster.bounds import instant
@@ -10,7 +12,7 @@ from molecule.cluster.state import ClusterState
 
 
 def begin(state: ClusterState, progress: Progress, execution: Execution, *, for_ms: int) -> None:
-    """Have it run on its last node only, for so long."""
+    """Pin the execution to its last node for `for_ms`."""
     end(state, execution)
     progress.held_for = execution.node
     progress.held_until_ms = instant(state.time_ms + for_ms)
@@ -18,7 +20,7 @@ def begin(state: ClusterState, progress: Progress, execution: Execution, *, for_
 
 
 def end(state: ClusterState, execution: Execution) -> None:
-    """It may run anywhere; nothing happens when it may already."""
+    """Allow the execution to run on any node; do nothing if it is not pinned."""
     progress = execution.progress
     if progress is None or not progress.held_for:
         return

@@ -1,7 +1,9 @@
-"""Items of queues as every voter keeps them in memory: small JSON values, bounded in all.
+"""In-memory queues and their items, which are small JSON values with a total size limit.
 
-How they change is told by `items.py`. What stays true: the indexes of a queue are what its items
-say, and of items with the same ordering key only the first one can be had.
+`item_queues.py` changes them.
+
+Invariant: the indexes of a queue match its items, and among items with the same ordering key only
+the first is available.
 """
 
 from bisect import bisect_left, insort
@@ -12,12 +14,12 @@ from typing import Final, NamedTuple
 from molecule.model.ids import ExecutionId
 
 _KEPT_BYTES: Final = 250
-"""What an item takes beside its texts, about: many small ones must not fill the memory."""
+"""Approximate memory overhead per item, so that many small ones count against the limit."""
 NOBODY: Final = ExecutionId("")
 
 
 class QueueName(NamedTuple):
-    """A queue in its environment."""
+    """The name of a queue, scoped to an environment."""
 
     environment: str
     queue: str
@@ -25,46 +27,46 @@ class QueueName(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Item:
-    """What somebody put into a queue: a value as JSON text."""
+    """A queue item whose value is a JSON string."""
 
     serial: int
     value: str
     key: str
-    """Items with the same one are handed out one after the other; empty: it has none."""
+    """Ordering key: items with the same key are delivered one at a time. Empty if unordered."""
     put_at_ms: int
     due_at_ms: int
-    """Cluster time before which it is not handed out."""
+    """Cluster time before which the item is not delivered."""
     tries: int = 0
-    """Executions that took it and did not complete."""
+    """Number of executions that took the item and failed."""
     holder: ExecutionId = NOBODY
-    """Who took it and has not ended."""
+    """The unfinished execution that took the item; empty if none."""
     effect: bytes = b""
-    """Fingerprint of the effect that took it, which is the same on every attempt."""
+    """Fingerprint of the effect that took the item; the same in every attempt."""
     tries_max: int = 0
-    """As its holder says: after so many it is set aside."""
+    """Failures after which the item moves to the failed queue, as requested by its consumer."""
     depth: int = 0
-    """Of the execution that a trigger makes of it: see `Execution.depth`."""
+    """The `Execution.depth` of an execution that a trigger creates from this item."""
 
     @property
     def size_bytes(self) -> int:
-        """What it counts against the bounds."""
+        """The size counted against the queue limits."""
         return _KEPT_BYTES + len(self.value.encode()) + len(self.key.encode())
 
 
 @dataclass(slots=True)
 class ItemQueue:
-    """The items of one queue by serial. Only apply changes it."""
+    """The items of one queue, by serial. Only the state machine changes it."""
 
     items: dict[int, Item] = field(default_factory=dict)
     lines: dict[str, OrderedDict[int, None]] = field(default_factory=dict)
-    """Ordering key -> its items, in the order in which they came."""
+    """Ordering key -> serials of its items, in arrival order."""
     ready: list[tuple[int, int]] = field(default_factory=list)
-    """Instant and serial of all that can be had from that instant on, sorted."""
+    """Sorted (due time, serial) pairs of the items that are available once due."""
     size_bytes: int = 0
-    """Of all its items."""
+    """Total size of all items."""
 
     def add(self, item: Item) -> None:
-        """Put a new item behind all others."""
+        """Append a new item to the queue."""
         self.size_bytes += item.size_bytes
         self.items[item.serial] = item
         if item.key:
@@ -72,19 +74,19 @@ class ItemQueue:
         self.offer(item)
 
     def offer(self, item: Item) -> None:
-        """Let it be had, when nobody has it and it is the first one of its key."""
+        """Make the item available if it is not taken and is the first of its ordering key."""
         if not item.holder and self._is_first(item):
             insort(self.ready, (item.due_at_ms, item.serial))
 
     def withdraw(self, item: Item) -> None:
-        """It cannot be had any more; nothing happens when it could not."""
+        """Make the item unavailable, if it was available."""
         place = (item.due_at_ms, item.serial)
         at = bisect_left(self.ready, place)
         if self.ready[at : at + 1] == [place]:
             del self.ready[at]
 
     def remove(self, item: Item) -> None:
-        """Take it out for ever; the next one of its key can be had."""
+        """Delete the item and make the next item with its ordering key available."""
         self.withdraw(item)
         is_first = self._is_first(item)
         del self.items[item.serial]

@@ -1,4 +1,4 @@
-"""Rows of items and of lists that are collected, to bytes and back, for `rows.py`."""
+"""Encode and decode the snapshot rows of queue items and collections."""
 
 from molecule.cluster import gathered, items, row_parts
 from molecule.cluster.collection import Collection
@@ -9,13 +9,13 @@ from molecule.wire.v1 import state_pb2
 
 
 def keys(state: ClusterState) -> list[str]:
-    """Of all items of all queues."""
+    """Return the row keys of all items in all queues."""
     queues = state.item_queues.items()
     return [row_parts.joined((*name, str(serial))) for name, one in queues for serial in one.items]
 
 
 def encode(state: ClusterState, key: str) -> bytes | None:
-    """An item; None when there is none."""
+    """Encode a queue item; return None if it does not exist."""
     environment, queue, serial = row_parts.separated(key)
     item = items.find(state, QueueName(environment, queue), int(serial))
     if item is None:
@@ -37,7 +37,7 @@ def encode(state: ClusterState, key: str) -> bytes | None:
 
 
 def restore(state: ClusterState, _key: str, value: bytes) -> None:
-    """Put an item back; `put_in_order` makes the indexes when all are there."""
+    """Load an item from its row; call `rebuild_indexes` once all items are loaded."""
     row = state_pb2.ItemRow.FromString(value)
     item = Item(
         serial=row.serial,
@@ -56,7 +56,7 @@ def restore(state: ClusterState, _key: str, value: bytes) -> None:
 
 
 def put_in_order(state: ClusterState) -> None:
-    """Make the indexes, in the order of serials, which rows do not keep."""
+    """Rebuild the queue indexes in serial order, which the rows do not preserve."""
     restored, state.item_queues = state.item_queues, {}
     for name, queue in restored.items():
         for serial in sorted(queue.items):
@@ -64,7 +64,7 @@ def put_in_order(state: ClusterState) -> None:
 
 
 def encode_collection(state: ClusterState, key: str) -> bytes | None:
-    """What is known of a list beside its documents; None when it is over."""
+    """Encode the metadata of a collection; return None if it has ended."""
     environment, name = row_parts.separated(key)
     known = state.collections.get(QueueName(environment, name))
     if known is None:
@@ -84,7 +84,7 @@ def encode_collection(state: ClusterState, key: str) -> bytes | None:
 
 
 def restore_collection(state: ClusterState, _key: str, value: bytes) -> None:
-    """Put it back."""
+    """Load a collection from its row."""
     row = state_pb2.CollectionRow.FromString(value)
     collection = Collection(
         process=ProcessName(row.process),

@@ -1,4 +1,4 @@
-"""Queues and lists that are collected, as people see them. Pure; items come page by page."""
+"""Build JSON views of queues, collections and pages of their items."""
 
 import json
 from collections.abc import Mapping
@@ -13,7 +13,7 @@ View = Mapping[str, Any]
 
 
 def queues(state: ClusterState, environment: str) -> list[View]:
-    """Everything that holds items or is paused; all environments when none is named."""
+    """Return an environment's non-empty or paused queues, or all if `environment` is empty."""
     return [
         _queue(state, name, state.item_queues.get(name, ItemQueue()))
         for name in sorted({**state.item_queues, **state.steering.queues})
@@ -22,7 +22,10 @@ def queues(state: ClusterState, environment: str) -> list[View]:
 
 
 def _queue(state: ClusterState, name: QueueName, queue: ItemQueue) -> View:
-    """`collects` tells process, step and key of a list, `until_ms` when it ends."""
+    """Return the view of one queue.
+
+    For a collection, `collects` names the process, step and key, and `until_ms` is its timeout.
+    """
     known = state.collections.get(name)
     items = queue.items.values()
     return {
@@ -39,7 +42,7 @@ def _queue(state: ClusterState, name: QueueName, queue: ItemQueue) -> View:
 
 
 def items(queue: ItemQueue, *, after: int, limit: int) -> tuple[list[View], str | None]:
-    """Up to `limit` items behind a serial, and the one that the next page begins behind."""
+    """Return up to `limit` items after the serial `after`, and the cursor of the next page."""
     behind = (item for serial, item in queue.items.items() if serial > after)
     found = list(islice(behind, limit + 1))
     page = found[:limit]
@@ -47,7 +50,7 @@ def items(queue: ItemQueue, *, after: int, limit: int) -> tuple[list[View], str 
 
 
 def item_of(item: Item) -> View:
-    """One item with its value."""
+    """Return the view of one item, including its value."""
     return {
         "item": item.serial,
         "value": json.loads(item.value),

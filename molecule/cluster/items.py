@@ -1,7 +1,9 @@
-"""Queues that executions put items into and take items from.
+"""Add, take and remove the items of queues that executions use.
 
-Who may say it is told by `apply_items.py`. What stays true: an item is in one queue or with one
-execution; it is gone when that execution has completed, and back in its place when it has not.
+`queue_commands.py` validates the commands.
+
+Invariant: an item is either available in one queue or taken by one execution. It is deleted when
+that execution completes, and returned to its position otherwise.
 """
 
 from dataclasses import replace
@@ -17,14 +19,14 @@ from molecule.model import queues
 from molecule.model.execution import ExecutionState
 
 _HANDING_ON_RULES: Final = 6
-"""Since these who has items may put others though queues are full."""
+"""First rules version in which an execution that holds items may add to full queues."""
 _PAUSE_MS: Final = 1_000
 _PAUSE_DOUBLED_MAX: Final = 6
-"""What an execution failed with is handed out again after 1 s, 2 s, 4 s, up to about a minute."""
+"""After a failure, an item is redelivered after 1 s, 2 s, 4 s and so on, up to about a minute."""
 
 
 def find(state: ClusterState, name: QueueName, serial: int) -> Item | None:
-    """An item, whoever has it."""
+    """Return an item by serial, whether or not it is taken."""
     queue = state.item_queues.get(name)
     return queue.items.get(serial) if queue is not None else None
 
@@ -32,10 +34,10 @@ def find(state: ClusterState, name: QueueName, serial: int) -> Item | None:
 def limit_reached(
     state: ClusterState, name: QueueName, size_bytes: int, *, by: Execution | None = None
 ) -> str:
-    """The limit that leaves no room for one more item; empty when there is room.
+    """Return the name of the limit that prevents adding an item; empty if none does.
 
-    `by` has twice the room while it has items itself: refused, it would neither complete nor make
-    room, and what is full would stay so.
+    The limits are doubled if `by` holds items itself. If it were rejected, it could not complete
+    and free its items, so the queues would stay full.
     """
     queue, bounds = state.item_queues.get(name), state.bounds
     has_items = by is not None and by.progress is not None and bool(by.progress.items)
@@ -58,7 +60,7 @@ def add(
     depth: int = 0,
     put_at_ms: int = 0,
 ) -> Item:
-    """Put a value behind all others of its queue. `put_at_ms`: 0 is now."""
+    """Append a value to a queue and return the item. A `put_at_ms` of 0 means now."""
     state.serial_last += 1
     due_at_ms = instant(state.time_ms + delay_ms)
     put_at_ms = put_at_ms or state.time_ms
@@ -69,23 +71,23 @@ def add(
 
 
 def put(state: ClusterState, name: QueueName, item: Item) -> None:
-    """Put an item into its queue; to be called in the order of serials."""
+    """Insert an existing item into its queue; call in serial order."""
     state.item_queues.setdefault(name, ItemQueue()).add(item)
     count = state.items_bytes.get(name.environment, 0)
     state.items_bytes[name.environment] = count + item.size_bytes
 
 
 def held(execution: Execution, effect: bytes, state: ClusterState, name: QueueName) -> list[Item]:
-    """What this effect of the execution took before."""
+    """Return the items that this effect of the execution has already taken."""
     taken = execution.progress.items if execution.progress is not None else {}
     found = (find(state, name, serial) for serial, queue in taken.items() if queue == name.queue)
     return [item for item in found if item is not None and item.effect == effect]
 
 
 def can_be_had(state: ClusterState, name: QueueName, *, count: int, bytes_max: int) -> list[Item]:
-    """The next items whose time has come, up to `count` and, but for the first, `bytes_max`.
+    """Return up to `count` due items; none while an operator has paused the queue.
 
-    None while a person has paused the queue.
+    The items fit into `bytes_max`, except that the first is always included.
     """
     queue = state.item_queues.get(name) if name not in state.steering.queues else None
     found: list[Item] = []
@@ -110,7 +112,7 @@ def take(
     effect: bytes,
     tries_max: int,
 ) -> None:
-    """Give an item that can be had to an effect of this execution, which has progress."""
+    """Give an available item to an effect of `execution`, which must have a progress record."""
     _mark(changes, name, item.serial)
     queue = state.item_queues[name]
     queue.withdraw(item)
@@ -122,7 +124,7 @@ def take(
 
 
 def settle(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    """Its end: completed, what it took is gone; else that is back, or set aside."""
+    """Delete the items of a completed execution; otherwise requeue them or mark them failed."""
     progress = execution.progress
     for serial, queue in (progress.items if progress is not None else {}).items():
         name = QueueName(execution.environment, queue)
@@ -136,7 +138,7 @@ def settle(state: ClusterState, execution: Execution, changes: Changes) -> None:
 
 
 def remove(state: ClusterState, name: QueueName, item: Item, changes: Changes) -> None:
-    """It is dealt with."""
+    """Delete an item that has been processed."""
     _mark(changes, name, item.serial)
     queue = state.item_queues[name]
     queue.remove(item)
@@ -148,10 +150,10 @@ def remove(state: ClusterState, name: QueueName, item: Item, changes: Changes) -
 
 
 def set_aside(state: ClusterState, name: QueueName, item: Item, changes: Changes) -> None:
-    """Put it into the queue of what failed, where it does not hold up the next one of its key."""
+    """Move an item to the failed queue, so that it no longer blocks its ordering key."""
     remove(state, name, item, changes)
     aside = QueueName(name.environment, queues.failed(name.queue))
-    # What is older than a restore stays so: its effects are asked about.
+    # An item older than the restore keeps its timestamp, so that its effects are still verified.
     put_at_ms = item.put_at_ms if item.put_at_ms <= state.generation.number else 0
     add(
         state,

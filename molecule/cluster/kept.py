@@ -1,4 +1,4 @@
-"""What is remembered of stored documents, and of an execution until its documents are purged."""
+"""Reference counts of stored documents, and the finished executions that still use them."""
 
 from dataclasses import dataclass
 
@@ -8,17 +8,19 @@ from molecule.model.retention import RetentionClass
 
 @dataclass(slots=True)
 class DocumentUse:
-    """How often a stored document is referred to. Only apply counts."""
+    """The reference count of a stored document. Only the state machine changes it."""
 
     count: int
     size_bytes: int
     since_index: int = 0
-    """From which entry on, without a break; 0: since before that was counted."""
+    """Log index since which the document has been referenced continuously; 0 if that predates this
+    field.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class Retained:
-    """A terminal execution that still refers to stored documents, until these are purged."""
+    """A finished execution that references stored documents until they are purged."""
 
     id: ExecutionId
     retention_class: RetentionClass
@@ -26,4 +28,4 @@ class Retained:
     serial: int
     digests: tuple[Digest, ...]
     owner: tuple[str, ProcessName] | None = None
-    """Environment and process whose own horizon counts, too."""
+    """The environment and process whose own retention cutoff also applies."""

@@ -1,7 +1,8 @@
-"""Key tables and claimed keys as every voter keeps them in memory: small rows, bounded in all.
+"""In-memory key tables and key claims, which are small rows with a total size limit.
 
-How they change is told by `key_tables.py` and `claims.py`. What stays true: the indexes of a table
-are what its rows say.
+`table_changes.py` and `key_claims.py` change them.
+
+Invariant: the indexes of a table match its rows.
 """
 
 from dataclasses import dataclass, field
@@ -11,7 +12,7 @@ from molecule.model.ids import ExecutionId
 
 
 class TableName(NamedTuple):
-    """A key table in its environment."""
+    """The name of a key table, scoped to an environment."""
 
     environment: str
     table: str
@@ -19,35 +20,35 @@ class TableName(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class KeyRow:
-    """One row: its value as JSON text with sorted names, and further keys that find it."""
+    """A table row: its value as JSON with sorted keys, and its secondary unique keys."""
 
     value: str
     unique: tuple[tuple[str, str], ...] = ()
     changed_at_ms: int = 0
 
     def size_bytes(self, key: str) -> int:
-        """What it counts against the bounds, under this key."""
+        """Return the size counted against the table limits when stored under `key`."""
         texts = (key, self.value, *(part for pair in self.unique for part in pair))
         return sum(len(text.encode()) for text in texts)
 
 
 @dataclass(slots=True)
 class KeyTable:
-    """The rows of one table by key. Only apply changes it."""
+    """The rows of one table, by key. Only the state machine changes it."""
 
     rows: dict[str, KeyRow] = field(default_factory=dict)
     found_by: dict[tuple[str, str], str] = field(default_factory=dict)
-    """Unique key and value -> key of the row."""
+    """Secondary index: (unique key name, value) -> row key."""
 
 
 @dataclass(frozen=True, slots=True)
 class Claim:
-    """A key that an effect of an execution took, so that nobody else does the same work."""
+    """A key claimed by an effect of an execution, so that no other does the same work."""
 
     effect: bytes
-    """Fingerprint of the effect key, which is the same on every attempt and re-drive."""
+    """Fingerprint of the effect key; the same in every attempt and redrive."""
     execution: ExecutionId
     until_ms: int = 0
-    """Cluster time until which the key counts; 0: its execution has not ended."""
+    """Cluster time at which the claim expires; 0 while its execution is unfinished."""
     others: tuple[ExecutionId, ...] = ()
-    """Other tries of the same that go on and have it, too."""
+    """Other unfinished retries of the same execution that share the claim."""

@@ -1,7 +1,9 @@
-"""Key tables: what a change would come to, and making it.
+"""Validate, evaluate and apply changes to key tables.
 
-Who may say it is told by `apply_tables.py`. What stays true: a key, and a value of a unique key,
-belongs to one row at most; rows and bytes stay within their bounds.
+`table_commands.py` checks who may make a change.
+
+Invariant: each key and each value of a unique key belongs to at most one row, and row counts and
+sizes stay within their limits.
 """
 
 from collections.abc import Mapping
@@ -16,9 +18,9 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 DONE: Final = "done"
 CONFLICT: Final = "conflict"
-"""The row is not as the condition says."""
+"""Result when the row does not satisfy the condition of the change."""
 TAKEN: Final = "taken"
-"""A value of a unique key belongs to another row."""
+"""Result when a value of a unique key belongs to another row."""
 MISSING: Final = "missing"
 
 _ACTIONS: Final = ("get", "put", "delete")
@@ -28,7 +30,7 @@ _CONDITIONS: Final = ("", "absent", "present", "equals")
 def refusal(
     state: ClusterState, name: TableName, change: wire.TableChange, *, may_read: bool
 ) -> Rejected | None:
-    """Why the change is none at all, or would leave the bounds; whatever its condition says."""
+    """Return a rejection if the change is malformed or exceeds a limit; ignore its condition."""
     if change.action not in _ACTIONS or (change.action == "get" and not may_read):
         return Rejected("invalid", {"field": "action"})
     for field, is_bad in (
@@ -58,7 +60,7 @@ def _beyond(state: ClusterState, name: TableName, change: wire.TableChange) -> R
 
 
 def found(state: ClusterState, name: TableName, change: wire.TableChange) -> KeyRow | None:
-    """The row that a get asks for."""
+    """Return the row that a `get` requests, by primary or unique key."""
     table = state.key_tables.get(name)
     if table is None:
         return None
@@ -67,7 +69,7 @@ def found(state: ClusterState, name: TableName, change: wire.TableChange) -> Key
 
 
 def verdict(state: ClusterState, name: TableName, change: wire.TableChange) -> tuple[str, str]:
-    """What a put or delete would come to now: `done`, `conflict` or `taken`, with a detail."""
+    """Return the result a put or delete would have (`done`, `conflict`, `taken`) and a detail."""
     table = state.key_tables.get(name) or KeyTable()
     row = table.rows.get(change.key)
     holds: Mapping[str, bool] = {
@@ -86,7 +88,7 @@ def verdict(state: ClusterState, name: TableName, change: wire.TableChange) -> t
 
 
 def make(state: ClusterState, name: TableName, change: wire.TableChange, changes: Changes) -> None:
-    """Carry out a put or delete that was found to be done."""
+    """Apply a put or delete for which `evaluate` returned `done`."""
     changes.dirty.mark("key_tables", joined((*name, change.key)))
     table = state.key_tables.get(name)
     if table is not None:
@@ -98,7 +100,7 @@ def make(state: ClusterState, name: TableName, change: wire.TableChange, changes
 
 
 def put(state: ClusterState, name: TableName, key: str, row: KeyRow) -> None:
-    """Put a row where none is, with its indexes."""
+    """Insert a row under an unused key and update the indexes."""
     table = state.key_tables.setdefault(name, KeyTable())
     table.rows[key] = row
     table.found_by.update(dict.fromkeys(row.unique, key))
@@ -107,7 +109,7 @@ def put(state: ClusterState, name: TableName, key: str, row: KeyRow) -> None:
 
 
 def facts_of(row: KeyRow | None) -> Mapping[str, str]:
-    """What the answer to a get says."""
+    """Return the outcome facts for a `get`."""
     if row is None:
         return {"answer": MISSING}
     return {"answer": DONE, "value": row.value}

@@ -1,6 +1,6 @@
-"""What the replicated state knows of a dead letter; the document and its error are in a row.
+"""The in-memory record of a dead letter; its document and error are stored in a row.
 
-When one is settled and purged is told by `letters.py`.
+`dead_letter_resolution.py` resolves and purges dead letters.
 """
 
 from dataclasses import dataclass
@@ -14,24 +14,24 @@ NO_EXECUTION: Final = ExecutionId("")
 
 @dataclass(frozen=True, slots=True)
 class Letter:
-    """A dead letter that is settled, or an open one that refers to stored documents."""
+    """A dead letter that is resolved, or that is open and references stored documents."""
 
     digests: tuple[Digest, ...] = ()
     settled_at_ms: int = 0
     settled_index: int = 0
-    """Log index of the command that settled it; 0: it is open."""
+    """Log index of the command that resolved the dead letter; 0 while it is open."""
     serial: int = 0
-    """Its place among those that are settled."""
+    """Position in the order of resolution."""
     execution: ExecutionId = NO_EXECUTION
-    """That was accepted instead of it; empty: it was discarded, or is open."""
+    """The execution created by the redrive; empty if the dead letter is open or discarded."""
     body_digest: bytes = b""
-    """What was asked for when it was re-driven: asked again for something else it is refused."""
+    """Fingerprint of the redrive request. A later request with a different body is rejected."""
     actor: str = ""
     reason: str = ""
     edit: PayloadMark = NO_PAYLOAD
-    """Of the document with which it was re-driven, when that is not the one that failed."""
+    """The edited document used for the redrive, if it differs from the one that failed."""
 
     @property
     def is_settled(self) -> bool:
-        """True when nothing more can come of it."""
+        """True once the dead letter has been redriven or discarded."""
         return self.settled_index > 0

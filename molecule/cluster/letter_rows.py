@@ -1,4 +1,4 @@
-"""Rows of dead letters and of the keys that are held for them: to bytes and back."""
+"""Encode and decode the snapshot rows of dead letters and the concurrency keys they block."""
 
 from molecule.cluster import row_parts
 from molecule.cluster.concurrency import HeldFor, KeyHold, KeyName
@@ -9,7 +9,7 @@ from molecule.wire.v1 import state_pb2
 
 
 def encode(state: ClusterState, key: str) -> bytes | None:
-    """The row of a letter; None when the state has nothing to say of it."""
+    """Encode a dead letter's record; return None if the state has none."""
     letter = state.letters.get(LetterId(key))
     if letter is None:
         return None
@@ -27,7 +27,7 @@ def encode(state: ClusterState, key: str) -> bytes | None:
 
 
 def restore(state: ClusterState, key: str, value: bytes) -> None:
-    """Put a letter back from its row."""
+    """Load a dead letter's record from its row."""
     row = state_pb2.LetterRow.FromString(value)
     state.letters[LetterId(key)] = Letter(
         digests=tuple(Digest(digest) for digest in row.digests),
@@ -43,13 +43,13 @@ def restore(state: ClusterState, key: str, value: bytes) -> None:
 
 
 def put_in_order(state: ClusterState) -> None:
-    """Make the line of settled letters, which rows do not carry."""
+    """Rebuild the ordered index of resolved dead letters, which is not stored in rows."""
     found = [(letter.serial, name) for name, letter in state.letters.items() if letter.is_settled]
     state.settled_letters.update((name, None) for _, name in sorted(found))
 
 
 def encode_hold(state: ClusterState, key: str) -> bytes | None:
-    """The row of a key that is held; None when it is free."""
+    """Encode a blocked concurrency key; return None if the key is free."""
     environment, process, text = row_parts.separated(key)
     hold = state.key_holds.get(KeyName(environment, ProcessName(process), text))
     if hold is None:
@@ -66,7 +66,7 @@ def encode_hold(state: ClusterState, key: str) -> bytes | None:
 
 
 def restore_hold(state: ClusterState, _key: str, value: bytes) -> None:
-    """Put a held key back from its row."""
+    """Load a blocked concurrency key from its row."""
     row = state_pb2.KeyHoldRow.FromString(value)
     key = KeyName(row.environment, ProcessName(row.process), row.concurrency_key)
     held_for = tuple(

@@ -1,8 +1,10 @@
-"""Dead letters: each is settled once, by an execution that is accepted instead, or as discarded.
+"""Resolve each dead letter once, by redrive or discard, and purge resolved ones.
 
-Open ones are rows only, but for those that refer to stored documents: however many there are, they
-take no memory. A key that is held for them (`on_dead_letter: hold_key`) is free with the last one.
-What stays true: a letter that was settled stays so, also for commands that come after its purge.
+Open dead letters exist only as rows and use no memory, unless they reference stored documents. A
+concurrency key that they block (`on_dead_letter: hold_key`) is released when the last one is
+resolved.
+
+Invariant: a resolved dead letter stays resolved, even for commands that arrive after it was purged.
 """
 
 import re
@@ -23,52 +25,55 @@ from molecule.model.retention import RetentionClass
 from molecule.wire.v1 import commands_pb2 as wire
 
 RULES: Final = 3
-"""Since these rules the state knows which letters refer to documents and for whom a key is held."""
+"""First rules version that tracks which dead letters reference documents and which executions block
+a key.
+"""
 SETTLED_MAX: Final = 100_000
-"""So many settled letters are remembered; beyond that the oldest are purged before their time."""
+"""Maximum number of resolved dead letters to remember; beyond it the oldest are purged early."""
 EDIT: Final = "edit"
 _ID: Final = re.compile(r"[1-9][0-9]{0,18}\.[0-9]{1,9}", re.ASCII)
 
 
 def owner(letter: LetterId) -> str:
-    """Under which name payloads of a letter lie."""
+    """Return the owner name under which a dead letter's payloads are stored."""
     return f"letter/{letter}"
 
 
 def refer(
     state: ClusterState, letter: LetterId, digests: tuple[Digest, ...], changes: Changes
 ) -> None:
-    """Remember which stored documents a new letter keeps; most keep none."""
+    """Record the stored documents that a new dead letter references; most reference none."""
     if digests and state.rules_version >= RULES:
         changes.dirty.mark("letters", letter)
         state.letters[letter] = Letter(digests)
 
 
 def settled(state: ClusterState, letter: str) -> Letter | None:
-    """How it was settled; None while it is open, and for one that is purged."""
+    """Return the record of a resolved dead letter; None if it is open or purged."""
     known = state.letters.get(LetterId(letter))
     return known if known is not None and known.is_settled else None
 
 
 def refusal(state: ClusterState, ref: wire.LetterRef) -> Rejected | None:
-    """Why this letter cannot be settled now; None when it can, if nobody did."""
+    """Return a rejection if an unresolved dead letter cannot be resolved now."""
     if not _ID.fullmatch(ref.id):
         return Rejected("invalid", {"field": "letter"})
     if ref.seen_index < state.letters_purged_index:
-        # It may have been settled and purged since the asker looked.
+        # The dead letter may have been resolved and purged since the caller read it.
         return Rejected("stale_read", {"index": state.letters_purged_index})
     live = state.executions.get(ExecutionId(ref.execution))
     if live is not None:
-        # It may bring the same document once more: a restart begins with all of them.
+        # An unfinished execution may process the document again: a restart starts with all
+        # documents.
         return Rejected("wrong_state", {"state": live.state.value})
     return None
 
 
 def place_of(state: ClusterState, ref: wire.LetterRef, key: KeyName | None) -> int:
-    """The place in the queue of `key` that is kept for what is accepted instead; 0: none is.
+    """Return the position in the queue of `key` that is reserved for a redrive; 0 if none.
 
-    With a limit over one others may have gone on from behind it: then it stands behind those, or
-    more would run than may.
+    With a concurrency limit above one, later executions may already have proceeded. The redrive
+    then goes after them, so that the limit is not exceeded.
     """
     hold = state.key_holds.get(_key(ref))
     if hold is None or key != _key(ref):
@@ -77,7 +82,8 @@ def place_of(state: ClusterState, ref: wire.LetterRef, key: KeyName | None) -> i
     if not place:
         return 0
     queue = (state.executions[name] for name in state.key_queues.get(_key(ref), ()))
-    # Behind the first one that never had its turn nobody had one; there may be very many.
+    # Stop at the first execution that never had its turn: none after it did, and the queue may be
+    # long.
     had_turn = takewhile(lambda one: one.started_at_ms or _has_gone_on(one), queue)
     return max([place, *(one.key_serial for one in had_turn if _has_gone_on(one))])
 
@@ -87,7 +93,7 @@ def _has_gone_on(one: Execution) -> bool:
 
 
 def held_key(state: ClusterState, execution: str) -> KeyName | None:
-    """The key that is held for letters of an execution; looks at all that are held."""
+    """Return the key that an execution's dead letters block, scanning all blocked keys."""
     for key, hold in state.key_holds.items():
         if any(one.execution == execution for one in _held_for(hold)):
             return key
@@ -95,7 +101,7 @@ def held_key(state: ClusterState, execution: str) -> KeyName | None:
 
 
 def settle(state: ClusterState, ref: wire.LetterRef, changes: Changes, how: Letter) -> None:
-    """Settle a letter, which nobody did before, and let its key go when it was the last one."""
+    """Resolve an open dead letter, and release its concurrency key if it was the last one."""
     letter = LetterId(ref.id)
     changes.dirty.mark("letters", letter)
     state.serial_last += 1
@@ -113,7 +119,7 @@ def settle(state: ClusterState, ref: wire.LetterRef, changes: Changes, how: Lett
 
 
 def hold_key(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    """It ends: let nobody behind it start before its letters are settled, if its version asks."""
+    """Block a finishing execution's key until its dead letters are resolved, if so configured."""
     key = queues.key_of(execution)
     left = execution.progress.dead_letters if execution.progress is not None else 0
     if key is None or not left:
@@ -129,18 +135,18 @@ def hold_key(state: ClusterState, execution: Execution, changes: Changes) -> Non
 
 
 def is_any_before(state: ClusterState, at_ms: int) -> bool:
-    """True when a letter that is still kept was settled before this instant."""
+    """Return whether any stored dead letter was resolved before `at_ms`."""
     first = next(iter(state.settled_letters), None)
     return first is not None and state.letters[first].settled_at_ms < at_ms
 
 
 def is_behind(state: ClusterState) -> bool:
-    """True when settled letters are still to be purged."""
+    """Return whether any resolved dead letter is past the retention cutoff."""
     return is_any_before(state, retention.horizon_ms(state, RetentionClass.FAILED_DOCUMENTS))
 
 
 def release(state: ClusterState, changes: Changes, *, at_most: int) -> int:
-    """Purge the oldest settled ones that are behind the horizon; how many."""
+    """Purge the oldest resolved dead letters past the retention cutoff; return how many."""
     done = 0
     while done < at_most and is_behind(state):
         _purge(state, changes)
@@ -183,7 +189,7 @@ def _let_go(state: ClusterState, ref: wire.LetterRef, changes: Changes) -> None:
 
 
 def _held_for(hold: KeyHold) -> tuple[HeldFor, ...]:
-    """For whom it is held; under earlier rules only the first of them was known."""
+    """Return the executions that block a key; older rules versions recorded only the first."""
     if hold.held_for or not hold.dead_letters:
         return hold.held_for
     return (HeldFor(hold.execution, hold.dead_letters, 0),)

@@ -1,4 +1,4 @@
-"""What must hold of levers, bulk actions and `cluster changes`; see `invariants.py`."""
+"""Check the invariants of overrides, bulk actions and change history for `state_checks.py`."""
 
 from collections.abc import Iterator
 
@@ -7,24 +7,27 @@ from molecule.cluster.state import ClusterState
 
 
 def broken(state: ClusterState) -> Iterator[str]:
-    """Each fault in words."""
+    """Yield a description of each violated invariant."""
     known = state.steering
     for name in state.triggers:
         if name in known.triggers or known.maintenance is not None:
-            yield f"the trigger of {name} runs, although a person has paused it"
+            yield f"the trigger of {name} is running although an operator has paused it"
     lost = [name for name in known.orders if name not in state.groups]
-    yield from (f"there is an order for {name}, which is no group" for name in lost)
+    yield from (f"a trigger order exists for the unknown group {name}" for name in lost)
     if list(known.happenings) != sorted(known.happenings):
-        yield "changes are out of order"
+        yield "the change history is out of order"
     if len(known.happenings) > steering.LINES_MAX:
-        yield f"{len(known.happenings)} changes are kept"
+        yield f"the change history has too many entries: {len(known.happenings)}"
     for one in known.bulks.values():
         open_ = [number for number, outcome in enumerate(one.outcomes) if not outcome]
         if len(one.items) != len(one.outcomes) or len(one.numbers) != len(one.items):
-            yield f"items of {one.id} and their outcomes differ"
+            yield f"the items of bulk action {one.id} and their outcomes differ"
         if one.place != min(open_, default=len(one.items)):
-            yield f"{one.id} stands at {one.place}, and {open_[:1]} is open"
+            yield (
+                f"bulk action {one.id} is at index {one.place}, but its first open item is "
+                f"{open_[:1]}"
+            )
         if not open_ and not one.is_over:
-            yield f"{one.id} has nothing left to do and is not over"
+            yield f"bulk action {one.id} has no open items but is not finished"
     if len(bulk.running(state)) > bulk.RUNNING_MAX:
-        yield "too many bulk actions run"
+        yield "too many bulk actions are running"

@@ -1,6 +1,6 @@
-"""Rows of levers, bulk actions, notices and `cluster changes`: to bytes and back.
+"""Encode and decode the rows of overrides, bulk actions, notifications and change history.
 
-What stays true: equal states give equal rows, and what has an order has it again after a restore.
+Invariant: equal states give equal rows, and ordered tables regain their order when loaded.
 """
 
 from collections.abc import Callable, Mapping
@@ -19,7 +19,7 @@ from molecule.wire.v1 import commands_pb2, state_pb2
 
 
 def keys(state: ClusterState) -> list[tuple[str, str]]:
-    """Table and key of all rows that are told here."""
+    """Return the table and key of every row that this module handles."""
     steering = state.steering
     levers = [("maintenance",)] if steering.maintenance is not None else []
     named = [
@@ -44,7 +44,7 @@ def keys(state: ClusterState) -> list[tuple[str, str]]:
 
 
 def encode_lever(state: ClusterState, key: str) -> bytes | None:
-    """A lever of a trigger or queue, an order, or the maintenance."""
+    """Encode a trigger or queue pause, a trigger order, a log level or maintenance mode."""
     kind, *name = separated(key)
     steering = state.steering
     row = None
@@ -77,7 +77,7 @@ def _lever_row(lever: Lever | None) -> state_pb2.LeverSetRow | None:
 
 
 def restore_lever(state: ClusterState, key: str, value: bytes) -> None:
-    """The way back."""
+    """Load a row written by `encode_override`."""
     row = state_pb2.LeverSetRow.FromString(value)
     kind, *name = separated(key)
     lever = Lever(row.at_ms, row.actor, row.reason, row.index)
@@ -96,7 +96,7 @@ def restore_lever(state: ClusterState, key: str, value: bytes) -> None:
 
 
 def pause(row: state_pb2.DeploymentRow) -> Pause | None:
-    """Of a process, as its deployment keeps it."""
+    """Decode the pause of a process from its deployment row."""
     if not row.HasField("pause"):
         return None
     kept = row.pause
@@ -104,7 +104,7 @@ def pause(row: state_pb2.DeploymentRow) -> Pause | None:
 
 
 def encode_bulk(state: ClusterState, key: str) -> bytes | None:
-    """A bulk action without its items."""
+    """Encode a bulk action without its items."""
     bulk = state.steering.bulks.get(key)
     if bulk is None:
         return None
@@ -126,7 +126,7 @@ def encode_bulk(state: ClusterState, key: str) -> bytes | None:
 
 
 def restore_bulk(state: ClusterState, key: str, value: bytes) -> None:
-    """The way back; its items may have come before."""
+    """Load a bulk action from its row; its items may already have been loaded."""
     row = state_pb2.BulkRow.FromString(value)
     known = state.steering.bulks.get(key) or _unread(key)
     state.steering.bulks[key] = Bulk(
@@ -150,7 +150,7 @@ def restore_bulk(state: ClusterState, key: str, value: bytes) -> None:
 
 
 def encode_items(state: ClusterState, key: str) -> bytes | None:
-    """A page of items of a bulk action, each with its outcome."""
+    """Encode one page of a bulk action's items and their outcomes."""
     name, page = separated(key)
     bulk = state.steering.bulks.get(name)
     if bulk is None:
@@ -162,7 +162,7 @@ def encode_items(state: ClusterState, key: str) -> bytes | None:
 
 
 def restore_items(state: ClusterState, key: str, value: bytes) -> None:
-    """The way back; pages come in any order, and perhaps before the action that they are of."""
+    """Load a page of bulk items; pages arrive in any order, possibly before their action."""
     row = state_pb2.BulkItemsRow.FromString(value)
     name, page = separated(key)
     bulk = state.steering.bulks.setdefault(name, _unread(name))
@@ -174,12 +174,12 @@ def restore_items(state: ClusterState, key: str, value: bytes) -> None:
 
 
 def _unread(name: str) -> Bulk:
-    """Of which only pages came yet."""
+    """Return a placeholder for a bulk action whose own row has not been loaded yet."""
     return Bulk(name, "", "", "", 0, 0, "", "", "", 0, 0, [], [])
 
 
 def encode_happening(state: ClusterState, key: str) -> bytes | None:
-    """A line of `cluster changes`."""
+    """Encode an entry of the change history."""
     index, _, number = key.partition(".")
     line = state.steering.happenings.get((int(index), int(number)))
     if line is None:
@@ -197,7 +197,7 @@ def encode_happening(state: ClusterState, key: str) -> bytes | None:
 
 
 def restore_happening(state: ClusterState, key: str, value: bytes) -> None:
-    """The way back."""
+    """Load an entry of the change history from its row."""
     row = state_pb2.HappeningRow.FromString(value)
     index, _, number = key.partition(".")
     state.steering.happenings[int(index), int(number)] = Happening(
@@ -213,7 +213,7 @@ def restore_happening(state: ClusterState, key: str, value: bytes) -> None:
 
 
 def put_in_order(state: ClusterState) -> None:
-    """As they came about, whatever the order of the rows was; indexes are made anew."""
+    """Restore the creation order of bulk actions and history, and rebuild their indexes."""
     steering = state.steering
     steering.happenings = dict(sorted(steering.happenings.items()))
     bulks = sorted(steering.bulks.values(), key=lambda bulk: bulk.serial)

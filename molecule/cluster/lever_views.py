@@ -1,4 +1,4 @@
-"""Levers, bulk actions and `cluster changes` as surfaces show them. Pure."""
+"""Build JSON views of operator overrides, bulk actions and the change history."""
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
@@ -16,7 +16,7 @@ View = dict[str, Any]
 
 
 def lever(known: Lever | None) -> View:
-    """Whether something is paused, by whom and why."""
+    """Return whether something is paused, and when, by whom and why."""
     return {
         "paused": known is not None,
         "paused_at_ms": known.at_ms if known else 0,
@@ -26,13 +26,13 @@ def lever(known: Lever | None) -> View:
 
 
 def trigger(state: ClusterState, environment: str, process: ProcessName) -> View:
-    """The lever of a trigger, as part of its deployment."""
+    """Return the pause fields of a trigger for its deployment's view."""
     known = lever(state.steering.triggers.get((environment, process)))
     return {f"trigger_{name}": value for name, value in known.items()}
 
 
 def log_level(state: ClusterState, environment: str, process: ProcessName) -> View:
-    """What workers write of a process, when a person has set that and its time is not over."""
+    """Return the temporary log level of a process; empty if unset or expired."""
     known = state.steering.log_levels.get((environment, process))
     is_set = known is not None and known.until_ms > state.time_ms
     return {
@@ -42,7 +42,7 @@ def log_level(state: ClusterState, environment: str, process: ProcessName) -> Vi
 
 
 def maintenance(state: ClusterState) -> View:
-    """`mode` is off, accept or refuse."""
+    """Return the maintenance status; `mode` is `off`, `accept` or `refuse`."""
     known = state.steering.maintenance
     if known is None:
         return {"mode": "off", "until_ms": 0, "since_ms": 0, "actor": "", "reason": ""}
@@ -56,9 +56,9 @@ def maintenance(state: ClusterState) -> View:
 
 
 def numbers(state: ClusterState, *, leads: bool) -> tuple[str, dict[str, int], int]:
-    """For metrics: the mode of a maintenance, what is paused by kind, open items of many.
+    """Return metric values: maintenance mode, paused objects by kind and open bulk items.
 
-    One node tells it for all; the others tell that there is nothing.
+    Only the leader reports real values; other nodes report zeros, so that sums are correct.
     """
     steering = state.steering
     paused = {
@@ -74,7 +74,7 @@ def numbers(state: ClusterState, *, leads: bool) -> tuple[str, dict[str, int], i
 
 
 def bulk(known: Bulk) -> View:
-    """How far a bulk action is, and what became of its items in numbers."""
+    """Return the progress of a bulk action and its item counts by outcome."""
     outcomes = Counter(_kind(outcome) for outcome in known.outcomes)
     open_ = outcomes.pop("open", 0)
     done = outcomes.pop(actions.DONE, 0)
@@ -98,12 +98,12 @@ def bulk(known: Bulk) -> View:
 
 
 def bulks(state: ClusterState) -> list[View]:
-    """All that are remembered, the newest first."""
+    """Return all stored bulk actions, newest first."""
     return [bulk(one) for one in reversed(state.steering.bulks.values())]
 
 
 def items(known: Bulk, *, after: int, limit: int) -> tuple[list[View], str | None]:
-    """What became of each item, from a number on, and the number of the next page."""
+    """Return the outcomes of up to `limit` items from index `after`, and the next cursor."""
     part = slice(after, after + limit)
     pairs = zip(known.items[part], known.outcomes[part], strict=True)
     page = [_item(name, outcome) for name, outcome in pairs]
@@ -126,7 +126,10 @@ def _kind(outcome: str) -> str:
 
 
 def changes(state: ClusterState, *, wanted: Mapping[str, str], limit: int) -> Sequence[View]:
-    """The newest lines first; `wanted` has `since`, `until`, `cursor`, `kind`, `subject`."""
+    """Return change history entries, newest first.
+
+    `filters` may contain `since`, `until`, `cursor`, `kind` and `subject`.
+    """
     since_ms, until_ms = int(wanted.get("since", 0)), int(wanted.get("until", 0))
     before = _place(wanted.get("cursor", ""))
     lines = state.steering.happenings
@@ -153,7 +156,7 @@ def changes(state: ClusterState, *, wanted: Mapping[str, str], limit: int) -> Se
 
 
 def complete_since_ms(state: ClusterState) -> int:
-    """From when on nothing is missing in `changes`."""
+    """Return the time from which the change history is complete."""
     lines = state.steering.happenings
     is_full = len(lines) >= steering.LINES_MAX
     return next(iter(lines.values())).at_ms if is_full else state.time_ms - steering.KEPT_MS

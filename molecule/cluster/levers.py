@@ -1,8 +1,9 @@
-"""Levers of connections: what a person sets by hand, until a person takes it back.
+"""Handle operator overrides of a connection, which last until an operator lifts them.
 
-`pause` and `trip` hold back every call; `resume` and `reset` let those that waited go on, few at
-first. `limit` is a rate that counts instead of the written one. What stays true: a lever is
-part of the state, with who moved it, so it holds under each leader and through a restart.
+`pause` and `trip` block all calls. `resume` and `reset` admit the waiting executions gradually.
+`limit` replaces the configured rate limit.
+
+Invariant: an override and its author are replicated, so they survive leader changes and restarts.
 """
 
 from typing import Final
@@ -18,13 +19,13 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 _ENDS: Final = {"resume": "pause", "reset": "trip"}
 _RESET_RULES: Final = 6
-"""Since these `reset` counts for a connection that stays paused, too."""
+"""First rules version in which `reset` also takes effect on a connection that stays paused."""
 
 
 def steer_connection(
     state: ClusterState, command: wire.SteerConnection, changes: Changes
 ) -> Outcome:
-    """Move a lever. To move it again to where it stands changes nothing."""
+    """Set or lift an override; repeating the same command changes nothing."""
     connection = state.connections.get((command.environment, command.connection))
     if connection is None:
         return Rejected("unknown_connection", {"connection": command.connection})
@@ -53,7 +54,7 @@ def _set(
 
 
 def _let_go(state: ClusterState, connection: Connection, verb: str, changes: Changes) -> None:
-    """`reset` ends also what failures have opened; after `resume` that stays open for its time."""
+    """Lift an override. `reset` also closes a breaker that failures opened; `resume` does not."""
     was_set = connection.levers.pop(_ENDS[verb], None) is not None
     if not was_set and not (verb == "reset" and connection.open_until_ms):
         return

@@ -1,6 +1,6 @@
-"""A listener as the replicated state keeps it with its version: what gateways need to know.
+"""The replicated record of a version's HTTP listener, with everything that gateways need.
 
-What it means is in `listening.py`.
+The rules for listeners are in `listener_routes.py`.
 """
 
 from dataclasses import dataclass
@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Listener:
-    """What the gateways of all nodes take for a process, below `/in/ENVIRONMENT`."""
+    """An HTTP route under `/in/ENVIRONMENT` that every gateway serves for a process."""
 
     method: str
     path: str
@@ -17,9 +17,9 @@ class Listener:
     timeout_ms: int
     body_bytes_max: int
     checked: bool
-    """A worker must look at each request before it is accepted."""
+    """True if a worker must validate each request before it is accepted."""
     rate_per_ms: int = 0
     rate_limit: int = 0
-    """So many requests may come in `rate_per_ms` to each gateway; 0: any number."""
+    """Requests allowed per `rate_per_ms` at each gateway; 0 means unlimited."""
     rate_each: int = 0
-    """So many of them from one address; 0: any number."""
+    """Requests allowed per `rate_per_ms` from one client address; 0 means unlimited."""

@@ -1,7 +1,8 @@
-"""Listeners of the active versions: which process has a path, and the same as rows.
+"""Validate, encode and look up the HTTP listeners of active versions.
 
-The gateways learn them from their nodes. What stays true: in one environment no two active versions
-take the same method and path.
+Each gateway gets the listeners from its node.
+
+Invariant: no two active versions in an environment serve the same method and path.
 """
 
 from collections.abc import Iterator
@@ -18,11 +19,11 @@ _REPLIES: Final = ("result", "accepted")
 _AUTHS: Final = ("token", "none")
 _AUTHS_WITH_KEYS: Final = ("hmac", "basic")
 _KEY_RULES: Final = 4
-"""Since these rules of the state a listener may have a key of its own."""
+"""First rules version in which a listener may use `hmac` or `basic` authentication."""
 
 
 def is_sound(listener: wire.Listener, *, rules_version: int) -> bool:
-    """True for one that gateways can keep."""
+    """Return whether gateways can serve this listener."""
     auths = _AUTHS + (_AUTHS_WITH_KEYS if rules_version >= _KEY_RULES else ())
     return (
         listener.method in METHODS
@@ -33,7 +34,7 @@ def is_sound(listener: wire.Listener, *, rules_version: int) -> bool:
 
 
 def listener(told: wire.Listener) -> Listener:
-    """From a command or a row."""
+    """Decode a listener from a command or a row."""
     return Listener(
         method=told.method,
         path=told.path,
@@ -49,7 +50,7 @@ def listener(told: wire.Listener) -> Listener:
 
 
 def listener_row(kept: Listener | None) -> wire.Listener | None:
-    """The same for a row."""
+    """Encode a listener for a row."""
     if kept is None:
         return None
     return wire.Listener(
@@ -67,7 +68,7 @@ def listener_row(kept: Listener | None) -> wire.Listener | None:
 
 
 def active(state: ClusterState) -> Iterator[tuple[Deployment, Listener]]:
-    """Every listener that is switched on, by environment and process."""
+    """Yield every enabled listener, sorted by environment and process."""
     for name in sorted(state.deployments):
         deployment = state.deployments[name]
         found = state.versions[deployment.process, deployment.version].listener
@@ -76,7 +77,7 @@ def active(state: ClusterState) -> Iterator[tuple[Deployment, Listener]]:
 
 
 def holder(state: ClusterState, environment: str, wanted: Listener) -> ProcessName | None:
-    """The process that takes these requests now."""
+    """Return the process that currently serves the same route as `wanted`, if any."""
     asked = claim(wanted.method, wanted.path)
     for deployment, found in active(state):
         if deployment.environment == environment and claim(found.method, found.path) == asked:
@@ -85,17 +86,17 @@ def holder(state: ClusterState, environment: str, wanted: Listener) -> ProcessNa
 
 
 def address(environment: str, found: Listener | None) -> str:
-    """Where requests go, for people: `POST /in/prod/orders/{order}`; empty without a listener."""
+    """Return a listener's address for display, such as `POST /in/prod/orders/{order}`, or ""."""
     return "" if found is None else f"{found.method} /in/{environment}{found.path}"
 
 
 def claim(method: str, path: str) -> tuple[str, str]:
-    """What two listeners must not have in common."""
+    """Return the method and path pattern, which two listeners must not share."""
     return method, http_path.shape(path)
 
 
 def views(state: ClusterState) -> list[dict[str, Any]]:
-    """For the gateways."""
+    """Return the enabled listeners as JSON for the gateways."""
     return [
         {
             "environment": deployment.environment,

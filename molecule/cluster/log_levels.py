@@ -1,7 +1,7 @@
-"""What workers write into their logs about a process, set by a person for a while.
+"""Handle the command that temporarily changes the workers' log level for a process.
 
-What stays true: it is part of the state, so it holds under each leader and on nodes that start
-meanwhile; and it ends by itself, since the leader tells nobody of a level whose time is over.
+Invariant: the level is replicated, so it survives leader changes and applies to nodes that start
+later. It ends automatically, because the leader stops distributing an expired level.
 """
 
 from collections.abc import Iterator
@@ -21,20 +21,20 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 LEVELS: Final = ("debug", "info", "warning", "error")
 FOR_MS_MAX: Final = 86_400_000
-"""Whoever forgets it fills no disk."""
+"""Maximum duration, so that a forgotten log level does not fill the disk."""
 
 
 @dataclass(frozen=True, slots=True)
 class Told:
-    """What workers are told of a process."""
+    """The log level of a process, as sent to workers."""
 
     process: str
-    """ENVIRONMENT/NAME."""
+    """The process, as `ENVIRONMENT/NAME`."""
     level: str
 
 
 def set_log_level(state: ClusterState, command: wire.SetLogLevel, changes: Changes) -> Outcome:
-    """Set the level for a time, or end that; what is over goes on the way."""
+    """Set or clear a temporary log level, and remove expired ones."""
     name = (command.environment, ProcessName(command.process))
     if name not in state.deployments:
         return Rejected("unknown_process")
@@ -57,7 +57,7 @@ def set_log_level(state: ClusterState, command: wire.SetLogLevel, changes: Chang
 
 
 def in_force(state: ClusterState, *, time_ms: int) -> Iterator[Told]:
-    """The levels that count at this cluster time."""
+    """Yield the log levels that are in effect at cluster time `time_ms`."""
     for name, known in state.steering.log_levels.items():
         if known.until_ms > time_ms:
             yield Told("/".join(name), known.level)

@@ -1,7 +1,8 @@
-"""What becomes of an execution whose holder is gone: by its version's failover, and by whose fault.
+"""Fail over an execution whose owner is gone, according to its failover policy and crash budget.
 
-Whether the holder is gone was judged before, by an `apply_*` module. What stays true: nothing ends
-as FAILED here while nobody knows what became of a `once` effect of it.
+The command handler has already established that the owner is gone.
+
+Invariant: no execution ends as FAILED here while one of its `once` effects is in doubt.
 """
 
 from dataclasses import asdict, replace
@@ -15,7 +16,7 @@ from molecule.model.execution import ExecutionState
 
 _S: Final = ExecutionState
 FAILOVER_FAILED: Final = "failover"
-"""Error code of what ends because its version says that a loss ends it."""
+"""Error code of an execution that fails because its version has `failover: fail`."""
 
 
 def lose(
@@ -26,11 +27,11 @@ def lose(
     reason: str,
     charge: Death | None = None,
 ) -> None:
-    """Take it from a holder that is gone, as the version's failover says.
+    """Take an execution from its lost owner and apply the version's failover policy.
 
-    With an effect in doubt it waits first until no late request of the old holder can be under way.
-    `charge`: its worker died while it ran a step. Its attempts get a worker of their own from then
-    on, and too many deaths of such a worker end in quarantine.
+    If an effect is in doubt, the execution first waits until no request of the old owner can be in
+    flight. `crash` is set if the worker died during one of its steps. Later attempts then get a
+    dedicated worker, and too many crashes of such a worker lead to quarantine.
     """
     changes.touch(execution)
     state.totals["moved"] += 1
@@ -45,7 +46,7 @@ def lose(
     if version.failover == "fail":
         _end_or_ask(state, execution, changes, reason=reason)
         return
-    # Started anew it would do again what must not happen twice, and forget what is in doubt.
+    # After a `once` effect, a restart would repeat that effect and forget what is in doubt.
     if version.failover == "restart" and not progress.once_begun:
         transitions.forget_position(state, execution, changes)
     if version.failover == "hold":
@@ -61,7 +62,10 @@ def lose(
 
 
 def _is_budget_spent(execution: Execution, death: Death, *, budget: int) -> bool:
-    """Charge a worker's death; only one in which nobody else can be to blame counts."""
+    """Record a crash and return whether the crash budget is exhausted.
+
+    Only a crash of a dedicated worker counts, because no other execution can have caused it.
+    """
     progress = progress_of(execution)
     progress.is_marked = True
     progress.last_death = death
@@ -72,7 +76,10 @@ def _is_budget_spent(execution: Execution, death: Death, *, budget: int) -> bool
 def _end_or_ask(
     state: ClusterState, execution: Execution, changes: Changes, *, reason: str
 ) -> None:
-    """End it, after people said what became of its effects: nobody runs it again to ask."""
+    """Fail the execution, or park it so that an operator resolves its in-doubt effects first.
+
+    No further attempt will run that could verify them.
+    """
     step, effects = ask_people(execution)
     if effects:
         state.totals["in_doubt"] += 1
@@ -83,21 +90,22 @@ def _end_or_ask(
 
 
 def end(state: ClusterState, execution: Execution, changes: Changes, *, reason: str) -> None:
-    """End it as FAILED by its failover."""
+    """End the execution as FAILED because of its failover policy."""
     transitions.end(state, execution, _S.FAILED, changes, reason=reason, error_code=FAILOVER_FAILED)
 
 
 def only_ends(state: ClusterState, execution: Execution) -> bool:
-    """True when it is in doubt because its holder was lost, and its failover lets no other begin.
+    """Return whether an in-doubt execution lost its owner and `failover: fail` forbids a retry.
 
-    A holder that gave it up in doubt had the last word under its token; one that was lost did not.
+    An owner that parked the execution itself ended the attempt under its token; a lost owner did
+    not.
     """
     is_lost = execution.token_ended != execution.token
     return is_lost and queues.version_of(state, execution).failover == "fail"
 
 
 def ask_people(execution: Execution) -> tuple[str, int]:
-    """Doubts are for people from now on; the step of the first one, and how many there are."""
+    """Leave all in-doubt effects to an operator; return the step of the first and their number."""
     intents = progress_of(execution).intents
     doubts = [intent for intent in intents.values() if intent.is_in_doubt]
     for intent in doubts:

@@ -1,6 +1,6 @@
-"""A post-mortem as the replicated state keeps it: what a lost life was known by, what it cost.
+"""The replicated failover report: how a node loss was detected and what it affected.
 
-What is noted there and when is told by `losses.py`.
+`failover_tracking.py` fills in the reports.
 """
 
 from dataclasses import dataclass, field
@@ -10,7 +10,7 @@ from molecule.model.ids import Epoch, ExecutionId, Incarnation, NodeId, Token
 
 
 class Moved(NamedTuple):
-    """An execution that a lost node held: its token there, the state it went to, its doubts."""
+    """An execution taken from a lost node: its old token, new state and in-doubt count."""
 
     token: Token
     became: str
@@ -19,7 +19,7 @@ class Moved(NamedTuple):
 
 @dataclass(slots=True)
 class Loss:
-    """The post-mortem of one lost life of a node. Only apply changes it (`losses.py`)."""
+    """The report on one lost incarnation of a node. Only the state machine changes it."""
 
     id: str
     node: NodeId

@@ -1,4 +1,4 @@
-"""Rows of post-mortems: to bytes and back. What stays true: their order is that of their losses."""
+"""Encode and decode the snapshot rows of failover reports, preserving their order."""
 
 from molecule.cluster.loss import Loss, Moved
 from molecule.cluster.state import ClusterState
@@ -7,7 +7,7 @@ from molecule.wire.v1 import state_pb2
 
 
 def encode(state: ClusterState, key: str) -> bytes | None:
-    """The row of one loss; None when it is forgotten."""
+    """Encode a failover report; return None if it has been dropped."""
     loss = state.losses.get(key)
     if loss is None:
         return None
@@ -39,7 +39,7 @@ def encode(state: ClusterState, key: str) -> bytes | None:
 
 
 def restore(state: ClusterState, key: str, value: bytes) -> None:
-    """Put a loss back from its row."""
+    """Load a failover report from its row."""
     row = state_pb2.LossRow.FromString(value)
     state.losses[key] = Loss(
         id=row.id,
@@ -66,6 +66,6 @@ def restore(state: ClusterState, key: str, value: bytes) -> None:
 
 
 def put_in_order(state: ClusterState) -> None:
-    """Oldest first, whatever the order of the rows was."""
+    """Sort the reports oldest first, regardless of the order of the rows."""
     ordered = sorted(state.losses.values(), key=lambda loss: (loss.index, loss.incarnation))
     state.losses = {loss.id: loss for loss in ordered}

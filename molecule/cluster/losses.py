@@ -1,7 +1,8 @@
-"""Post-mortems: for each life of a node that was lost, what it was known by and what it cost.
+"""Maintain a failover report for each lost node incarnation: the evidence and the impact.
 
-Commands are judged elsewhere; these functions only note what came of them, and nothing ever reads
-it to decide. What stays true: the table is bounded in number and in what each row names.
+These functions only record the results of commands; no decision depends on a report.
+
+Invariant: the number of reports and the number of executions listed in each are limited.
 """
 
 from dataclasses import dataclass
@@ -14,15 +15,15 @@ from molecule.cluster.state import ClusterState, Node
 from molecule.model.ids import ExecutionId, NodeId
 
 LOSSES_MAX: Final = 64
-"""Lost lives that are remembered; the oldest goes first."""
+"""Maximum number of reports; the oldest is dropped first."""
 _MOVED_TOLD_MAX: Final = 256
-"""Executions that a post-mortem names; the others are only counted."""
+"""Maximum number of executions listed in a report; the rest are only counted."""
 _LED_FACTOR: Final = 2
 
 
 @dataclass(slots=True)
 class Evidence:
-    """By what a life counts as lost."""
+    """The evidence on which a node incarnation was declared lost."""
 
     reason: str
     told: str = ""
@@ -30,7 +31,7 @@ class Evidence:
 
 
 def begin(state: ClusterState, node: Node, changes: Changes, evidence: Evidence) -> Loss:
-    """Open the post-mortem of the life that `node` has lost now."""
+    """Open the failover report for the current incarnation of `node`."""
     led = _led(state, node.id)
     loss = Loss(
         id=f"{node.id}.{node.incarnation}",
@@ -49,8 +50,8 @@ def begin(state: ClusterState, node: Node, changes: Changes, evidence: Evidence)
     changes.dirty.mark("losses", loss.id)
     state.losses[loss.id] = loss
     while len(state.losses) > LOSSES_MAX:
-        # Not the first of the table: lives that one entry ended stand there in the order of its
-        # commands, and after a restore in that of their incarnations.
+        # Do not rely on table order. Reports created by one entry are in command order, but in
+        # incarnation order after a snapshot is loaded.
         oldest = min(state.losses.values(), key=lambda one: (one.index, one.incarnation)).id
         changes.dirty.mark("losses", oldest)
         del state.losses[oldest]
@@ -58,13 +59,13 @@ def begin(state: ClusterState, node: Node, changes: Changes, evidence: Evidence)
 
 
 def _led(state: ClusterState, node: NodeId) -> bool:
-    """True when the newest claim took the leadership from it a moment ago."""
+    """Return whether the node was the leader until a very recent leadership claim."""
     since_ms = state.time_ms - state.claim_at_ms
     return state.claim_former == node and since_ms <= _LED_FACTOR * state.lease_hold_ms
 
 
 def moved(loss: Loss, execution: Execution, *, doubts: int) -> None:
-    """An execution was taken from it; to be called when it is where it went."""
+    """Record an execution taken from the lost node; call after its state has changed."""
     loss.moved += 1
     loss.doubts += doubts
     if len(loss.executions) < _MOVED_TOLD_MAX:
@@ -75,7 +76,7 @@ def moved(loss: Loss, execution: Execution, *, doubts: int) -> None:
 
 
 def went_on(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    """The next attempt told its first step: that one the lost life may have begun."""
+    """Count the first step of the next attempt as repeated: the lost node may have started it."""
     progress = execution.progress
     if progress is None or not progress.lost_with:
         return
@@ -87,7 +88,7 @@ def went_on(state: ClusterState, execution: Execution, changes: Changes) -> None
 
 
 def refused(state: ClusterState, execution: ExecutionId, token: int, changes: Changes) -> None:
-    """A late word was refused: it counts for the loss that took this token away."""
+    """Count a rejected stale command in the report of the failover that revoked its token."""
     for loss in reversed(state.losses.values()):
         known = loss.executions.get(execution)
         if known is not None and known.token == token:

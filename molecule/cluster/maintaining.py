@@ -1,4 +1,4 @@
-"""Whether a maintenance of the cluster keeps new work out."""
+"""Decide whether maintenance mode rejects new submissions."""
 
 from typing import Final
 
@@ -9,11 +9,11 @@ ACCEPT: Final = "accept"
 REFUSE: Final = "refuse"
 MODES: Final = (ACCEPT, REFUSE)
 _AGAIN_MS: Final = 60_000
-"""When callers may ask again while nobody has said how long it takes."""
+"""The retry delay suggested to callers when maintenance has no end time."""
 
 
 def refusal(state: ClusterState) -> Rejected | None:
-    """Why nothing new is accepted now, and when to ask again; None when it is."""
+    """Return a rejection with a retry delay if maintenance mode blocks new submissions."""
     known = state.steering.maintenance
     if known is None or known.mode != REFUSE:
         return None
@@ -23,8 +23,10 @@ def refusal(state: ClusterState) -> Rejected | None:
 
 
 def told(state: ClusterState) -> str:
-    """The same in words; empty while new work is accepted."""
+    """Return a message explaining why submissions are rejected; empty if they are accepted."""
     closed = refusal(state)
     if closed is None:
         return ""
-    return f"the cluster is in maintenance and accepts nothing new{closed.facts['because']}"
+    return (
+        f"the cluster is in maintenance mode and rejects new submissions{closed.facts['because']}"
+    )

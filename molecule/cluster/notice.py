@@ -1,6 +1,7 @@
-"""What people are to be told and have not all been told yet: values of the state.
+"""Replicated records of notifications that have not been fully delivered.
 
-`notices.py` changes them; who is told, and when, is the leader's affair (`scheduler/notifying.py`).
+`notification_outbox.py` changes them. The scheduler on the leader decides when and where to deliver
+them.
 """
 
 from collections.abc import Mapping
@@ -11,26 +12,26 @@ from molecule.model.notices import Notice
 
 
 class Told(NamedTuple):
-    """What was delivered by a route last."""
+    """The notification state that a route delivered last, and when."""
 
     state: str
     at_ms: int
-    """Cluster time."""
+    """Cluster time of the delivery."""
 
 
 @dataclass(frozen=True, slots=True)
 class Kept:
-    """A notice, from when somebody had it to tell until nobody needs it any more."""
+    """A notification, stored from its creation until it is no longer needed."""
 
     notice: Notice
     since_ms: int
-    """Cluster time. Of what has happened: since when something of it is to be told."""
+    """Cluster time of creation. For a one-off event, the time since which delivery is pending."""
     route: str = ""
-    """Of the notice's environment; empty: each that takes alerts."""
+    """A route in the notification's environment; empty means every route that accepts alerts."""
     told: Mapping[str, Told] = field(default_factory=dict)
-    """By route, `ENVIRONMENT/NAME`."""
+    """The last delivery per route, keyed by `ENVIRONMENT/NAME`."""
 
     @property
     def lasts(self) -> bool:
-        """True for what goes on until it is over; all else has happened and is told once."""
+        """True for an ongoing condition (alert or approval); other kinds are delivered once."""
         return self.notice.kind in ("alert", "approval")

@@ -1,6 +1,7 @@
-"""Notices as messages: to the wire and back.
+"""Convert notifications to and from their protobuf messages.
 
-Apart from the rows of the state (`notice_rows.py`), which a worker that sends them does not have.
+This is separate from `notification_rows.py`, because the workers that send notifications do not
+have the replicated state.
 """
 
 from typing import Any
@@ -10,7 +11,7 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 
 def notice(told: wire.Notice) -> Notice:
-    """Of a message that was checked where it entered."""
+    """Decode a notification from a message that has already been validated."""
     said: dict[str, Any] = {"kind": told.kind, "severity": told.severity, "state": told.state}
     return Notice(
         id=told.id,
@@ -26,7 +27,7 @@ def notice(told: wire.Notice) -> Notice:
 
 
 def message(told: Notice, *, route: str = "") -> wire.Notice:
-    """The way back."""
+    """Encode a notification as a protobuf message."""
     return wire.Notice(
         id=told.id,
         kind=told.kind,

@@ -1,4 +1,4 @@
-"""Notices as rows: to bytes and back."""
+"""Encode and decode the snapshot rows of pending notifications."""
 
 from molecule.cluster.notice import Kept, Told
 from molecule.cluster.notice_messages import message, notice
@@ -7,7 +7,7 @@ from molecule.wire.v1 import state_pb2
 
 
 def encode(state: ClusterState, key: str) -> bytes | None:
-    """What is kept of a notice."""
+    """Encode a pending notification; return None if it does not exist."""
     kept = state.steering.notices.get(key)
     if kept is None:
         return None
@@ -22,7 +22,7 @@ def encode(state: ClusterState, key: str) -> bytes | None:
 
 
 def restore(state: ClusterState, key: str, value: bytes) -> None:
-    """The way back."""
+    """Load a pending notification from its row."""
     row = state_pb2.NoticeRow.FromString(value)
     told = {route: Told(one.state, one.at_ms) for route, one in sorted(row.told.items())}
     state.steering.notices[key] = Kept(notice(row.notice), row.since_ms, row.notice.route, told)

@@ -1,7 +1,9 @@
-"""The notices of the cluster as rules of its state: kept when said, dropped when delivered.
+"""Store notifications in the replicated state until they have been delivered.
 
-So what people must hear outlives the leader that wanted to tell it. What stays true: the table is
-bounded, and when it is full what matters least gives way, never a page for a ticket.
+A notification therefore survives the leader that created it.
+
+Invariant: the table is limited in size. When it is full, the least important notification is
+evicted, and never a page in favour of a ticket.
 """
 
 from collections.abc import Mapping
@@ -28,7 +30,7 @@ _STATES: Final = ("firing", "resolved")
 
 
 def tell_notices(state: ClusterState, command: wire.TellNotices, changes: Changes) -> Outcome:
-    """The leader has something to tell; how much of it is new."""
+    """Store notifications raised by the leader; the outcome value is the number of new ones."""
     if command.epoch != state.epoch:
         return Rejected("stale_epoch", {"current": state.epoch})
     return Applied(sum(_take(state, told, changes) for told in command.notices))
@@ -41,7 +43,7 @@ def _take(state: ClusterState, told: wire.Notice, changes: Changes) -> bool:
 
 
 def record_notices(state: ClusterState, command: wire.RecordNotices, changes: Changes) -> Outcome:
-    """The leader says what became of notices; how many rows changed."""
+    """Record the leader's delivery results; the outcome value is the number of changed rows."""
     if command.epoch != state.epoch:
         return Rejected("stale_epoch", {"current": state.epoch})
     kept, changed = state.steering.notices, 0
@@ -49,7 +51,7 @@ def record_notices(state: ClusterState, command: wire.RecordNotices, changes: Ch
         known = kept.get(told.id)
         if known is None:
             continue
-        # What was changed while a message was on its way is to be told anew.
+        # A notification that changed while it was being delivered must be delivered again.
         if (known.notice.state, known.notice.at_ms) != (told.state, told.at_ms):
             if not known.lasts:
                 _put(state, replace(known, since_ms=max(state.time_ms, 1)), changes)
@@ -65,7 +67,7 @@ def record_notices(state: ClusterState, command: wire.RecordNotices, changes: Ch
             changed += 1
     for told in command.done:
         known = kept.get(told.id)
-        # What has happened again meanwhile was heard by nobody yet.
+        # Keep a notification whose event has recurred, because the recurrence is still undelivered.
         if known is not None and (known.notice.state, known.notice.at_ms) == (
             told.state,
             told.at_ms,
@@ -76,7 +78,7 @@ def record_notices(state: ClusterState, command: wire.RecordNotices, changes: Ch
 
 
 def send_notice(state: ClusterState, command: wire.SendNotice, changes: Changes) -> Outcome:
-    """Keep what a step wants to say, unless it said it before."""
+    """Store a notification from a step, unless the same effect has already sent it."""
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not tokens.may_use_tables(execution, command.token):
         return tokens.refuse(state, command.execution, command.token, changes, word="notice")
@@ -99,7 +101,7 @@ def send_notice(state: ClusterState, command: wire.SendNotice, changes: Changes)
 def ask(
     state: ClusterState, execution: Execution, asked: Mapping[Awaited, str], changes: Changes
 ) -> None:
-    """An execution waits for people: tell those who can decide, by the route of each question."""
+    """Notify the approvers of a waiting execution, using the route of each approval."""
     if execution.state is not ExecutionState.WAITING:
         return
     for awaited, route in asked.items():
@@ -132,9 +134,9 @@ _BROKEN: Final = {
 def breach(
     state: ClusterState, name: tuple[str, str], kind: str, execution: str, changes: Changes
 ) -> None:
-    """A process broke its deadline: one notice for each way, with the last execution.
+    """Raise a notification for a deadline breach, unless the version names no route.
 
-    Nothing when its version names no route.
+    There is one notification per process and kind of breach, naming the latest execution.
     """
     environment, process = name
     id_ = f"deadline:{environment}/{process}/{kind}"
@@ -161,14 +163,14 @@ def breach(
         labels={**labels, "execution": execution} if execution else labels,
         environment=environment,
         runbook="",
-        # Two of one instant are two notices.
+        # Keep timestamps distinct, so that two breaches at the same instant are both notified.
         at_ms=max(state.time_ms, before.notice.at_ms + 1 if before is not None else 1),
     )
     keep(state, notice, changes, route=version.deadline.notify)
 
 
 def keep(state: ClusterState, notice: Notice, changes: Changes, *, route: str) -> bool:
-    """Have it told; False when it is known already or matters less than all that is kept."""
+    """Queue a notification; return False if it is a duplicate or is outranked in a full table."""
     kept = state.steering.notices
     known = kept.get(notice.id)
     if known is not None:
@@ -176,7 +178,8 @@ def keep(state: ClusterState, notice: Notice, changes: Changes, *, route: str) -
             return False
         changed = replace(known, notice=notice, route=route)
         if known.told and not known.lasts:
-            # It has happened again, and is told again; of what lasts, people hear how it goes on.
+            # A recurring one-off event is delivered again. An ongoing one keeps its delivery
+            # history.
             changed = replace(changed, told={}, since_ms=max(state.time_ms, 1))
         _put(state, changed, changes)
         return True
@@ -190,13 +193,16 @@ def keep(state: ClusterState, notice: Notice, changes: Changes, *, route: str) -
 
 
 def forget_all(state: ClusterState, changes: Changes) -> None:
-    """After a restore: people have heard these, and questions are asked again when they wait."""
+    """Drop all notifications after a restore.
+
+    They have already been delivered, and approvals are notified again when their executions wait.
+    """
     for id_ in list(state.steering.notices):
         _drop(state, id_, changes)
 
 
 def _rank(one: Kept) -> tuple[int, bool, int, str]:
-    """The lowest gives way: what matters less, then what somebody has heard, then the oldest."""
+    """Return the eviction order: lowest severity, then already delivered, then oldest."""
     return (_WEIGHT[one.notice.severity], not one.told, one.since_ms, one.notice.id)
 
 

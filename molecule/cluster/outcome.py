@@ -1,7 +1,7 @@
-"""What a command came to: applied or rejected with a reason.
+"""The outcome of a command: applied, or rejected with a reason.
 
-Deciding belongs to the `apply_*` modules; callers translate. An outcome is part of the rolling
-hash, so it holds only text, whole numbers and booleans.
+Command handlers produce outcomes, and callers translate them into responses. An outcome feeds the
+rolling hash, so it contains only strings, integers and booleans.
 """
 
 from collections.abc import Mapping
@@ -13,10 +13,9 @@ Facts = Mapping[str, Fact]
 
 @dataclass(frozen=True, slots=True)
 class Applied:
-    """The command changed the state, or had done so before (`repeated` among the facts).
+    """The command changed the state, or had already done so (`facts` contains `repeated`).
 
-    `value` is the number that was minted (epoch, incarnation, token) or counted (sequence); 0 when
-    none.
+    `value` is the number that was issued (epoch, incarnation, token) or counted (sequence), or 0.
     """
 
     value: int = 0
@@ -25,7 +24,7 @@ class Applied:
 
 @dataclass(frozen=True, slots=True)
 class Rejected:
-    """The command changed nothing. `reason` is a stable code; the facts say what was against it."""
+    """The command changed nothing. `reason` is a stable code and `facts` gives the details."""
 
     reason: str
     facts: Facts = field(default_factory=dict)
@@ -35,7 +34,8 @@ Outcome = Applied | Rejected
 
 
 class StopNode(BaseException):
-    """The replica must not go on: what it would do could differ from the others.
+    """The replica must stop, because continuing could make it diverge from the others.
 
-    Not an Exception, so that no boundary swallows it. The state is as it was before the command.
+    This is not an `Exception`, so that no error boundary swallows it. The state is as it was before
+    the command.
     """

@@ -1,7 +1,10 @@
-"""What a submission means for executions of its process that are not over: overlap and priority.
+"""Apply a process's `overlap` policy and priority to a new submission.
 
-Ending what is replaced belongs to `transitions.py`, the queues of keys to `queues.py`. What stays
-true: it is judged from committed state alone, so every replica and every door judges alike.
+`transitions.py` ends replaced executions, and `run_queues.py` manages the queues of concurrency
+keys.
+
+Invariant: decisions use only committed state, so every replica and entry point reaches the same
+result.
 """
 
 from typing import Final
@@ -19,25 +22,27 @@ ON_PARK: Final = ("block", "pass")
 PRIORITY_MAX: Final = 9
 
 WHOLE_PROCESS: Final = "*"
-"""The key that all executions of a process have whose `overlap` asks for one and that has none."""
+"""The shared concurrency key of a process whose `overlap` policy needs one but that defines
+none.
+"""
 
 
 def key_text(version: Version, command: wire.SubmitExecution) -> str:
-    """The concurrency key that the submission gets: its own, or that of the whole process."""
+    """Return the submission's concurrency key: its own, or the key of the whole process."""
     if version.keyed or command.concurrency_key or version.overlap == "allow":
         return command.concurrency_key
     return WHOLE_PROCESS
 
 
 def priority_of(version: Version, command: wire.SubmitExecution) -> int:
-    """Of the submission when it has one, else of its process; never outside 0 to 9."""
+    """Return the submission's priority, or else its process's, clamped to between 0 and 9."""
     return min(max(command.priority or version.priority, 0), PRIORITY_MAX)
 
 
 def refusal(
     state: ClusterState, version: Version, command: wire.SubmitExecution
 ) -> Rejected | None:
-    """Why it is not accepted with `overlap: skip`: an earlier one is not over. None when it is."""
+    """Return a rejection if `overlap: skip` applies because an earlier execution is unfinished."""
     if version.overlap != "skip":
         return None
     before = _before(state, version, command)
@@ -49,9 +54,9 @@ def refusal(
 def replaced(
     state: ClusterState, version: Version, command: wire.SubmitExecution
 ) -> list[Execution]:
-    """Those that end for it with `overlap: replace`, oldest first.
+    """Return the executions that `overlap: replace` cancels for this submission, oldest first.
 
-    What is parked waits for a person's answer, so nothing ends it here.
+    Parked executions wait for an operator's decision and are never replaced.
     """
     if version.overlap != "replace":
         return []

@@ -1,8 +1,10 @@
-"""Parts: rounds of a `foreach` that any node may run while their execution waits for them.
+"""Track parts: child executions that run iterations of a distributed `foreach` on any node.
 
-A part is accepted, assigned, moved and ended like every execution; beginning one is told by
-`apply_parts.py`. What stays true: it belongs to one execution that goes on, and ends with that at
-the latest; its concurrency key is that of its execution, for which it does not queue.
+A part is accepted, assigned, failed over and finished like any other execution; `child_commands.py`
+starts it.
+
+Invariant: a part belongs to one unfinished parent and ends no later than that parent. It runs under
+the parent's concurrency key and does not queue for it.
 """
 
 from typing import Final
@@ -15,34 +17,36 @@ from molecule.model import dispatches, part_ids
 from molecule.model.execution import PARKED
 
 WINDOW_MS: Final = 60_000
-"""How long a part is remembered after its end: nobody submits it again, so only for late words."""
+"""Dedup window of a part. Parts are never resubmitted, so it serves only to answer stale
+commands.
+"""
 
 
 def whole(state: ClusterState, execution: Execution) -> Execution:
-    """The execution that a part belongs to; one that is no part itself."""
+    """Return the parent of a part, or the execution itself if it is not a part."""
     name = part_ids.whole_of(execution.id)
     return state.executions.get(name, execution) if name is not None else execution
 
 
 def open_of(state: ClusterState, execution: Execution) -> list[Execution]:
-    """Its parts that go on, in the order in which they were begun."""
+    """Return the unfinished parts of an execution, in the order they were started."""
     numbers = execution.progress.parts_open if execution.progress is not None else ()
     return [state.executions[part_ids.part_of(execution.id, number)] for number in numbers]
 
 
 def are_open(execution: Execution) -> bool:
-    """True while a part of it goes on."""
+    """Return whether the execution has an unfinished part."""
     return execution.progress is not None and bool(execution.progress.parts_open)
 
 
 def is_end_of_one(signal: str) -> bool:
-    """True for a signal of this name when it tells the end of a part."""
+    """Return whether a signal with this name reports the completion of a part."""
     ended = dispatches.execution_of(signal)
     return ended is not None and part_ids.whole_of(ended) is not None
 
 
 def deadline_ms(state: ClusterState, execution: Execution) -> int:
-    """Its deadline as it is now: while a part is parked, time does not count; 0: it has none."""
+    """Return the current deadline, extended by the time a part has been parked; 0 if none."""
     parked = [one.changed_at_ms for one in open_of(state, execution) if one.state in PARKED]
     if not (execution.deadline_at_ms and parked):
         return execution.deadline_at_ms
@@ -50,7 +54,7 @@ def deadline_ms(state: ClusterState, execution: Execution) -> int:
 
 
 def forget(state: ClusterState, ended: Execution, changes: Changes) -> None:
-    """A part has ended; nothing happens for what is none."""
+    """Remove a finished part from its parent; do nothing if the execution is not a part."""
     own = whole(state, ended)
     if own is ended or own.progress is None:
         return

@@ -1,8 +1,10 @@
-"""How the cluster's time passes, and what must not be over because it was set.
+"""Advance cluster time, and protect safety timeouts when the clock is stepped forward.
 
-A leader that nobody told the time, as after a stop of all nodes, sets it to where the clocks are.
-What stays true: a doubt lasts as long as was said when its effect was announced, in time that
-passed; so do leases of earlier leaders.
+A leader that could not learn cluster time from another node, for example after all nodes were
+stopped, steps it forward to the wall clock.
+
+Invariant: an in-doubt effect is treated as in flight for its full announced timeout in elapsed
+time. The same holds for the leases of earlier leaders.
 """
 
 from dataclasses import replace
@@ -15,7 +17,7 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 
 def pass_to(state: ClusterState, entry: wire.Entry, changes: Changes) -> None:
-    """Let the time be that of an entry; it never goes back."""
+    """Advance cluster time to the timestamp of an entry; it never goes back."""
     before_ms = state.time_ms
     state.time_ms = max(before_ms, instant(entry.at_ms))
     changes.at_ms = state.time_ms
@@ -27,9 +29,9 @@ def pass_to(state: ClusterState, entry: wire.Entry, changes: Changes) -> None:
 
 
 def _put_off_doubts(state: ClusterState, late_ms: int, changes: Changes, *, before_ms: int) -> None:
-    """Nobody knows how much of that has passed, so all of it counts as if none had.
+    """Extend safety timeouts by the clock step, since that time may not really have passed.
 
-    What was over before stays so, as it was told.
+    Timeouts that had already expired stay expired, because that has been reported.
     """
     counts_given_up = state.rules_version >= stragglers.GIVEN_UP_RULES
     for execution in state.executions.values():

@@ -1,7 +1,9 @@
-"""Which nodes may run what, judged from committed state alone: labels and the placement hint.
+"""Check placement constraints and placement hints against the committed state.
 
-Choosing among nodes belongs to `scheduler.place`. What stays true: a hint is taken only when it
-passes over nobody who waits with equal or higher priority and could run there.
+The scheduler chooses among the eligible nodes.
+
+Invariant: a hint is honoured only if it overtakes no waiting execution of equal or higher priority
+that could run on that node.
 """
 
 from molecule.cluster import overlap, queues
@@ -12,7 +14,7 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 
 def missing_label(version: Version, node: Node) -> str:
-    """The first required label that the node lacks; empty when it has all."""
+    """Return the first required label that the node lacks; empty if it has them all."""
     for name, value in version.require.items():
         if node.labels.get(name) != value:
             return name
@@ -20,12 +22,12 @@ def missing_label(version: Version, node: Node) -> str:
 
 
 def is_outside(version: Version, node: Node) -> bool:
-    """True when the version may run in one zone only and the node is in another."""
+    """Return whether the version is restricted to a zone that the node is not in."""
     return version.zone not in ("", node.zone)
 
 
 def fits(version: Version, node: Node) -> bool:
-    """True when the node is in the zone and has every label that the version requires."""
+    """Return whether the node is in the version's zone and has all its required labels."""
     if is_outside(version, node):
         return False
     return not version.require or not missing_label(version, node)
@@ -34,7 +36,7 @@ def fits(version: Version, node: Node) -> bool:
 def hinted_node(
     state: ClusterState, version: Version, command: wire.SubmitExecution
 ) -> tuple[Node | None, str]:
-    """The node to start on at once, or None and why the hint is not valid."""
+    """Return the hinted node and `valid`, or None and the reason the hint is not honoured."""
     hint = command.hint
     node = state.nodes.get(NodeId(hint.node))
     if node is None or node.incarnation != hint.incarnation:
@@ -46,7 +48,7 @@ def hinted_node(
 def why_not_at_once(
     state: ClusterState, version: Version, command: wire.SubmitExecution, node: Node
 ) -> str:
-    """Why this submission may not start on `node` before all that waits; empty when it may."""
+    """Return why a submission cannot start on `node` immediately; empty if it can."""
     if not node.is_schedulable:
         return "not_schedulable"
     if node.slots_free <= 0:
@@ -57,7 +59,7 @@ def why_not_at_once(
         return "paused"
     key = overlap.key_text(version, command)
     if key:
-        # Only a key that nobody holds or wants is known to be free.
+        # A key is known to be free only if no execution holds or awaits it.
         name = KeyName(command.environment, version.process, key)
         if name in state.key_queues or name in state.key_holds or name in state.key_stragglers:
             return "key_held"

@@ -1,9 +1,10 @@
-"""Places at a connection: commands of requests where only so many may be under way at a time.
+"""Handle commands that take and release the concurrency slots of a connection (`at_once`).
 
-A request takes a place before it leaves and gives it back when it was answered or timed out. Of one
-whose worker died or froze nobody hears, and it may still be under way: its place is free when its
-time-out and a lease are over, as with effects in doubt. So no place needs to know of nodes. What
-stays true: no more places are taken than the connection has, and who waits goes first.
+A request takes a slot before it is sent and releases it after the response or a timeout. If its
+worker dies or freezes, the request may still be in flight. The slot is then freed after the
+request's timeout plus one lease, as for in-doubt effects, so slots do not need to track nodes.
+
+Invariant: no more slots are taken than the connection has, and waiting executions go first.
 """
 
 from molecule.cluster import gates, tokens
@@ -17,10 +18,10 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 
 def take_place(state: ClusterState, command: wire.TakePlace, changes: Changes) -> Outcome:
-    """Let a request leave; refused with the reason for which its execution has to wait.
+    """Take a slot for a request, or reject it with the reason its execution must wait.
 
-    Without a pass it goes before those that wait only when it was accepted before them. The same
-    place again is the same one.
+    Without an admission pass, an execution overtakes waiting ones only if it was accepted before
+    them. Requesting the same slot again is idempotent.
     """
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not tokens.may_take_place(execution, command.token):
@@ -49,13 +50,13 @@ def take_place(state: ClusterState, command: wire.TakePlace, changes: Changes) -
     connection.places.pop(given, None)
     connection.places[name] = instant(state.time_ms + duration(command.under_way_ms))
     if not gates.is_closed(connection) and not connection.policy.has_rate:
-        # Otherwise its call uses it up: when it has its permit, or when it is told how it went.
+        # Otherwise the pass is consumed when the call gets its permit or reports its result.
         gates.use_pass(state, connection, execution.id, changes)
     return Applied()
 
 
 def give_place(state: ClusterState, command: wire.GivePlace, changes: Changes) -> Outcome:
-    """The request is over. Said again, or by one whose execution has ended, it does no harm."""
+    """Release the slot of a finished request; harmless if repeated or if the execution ended."""
     connection = state.connections.get((command.environment, command.connection))
     if connection is None or _name(command) not in connection.places:
         return Applied()

@@ -1,8 +1,9 @@
-"""Deadlines of processes that are only watched: who was late, or gave an odd number of documents.
+"""Report breaches of a process's `deadline`: lateness, unexpected document counts, missed runs.
 
-What ends is judged in the entry by which it ends; what goes on, and what never ran, when the leader
-says that its time is over (`scheduler/punctuality.py`). What stays true: each is told once, and
-nothing is ended by it.
+A finishing execution is checked in the log entry that finishes it. Running executions and schedules
+that did not fire are checked when the leader reports that their time is up.
+
+Invariant: each breach is reported once, and a breach never stops an execution.
 """
 
 import re
@@ -23,14 +24,14 @@ from molecule.wire.v1 import commands_pb2 as wire
 from molecule.wire.v1 import state_pb2
 
 RULES: Final = 5
-"""The rules of the state since which versions may have a deadline."""
+"""First rules version in which a version can have a deadline."""
 _EARLIER: Final = 6
-"""Those since which the next time may be earlier than the one that was known."""
+"""First rules version in which the next due time may move earlier."""
 _AT: Final = re.compile(r"([01][0-9]|2[0-3]):[0-5][0-9]")
 
 
 def deadline(told: wire.Deadline, *, rules_version: int = RULES) -> Deadline | None:
-    """From a command or a row; None for one that bounds nothing, or that earlier rules ignored."""
+    """Decode a deadline; return None if it sets no limit or the rules version ignores it."""
     found = Deadline(
         told.at if _AT.fullmatch(told.at) else "",
         told.zone,
@@ -44,7 +45,7 @@ def deadline(told: wire.Deadline, *, rules_version: int = RULES) -> Deadline | N
 
 
 def deadline_row(kept: Deadline | None) -> wire.Deadline | None:
-    """The way back."""
+    """Encode a deadline for a row."""
     if kept is None:
         return None
     return wire.Deadline(
@@ -58,26 +59,26 @@ def deadline_row(kept: Deadline | None) -> wire.Deadline | None:
 
 
 def breaches(rows: state_pb2.DeploymentRow) -> tuple[Breaches, ...]:
-    """Of a deployment, from its row."""
+    """Decode the breach counters from a deployment row."""
     return tuple(
         Breaches(one.kind, one.times, one.last_at_ms, one.execution) for one in rows.breaches
     )
 
 
 def of(state: ClusterState, execution: Execution) -> Deadline | None:
-    """What the version says that it runs on; None for a part, which is judged with its whole."""
+    """Return the deadline of the execution's version; None for a part, whose parent is checked."""
     if part_ids.whole_of(execution.id) is not None:
         return None
     return state.versions[execution.process, execution.version].deadline
 
 
 def schedule_of(name: DeploymentName) -> GroupId:
-    """The group in which the trigger `schedule` keeps what it dealt with and what comes next."""
+    """Return the id of the group in which a `schedule` trigger stores its progress."""
     return GroupId(f"{name[0]}/{name[1]}/schedule")
 
 
 def judge_end(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    """An execution ends now: tell it if that is too late and was not told before."""
+    """Report a breach if a finishing execution is late and has not been reported yet."""
     known = of(state, execution)
     if known is None or execution.is_late:
         return
@@ -95,7 +96,7 @@ def judge_end(state: ClusterState, execution: Execution, changes: Changes) -> No
 def judge_documents(
     state: ClusterState, execution: Execution, documents: int, changes: Changes
 ) -> None:
-    """An execution completes with so many documents: tell it if that is an odd number."""
+    """Report a breach if a completed execution's document count is out of range."""
     known = of(state, execution)
     if known is None or not known.documents_max:
         return
@@ -104,7 +105,10 @@ def judge_documents(
 
 
 def judge_deadline(state: ClusterState, command: wire.JudgeDeadline, changes: Changes) -> Outcome:
-    """The leader says what is over, by the clocks of the zone; how many breaches were told."""
+    """Record the breaches and next due time that the leader computed in the deadline's zone.
+
+    The outcome value is the number of breaches recorded.
+    """
     if command.epoch != state.epoch:
         return Rejected("stale_epoch", {"current": state.epoch})
     name = (command.environment, ProcessName(command.process))
@@ -134,7 +138,7 @@ def judge_deadline(state: ClusterState, command: wire.JudgeDeadline, changes: Ch
 
 
 def is_due_anew(state: ClusterState, deployment: Deployment, *, due_ms: int) -> bool:
-    """Whether this is news of the next time of the clock; a new version may have an earlier one."""
+    """Return whether `due_ms` is a new due time; a new version may make it earlier."""
     if state.rules_version < _EARLIER:
         return due_ms > deployment.due_ms
     return due_ms not in (0, deployment.due_ms)
@@ -165,7 +169,7 @@ def _count(
     notices.breach(state, name, kind, execution, changes)
     deployment = state.deployments.get(name)
     if deployment is None:
-        return  # it ran on a version that was named, and none is active
+        return  # the execution named its version explicitly, and no version is active
     changes.dirty.mark("deployments", "/".join(name))
     known = {one.kind: one for one in deployment.breaches}
     times = known[kind].times + 1 if kind in known else 1

@@ -1,7 +1,9 @@
-"""The indexes by which work is found: lanes of what may be assigned, queues of concurrency keys.
+"""Maintain the scheduling indexes: lanes of assignable executions and concurrency key queues.
 
-Transitions call it when an execution enters or leaves a state. What stays true: a pending execution
-is in exactly one lane, or its concurrency key is held by earlier ones or for dead letters.
+State transitions call this module when an execution enters or leaves a state.
+
+Invariant: a pending execution is in exactly one lane, unless earlier executions or dead letters
+block its concurrency key.
 """
 
 from collections import OrderedDict
@@ -17,15 +19,15 @@ from molecule.model.execution import PARKED, ExecutionState
 from molecule.model.ids import ExecutionId, ProcessName
 
 TURN: Final = 1_000_000
-"""What a turn costs a process of weight 1; divided by the weight of another."""
+"""Virtual time that one turn costs a process of weight 1; divided by the weight for others."""
 SHARE_MAX: Final = 100
 
 
 def lane_of(execution: Execution) -> Lane:
-    """The lane in which it waits for a node."""
+    """Return the lane in which the execution waits for a node."""
     return Lane(
         execution.priority,
-        # A part goes on with work that has begun.
+        # A child execution continues work that has already started.
         execution.attempts > 0 or part_ids.whole_of(execution.id) is not None,
         execution.environment,
         execution.process,
@@ -34,37 +36,40 @@ def lane_of(execution: Execution) -> Lane:
 
 
 def key_of(execution: Execution) -> KeyName | None:
-    """Its concurrency key in its scope; None when it has none."""
+    """Return the execution's scoped concurrency key, or None if it has none."""
     if not execution.concurrency_key:
         return None
     return KeyName(execution.environment, execution.process, execution.concurrency_key)
 
 
 def version_of(state: ClusterState, execution: Execution) -> Version:
-    """The version it runs on; versions are not removed while executions name them."""
+    """Return the execution's version; a version is never removed while it has executions."""
     return state.versions[execution.process, execution.version]
 
 
 def key_limit(version: Version) -> int:
-    """How many executions of one key may hold it at once."""
+    """Return how many executions may hold one concurrency key at the same time."""
     return max(version.concurrency_limit, 1)
 
 
 def holds_key(state: ClusterState, execution: Execution) -> bool:
-    """True when it has no key, or is among the first that may hold it."""
+    """Return whether the execution holds its concurrency key or has none."""
     key = key_of(execution)
     return key is None or execution.id in heads(state, key)
 
 
 def wants_key(state: ClusterState, execution: Execution) -> bool:
-    """True while it stands in the queue of its key; what is parked may let others pass."""
+    """Return whether the execution belongs in the queue of its concurrency key.
+
+    With `on_park: pass`, a parked execution does not.
+    """
     if not execution.concurrency_key:
         return False
     return execution.state not in PARKED or version_of(state, execution).on_park != "pass"
 
 
 def join_key(state: ClusterState, execution: Execution) -> None:
-    """Put it into the queue of its key: at the end, unless an earlier place is kept for it."""
+    """Add the execution to its key's queue, at the end or at its reserved position."""
     key = key_of(execution)
     if key is None:
         return
@@ -73,14 +78,14 @@ def join_key(state: ClusterState, execution: Execution) -> None:
     queue[execution.id] = None
     place = execution.key_serial
     if last is not None and state.executions[last].key_serial > place:
-        # Few stand before it, and perhaps hundreds of thousands behind it.
+        # Move the few executions ahead of it, not the possibly hundreds of thousands after it.
         before = takewhile(lambda id_: state.executions[id_].key_serial <= place, queue)
         for first in (execution.id, *reversed(list(before))):
             queue.move_to_end(first, last=False)
 
 
 def leave_key(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    """Give its key free; who holds it now becomes ready."""
+    """Remove the execution from its key's queue and make the new key holders ready."""
     key = key_of(execution)
     if key is None:
         return
@@ -93,7 +98,7 @@ def leave_key(state: ClusterState, execution: Execution, changes: Changes) -> No
 
 
 def serve_key(state: ClusterState, key: KeyName, changes: Changes) -> None:
-    """Make those ready that hold the key now."""
+    """Make the pending executions that now hold the key ready."""
     for successor_id in heads(state, key):
         successor = state.executions[successor_id]
         if successor.state is ExecutionState.PENDING and not successor.ready_serial:
@@ -102,12 +107,14 @@ def serve_key(state: ClusterState, key: KeyName, changes: Changes) -> None:
 
 
 def heads(state: ClusterState, key: KeyName) -> list[ExecutionId]:
-    """Those that hold the key, by the limit of the first one's version.
+    """Return the executions that hold the key, using the limit of the first one's version.
 
-    While it is held for dead letters, only who stands no further back than what left them: that is
-    what was accepted instead of a letter, in the place of the execution that it comes from.
-    What has ended keeps its place while somebody may still be at work for it (`stragglers.py`).
-    One that was ready stays so when a later version has a smaller limit: `limit` counts starts.
+    While dead letters block the key, only executions at or before the blocked position qualify.
+    These are redrives, which inherit the position of the failed execution. A straggler counts
+    against the limit while it may still be running (`stragglers.py`).
+
+    An execution that is already ready stays ready if a later version lowers the limit, because
+    `limit` only restricts starts.
     """
     queue = state.key_queues.get(key)
     if not queue:
@@ -122,41 +129,41 @@ def heads(state: ClusterState, key: KeyName) -> list[ExecutionId]:
 
 
 def make_ready(state: ClusterState, execution: Execution) -> None:
-    """It may be assigned from now on: the last of its lane."""
+    """Make the execution assignable by appending it to its lane."""
     state.serial_last += 1
     execution.ready_serial = state.serial_last
     put_in_lane(state, execution)
 
 
 def put_in_lane(state: ClusterState, execution: Execution) -> None:
-    """Put it at the end of its lane."""
+    """Append the execution to its lane."""
     state.lanes.setdefault(lane_of(execution), OrderedDict())[execution.id] = None
 
 
 def share_of(state: ClusterState, execution: Execution) -> Share:
-    """What its process has; for transitions and restoring to count in."""
+    """Return the fair-share counters of the execution's process, creating them if necessary."""
     return state.shares.setdefault((execution.environment, execution.process), Share())
 
 
 def take_share(state: ClusterState, execution: Execution) -> None:
-    """Count it among what its process has of the cluster."""
+    """Charge one slot and one turn to the execution's process."""
     share = share_of(state, execution)
     share.held += 1
     share.token_last = max(share.token_last, execution.token)
-    # Whoever was idle begins where the others are: a pause is no claim on what comes after it.
+    # An idle process resumes at the current virtual time, so idling earns no credit.
     state.turn = max(share.passed, state.turn)
     share.passed = state.turn + TURN // weight_of(state, execution.environment, execution.process)
 
 
 def weight_of(state: ClusterState, environment: str, process: ProcessName) -> int:
-    """The weight of a process among those of the same priority, by its active version."""
+    """Return the active version's weight among processes of the same priority."""
     deployment = state.deployments.get((environment, process))
     version = state.versions.get((process, deployment.version)) if deployment else None
     return version.share if version is not None else 1
 
 
 def is_paused(state: ClusterState, environment: str, process: ProcessName) -> bool:
-    """True while nothing of the process may start, by its own pause or a maintenance."""
+    """Return whether a pause, a restore hold or maintenance keeps the process from starting."""
     if state.steering.maintenance is not None:
         return True
     deployment = state.deployments.get((environment, process))
@@ -167,7 +174,7 @@ def is_paused(state: ClusterState, environment: str, process: ProcessName) -> bo
 
 
 def is_held(state: ClusterState, execution: Execution) -> bool:
-    """True while a restore holds its process, and it is of the time before."""
+    """Return whether the execution predates a restore that still holds its process."""
     deployment = state.deployments.get((execution.environment, execution.process))
     held = deployment.held if deployment is not None else None
     if held is None or held.trigger_only:
@@ -176,12 +183,12 @@ def is_held(state: ClusterState, execution: Execution) -> bool:
 
 
 def give_share(state: ClusterState, execution: Execution) -> None:
-    """It holds no slot any more."""
+    """Release the slot that was charged to the execution's process."""
     state.shares[execution.environment, execution.process].held -= 1
 
 
 def leave_lane(state: ClusterState, execution: Execution) -> None:
-    """Take it out of its lane, if it is in one."""
+    """Remove the execution from its lane, if it is in one."""
     if not execution.ready_serial:
         return
     lane = lane_of(execution)

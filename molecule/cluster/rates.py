@@ -1,8 +1,9 @@
-"""The instants at which calls of a rate-limited connection may leave, in the cluster's time.
+"""Compute when calls on a rate-limited connection may be sent, in cluster time.
 
-One number is all that is remembered: when the next call is due if calls come evenly. What stays
-true: calls that leave within `permit_us` of their instants are never more than `rate_limit +
-rate_burst` in any `rate_per_ms`, whoever leads and however many nodes ask.
+The only state is one number: the time at which the next call is due if calls are evenly spaced.
+
+Invariant: calls sent within `permit_us` of their permitted times never exceed `rate_limit +
+rate_burst` in any `rate_per_ms`, across all nodes and leader changes.
 """
 
 from typing import Final
@@ -10,19 +11,22 @@ from typing import Final
 from molecule.model.gate import GatePolicy
 
 HORIZON_US: Final = 2_000_000
-"""A permit further off is not given: who would have to wait for it waits without a slot."""
+"""How far ahead permits are granted. An execution that must wait longer releases its worker
+slot.
+"""
 
 
 def permit_us(policy: GatePolicy) -> int:
-    """How long after its instant a permit may still be used."""
+    """Return how long after its time a permit may still be used."""
     return min(max(policy.rate_per_ms // 10, 10), 1_000) * 1_000
 
 
 def interval_us(policy: GatePolicy) -> int:
-    """The distance of two calls when they come evenly.
+    """Return the interval between evenly spaced calls.
 
-    A call may be late by `permit_us`, so those of one period stem from instants within that much
-    more than a period; the distance is so large that no more than the limit fit into it.
+    A call may be up to `permit_us` late, so the calls in one period can come from permits that span
+    the period plus `permit_us`. The interval is wide enough that this span holds no more than the
+    limit.
     """
     return (policy.rate_per_ms * 1_000 + permit_us(policy)) // policy.rate_limit + 1
 
@@ -30,9 +34,9 @@ def interval_us(policy: GatePolicy) -> int:
 def grant(
     policy: GatePolicy, *, next_us: int, now_us: int, earliest_us: int, count: int
 ) -> tuple[list[int], int]:
-    """Instants for up to `count` calls, none further off than the horizon, and the new `next_us`.
+    """Return the times for up to `count` calls within the look-ahead, and the new `next_us`.
 
-    A burst lets calls leave earlier than evenly, and makes later ones wait for it.
+    A burst lets calls go earlier than even spacing would, and delays later calls to compensate.
     """
     distance = interval_us(policy)
     instants: list[int] = []
@@ -46,14 +50,14 @@ def grant(
 
 
 def room(policy: GatePolicy, *, next_us: int, now_us: int) -> int:
-    """How many permits `grant` could give now."""
+    """Return how many permits `grant` could issue now."""
     distance = interval_us(policy)
     left = now_us + HORIZON_US + policy.rate_burst * distance - max(next_us, now_us)
     return left // distance + 1 if left >= 0 else 0
 
 
 def turn_us(policy: GatePolicy, *, next_us: int, now_us: int, before: int) -> int:
-    """When one may call before whom so many others are, if none of them lets its permit be."""
+    """Return when a call may be sent if the `before` calls ahead of it all use their permits."""
     distance = interval_us(policy)
     booked_us = max(next_us, now_us) + before * distance
     return max(now_us, booked_us - policy.rate_burst * distance)

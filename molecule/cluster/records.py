@@ -1,7 +1,9 @@
-"""What a holder tells beside its word: the steps that ended and the documents that failed.
+"""Record the finished steps and dead letters that an owner reports with a command.
 
-Both go into rows, only their numbers stay in the state. What stays true: a dead letter is written
-with the word that reports it, so a repeat of that word writes no second one.
+Both are written to rows; the state keeps only their counts.
+
+Invariant: a dead letter is written together with the command that reports it, so repeating the
+command does not create a duplicate.
 """
 
 from collections.abc import Sequence
@@ -20,19 +22,19 @@ _STEP_TEXTS = ("error", "error_code", "detail")
 
 
 def text(state: ClusterState, value: str) -> str:
-    """Text for people, cut to the bound of the timeline."""
+    """Truncate a display string to the timeline's length limit."""
     return value[: state.bounds.timeline_text_length_max]
 
 
 def tell_steps(
     state: ClusterState, execution: Execution, steps: Sequence[wire.StepRecord], changes: Changes
 ) -> None:
-    """One line of the timeline for each step that ended."""
+    """Add a timeline event for each finished step."""
     if steps and execution.progress is not None and execution.progress.lost_with:
         losses.went_on(state, execution, changes)
     for step in steps:
         progress_of(execution).steps += 1
-        # What was taken back is not repeated: whoever asks for that must find it here.
+        # Always record compensations: a retry looks them up here so that it does not repeat them.
         takes_back = step.detail.startswith(TAKES_BACK)
         changes.tell(state, execution, "step", facts(state, step), always=takes_back)
         if takes_back and execution.origin:
@@ -42,7 +44,7 @@ def tell_steps(
 
 
 def facts(state: ClusterState, step: wire.StepRecord) -> dict[str, Any]:
-    """What a line of the timeline tells of a step."""
+    """Return the facts of a step's timeline event."""
     found: dict[str, Any] = {"step": step.step}
     found.update((name, getattr(step, name)) for name in _STEP_FIELDS)
     for name in _STEP_TEXTS:
@@ -55,10 +57,10 @@ def facts(state: ClusterState, step: wire.StepRecord) -> dict[str, Any]:
 def has_room(
     state: ClusterState, execution: Execution, dead_letters: Sequence[wire.DeadLetter]
 ) -> bool:
-    """True when these dead letters are within the execution's bound.
+    """Return whether these dead letters fit within the per-execution limit.
 
-    Parts that run beside each other may leave more than one of them may: those count for whoever
-    adds up what they came to (`engine/spreading.py`), and hold up no word of it.
+    Concurrent child executions may together exceed the limit. The engine counts those when it
+    combines their results, and they never block a command of the parent.
     """
     progress = execution.progress
     kept = progress.dead_letters if progress is not None and not progress.parts_begun else 0
@@ -71,7 +73,7 @@ def keep_dead_letters(
     dead_letters: Sequence[wire.DeadLetter],
     changes: Changes,
 ) -> None:
-    """Write the failed documents of an execution; those of a part are its execution's."""
+    """Write an execution's dead letters; those of a child execution belong to its parent."""
     part, execution = execution, parts.whole(state, execution)
     if dead_letters:
         changes.touch(execution)
@@ -94,7 +96,7 @@ def keep_dead_letters(
 def keep_bad_records(
     state: ClusterState, group: Group, letters: Sequence[wire.DeadLetter], changes: Changes
 ) -> None:
-    """Write the records of a trigger event that could not become executions."""
+    """Write dead letters for the records of a trigger event that could not become executions."""
     for letter in letters:
         _keep(
             state,

@@ -1,7 +1,9 @@
-"""A state from the rows of a snapshot, its indexes made anew.
+"""Load the state from the rows of a snapshot and rebuild its indexes.
 
-The other direction is `rows.py`. What stays true: the order of queues and lanes after restoring is
-the one before, because it is carried by serial numbers and tokens, never by the order of rows.
+`state_encoder.py` does the reverse.
+
+Invariant: queues and lanes regain their previous order, because it is derived from serial numbers
+and tokens and never from the order of rows.
 """
 
 from collections.abc import Callable, Iterable, Mapping
@@ -62,26 +64,26 @@ from molecule.model.retention import RetentionClass
 from molecule.wire.v1 import state_pb2
 
 _S: Final = ExecutionState
-_NEWER: Final = "install the version that the other nodes run"
+_NEWER: Final = "install the same version of Molecule as on the other nodes"
 
 
 def state_from(rows: Iterable[Row], *, index: int) -> ClusterState:
-    """The state that gave these rows, in any order; `DamagedData` for anything else."""
+    """Build a state from its rows, in any order; raise `DamagedData` if they are invalid."""
     state = ClusterState(index=index)
     for table, key, value in rows:
         if value is None:
             continue
         reader = READERS.get(table)
         if reader is None:
-            raise DamagedData(
-                f"the snapshot has a table {table!r} that this software does not know: {_NEWER}"
-            )
+            raise DamagedData(f"the snapshot contains the unknown table {table!r}: {_NEWER}")
         try:
             reader(state, key, value)
-        except Exception as error:  # any decoding fault means the same: these bytes are not ours
+        except Exception as error:  # any decoding error means that the row is corrupt
             raise DamagedData(f"row {key!r} of {table} in the snapshot is damaged") from error
     if state.rules_version > RULES_VERSION:
-        raise DamagedData(f"the snapshot follows rules {state.rules_version}: {_NEWER}")
+        raise DamagedData(
+            f"the snapshot uses the unsupported rules version {state.rules_version}: {_NEWER}"
+        )
     _rebuild(state)
     return state
 
@@ -321,14 +323,14 @@ READERS: Final[Mapping[str, Callable[[ClusterState, str, bytes], None]]] = {
 
 
 def _rebuild(state: ClusterState) -> None:
-    """Make the indexes from the tables."""
+    """Rebuild the indexes from the tables."""
     loss_rows.put_in_order(state)
     letter_rows.put_in_order(state)
     lever_rows.put_in_order(state)
     item_rows.put_in_order(state)
     state.audiences = audiences.of_all(state)
     executions = sorted(state.executions.values(), key=lambda one: one.accepted_serial)
-    # The table stands in the order of acceptance, as rows do not: pages of searches rely on it.
+    # Rows are unordered, but search pagination relies on the table being in acceptance order.
     state.executions = {execution.id: execution for execution in executions}
     for execution in executions:
         _share_names(state, execution)
@@ -349,7 +351,7 @@ def _rebuild(state: ClusterState) -> None:
         if execution.state in PARKED:
             state.parked[execution.id] = None
     wanting = [execution for execution in executions if queues.wants_key(state, execution)]
-    # They stand in the order of acceptance, which decides between those with one place.
+    # The sort is stable, so acceptance order breaks ties between equal queue positions.
     for execution in sorted(wanting, key=lambda execution: execution.key_serial):
         queues.join_key(state, execution)
     ready = [execution for execution in executions if execution.ready_serial]
@@ -371,7 +373,7 @@ def _rebuild(state: ClusterState) -> None:
 
 
 def _share_names(state: ClusterState, execution: Execution) -> None:
-    """Let it use the strings of its version, as `submit_execution` does, to stay small."""
+    """Reuse the strings of the execution's version to save memory, as `submit_execution` does."""
     version = queues.version_of(state, execution)
     execution.process = version.process
     execution.version = version.id

@@ -1,8 +1,9 @@
-"""What is remembered of terminal executions so that their documents can be let go later.
+"""Track the documents of finished executions so that they can be released later.
 
-When that happens is told by the horizons of the state, which `apply_retention.py` moves. What stays
-true: only executions that are terminal are here, in the order in which they ended. A process whose
-option `retain` is shorter has a horizon of its own, behind which all of its executions goes.
+Documents are released once they pass the retention cutoffs that `retention_commands.py` advances. A
+process with a shorter `retain` option has its own cutoff, which purges all data of its executions.
+
+Invariant: only finished executions are tracked, in completion order.
 """
 
 from collections import OrderedDict
@@ -19,27 +20,27 @@ from molecule.model.retention import DOCUMENT_CLASSES, RetentionClass, of_docume
 from molecule.wire.v1 import commands_pb2 as wire
 
 RULES: Final = 5
-"""The rules of the state since which processes have horizons of their own."""
+"""First rules version with per-process retention cutoffs."""
 
 
 def retain_ms(state: ClusterState, options: wire.VersionOptions) -> int:
-    """What a command says of a version; earlier rules ignored it."""
+    """Return the `retain` option of a version; older rules versions ignore it."""
     return duration(options.retain_ms) if state.rules_version >= RULES else 0
 
 
 def horizon_ms(state: ClusterState, name: RetentionClass) -> int:
-    """What ended before this instant has nothing of the class any more: with history all goes."""
+    """Return the cutoff of a retention class; purging history purges every class."""
     return max(state.horizons[name], state.horizons[RetentionClass.HISTORY])
 
 
 def own_horizon_ms(state: ClusterState, environment: str, process: str) -> int:
-    """What of this process ended before this instant is purged, but for what left dead letters."""
+    """Return a process's own cutoff, which does not apply to executions with dead letters."""
     deployment = state.deployments.get((environment, ProcessName(process)))
     return deployment.purged_before_ms if deployment is not None else 0
 
 
 def is_behind(state: ClusterState, name: RetentionClass) -> bool:
-    """True when references of a class are still to be taken back."""
+    """Return whether a retention class has references past its cutoff."""
     first = next(iter(state.retained[name].values()), None)
     return first is not None and first.ended_at_ms < horizon_ms(state, name)
 
@@ -47,7 +48,7 @@ def is_behind(state: ClusterState, name: RetentionClass) -> bool:
 def retain(
     state: ClusterState, execution: Execution, changes: Changes, *, result: PayloadMark, serial: int
 ) -> None:
-    """Remember which documents an execution that ends now refers to; most refer to none."""
+    """Record the documents that a finishing execution references; most reference none."""
     digests = (*execution.input.digests, *result.digests)
     if not digests:
         return
@@ -62,13 +63,13 @@ def retain(
 
 
 def _is_own(state: ClusterState, execution: Execution) -> bool:
-    # Whoever tries a dead letter again needs the execution that left it.
+    # Redriving a dead letter requires the execution that produced it.
     has_letters = execution.progress is not None and execution.progress.dead_letters > 0
     return state.rules_version >= RULES and not has_letters
 
 
 def put_in_lines(state: ClusterState) -> None:
-    """Build the lines of the processes anew, from what is retained."""
+    """Rebuild the per-process index of retained executions."""
     state.retained_of.clear()
     every = [kept for table in state.retained.values() for kept in table.values()]
     for kept in sorted(every, key=lambda kept: kept.serial):
@@ -77,7 +78,7 @@ def put_in_lines(state: ClusterState) -> None:
 
 
 def retained(state: ClusterState, execution: ExecutionId) -> Retained | None:
-    """What is remembered of an execution."""
+    """Return the retention record of an execution, if any."""
     for name in DOCUMENT_CLASSES:
         found = state.retained[name].get(execution)
         if found is not None:
@@ -86,7 +87,7 @@ def retained(state: ClusterState, execution: ExecutionId) -> Retained | None:
 
 
 def release(state: ClusterState, changes: Changes, name: RetentionClass, *, at_most: int) -> int:
-    """Take back the references of the oldest that are behind the horizon; how many executions."""
+    """Release the references of the oldest executions past the cutoff; return how many."""
     done = 0
     while done < at_most and is_behind(state, name):
         _let_go(state, changes, next(iter(state.retained[name].values())))
@@ -95,7 +96,7 @@ def release(state: ClusterState, changes: Changes, name: RetentionClass, *, at_m
 
 
 def behind_own(state: ClusterState, owner: DeploymentName) -> Retained | None:
-    """The oldest of a process that is behind the horizon of that process, if any."""
+    """Return the oldest retained execution of a process if it is past the process's cutoff."""
     first = next(iter(state.retained_of.get(owner, ())), None)
     kept = retained(state, first) if first is not None else None
     is_due = kept is not None and kept.ended_at_ms < own_horizon_ms(state, *owner)
@@ -103,7 +104,7 @@ def behind_own(state: ClusterState, owner: DeploymentName) -> Retained | None:
 
 
 def release_own(state: ClusterState, changes: Changes, *, at_most: int) -> int:
-    """Take back the references of what is behind the horizon of its process; how many."""
+    """Release the references of executions past their process's cutoff; return how many."""
     done = 0
     for owner in sorted(state.retained_of):
         while done < at_most and (kept := behind_own(state, owner)) is not None:

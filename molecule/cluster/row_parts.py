@@ -1,6 +1,6 @@
-"""Parts that rows of several tables have in common: names with values, marks of payloads.
+"""Encoders and decoders for values that appear in the rows of several tables.
 
-What stays true: equal values give equal bytes, whatever the order in which they were put.
+Invariant: equal values give equal bytes, regardless of insertion order.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -20,40 +20,40 @@ from molecule.wire.v1 import commands_pb2, state_pb2
 
 
 def pairs(labels: Mapping[str, str] | Iterable[tuple[str, str]]) -> list[state_pb2.Pair]:
-    """Sorted by name."""
+    """Encode labels as name-value pairs sorted by name."""
     items = labels.items() if isinstance(labels, Mapping) else labels
     return [state_pb2.Pair(name=name, value=value) for name, value in sorted(items)]
 
 
 def labels(pairs: Sequence[state_pb2.Pair]) -> Labels:
-    """The way back from `pairs`."""
+    """Decode name-value pairs into labels."""
     return {pair.name: pair.value for pair in pairs}
 
 
 def joined(names: Iterable[str]) -> str:
-    """Names of any content as the key of a row; no two lists of names give the same."""
+    """Join arbitrary names into a row key, escaping them so that keys never collide."""
     return "/".join(name.replace("%", "%25").replace("/", "%2F") for name in names)
 
 
 def separated(key: str) -> list[str]:
-    """The way back from `joined`."""
+    """Split a row key built by `join_row_key` into its names."""
     return [name.replace("%2F", "/").replace("%25", "%") for name in key.split("/")]
 
 
 def mark_row(mark: PayloadMark) -> state_pb2.PayloadMarkRow:
-    """What the state knows of a payload."""
+    """Encode a payload summary."""
     return state_pb2.PayloadMarkRow(size_bytes=mark.size_bytes, digests=mark.digests)
 
 
 def mark(row: state_pb2.PayloadMarkRow) -> PayloadMark:
-    """The way back from `mark_row`."""
+    """Decode a payload summary."""
     if not row.size_bytes and not row.digests:
         return NO_PAYLOAD
     return PayloadMark(row.size_bytes, tuple(Digest(digest) for digest in row.digests))
 
 
 def gate_row(policy: GatePolicy) -> commands_pb2.GatePolicy:
-    """A gate's policy as a command carries it."""
+    """Encode a connection gate policy as the message used in commands and rows."""
     return commands_pb2.GatePolicy(
         connection=policy.connection,
         failures=policy.failures,
@@ -67,7 +67,7 @@ def gate_row(policy: GatePolicy) -> commands_pb2.GatePolicy:
 
 
 def gate(row: commands_pb2.GatePolicy) -> GatePolicy:
-    """The policy from a row or a command, every number within its bounds."""
+    """Decode a gate policy from a row or command, clamping every number to its range."""
     failures, limit = min(max(row.failures, 0), FAILURES_MAX), max(row.rate_limit, 0)
     return GatePolicy(
         connection=row.connection,

@@ -1,7 +1,8 @@
-"""Rows of the snapshot: every table of the state as (table, key, bytes).
+"""Encode every table of the state as snapshot rows of (table, key, bytes).
 
-The storage writes them as they are; `restoring.py` is the way back. What stays true: equal states
-give equal rows.
+The storage layer writes the rows unchanged, and `state_decoder.py` loads them.
+
+Invariant: equal states give equal rows.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -38,12 +39,12 @@ _ENDED_STATES: Final = sorted(TERMINAL)
 
 
 def encode(state: ClusterState, table: str, key: str) -> bytes | None:
-    """The row as it is now; None when it is gone."""
+    """Encode the current value of one row; return None if it has been deleted."""
     return _ENCODERS[table](state, key)
 
 
 def every(state: ClusterState) -> Iterator[Row]:
-    """All rows of the state."""
+    """Yield all rows of the state."""
     yield "header", "", _header(state)
     for table, keys in (
         ("nodes", list(state.nodes)),

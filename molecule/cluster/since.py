@@ -1,9 +1,10 @@
-"""What came with which rules, and which rules a node's software knows.
+"""Map commands, fields and components to the rules version that introduced them.
 
-Members of two versions work side by side until somebody finalizes the upgrade. What must stay true
-meanwhile: both replay the log to the same state. So a command of newer rules never enters the log
-(software that knows only older ones would stop at it), and a newer field of an older command counts
-for nobody (software that does not know it cannot see it).
+Nodes of two software versions run side by side until an operator finalizes the upgrade.
+
+Invariant: both versions replay the log to the same state. A command of a newer rules version
+therefore never enters the log, because older software would stop at it. A newer field of an
+existing command is ignored by all nodes, because older software cannot see it.
 """
 
 import re
@@ -18,7 +19,7 @@ from molecule.cluster.state import RULES_VERSION, ClusterState
 from molecule.wire.v1 import commands_pb2 as wire
 
 FIRST_RELEASE: Final = 5
-"""The rules of 0.1.0: every software that was ever released knows them."""
+"""The rules version of 0.1.0, which every released version supports."""
 
 COMMANDS: Final[dict[str, int]] = {
     "finalize_upgrade": 6,
@@ -46,7 +47,7 @@ COMMANDS: Final[dict[str, int]] = {
     "record_notices": 6,
     "send_notice": 6,
 }
-"""Rules by kind; a kind that is not named was there with the first release."""
+"""Rules version by command kind. Kinds that are not listed existed in the first release."""
 
 FIELDS: Final[dict[str, int]] = {
     "Listener.rate_each": 6,
@@ -65,44 +66,47 @@ FIELDS: Final[dict[str, int]] = {
     "Awaited.notify": 6,
     "RegisterNode.follows": 6,
 }
-"""Rules by `Message.field`, of fields in messages that were there before; a test finds a lack."""
+"""Rules version by `Message.field`, for fields added to existing messages. A test detects
+omissions.
+"""
 
 COMPONENTS: Final[dict[str, int]] = {"notify": 6}
-"""Rules by type of steps, operations and triggers: a node that lacks one would fail its work."""
+"""Rules version by step, operation or trigger type. A node without the type would fail the work."""
 
 _MARK: Final = re.compile(r"\+rules\.(\d+)$")
 
 
 def software(version: str) -> str:
-    """How a node names its software when it registers: the version and the newest rules it knows.
+    """Return the software string that a node registers: its version and newest rules version.
 
-    The rules stand in the text and not in a field of their own, because 0.1.0 keeps this text as
-    it is told and would drop a field: replicas of both versions must keep the same of a node.
+    The rules version is part of the string and not a separate field, because 0.1.0 stores the
+    string verbatim but would drop an unknown field. Replicas of both versions must store the same
+    node record.
     """
     return f"{version}+rules.{RULES_VERSION}"
 
 
 def version_of(software_: str) -> str:
-    """The version alone, for people."""
+    """Return the version in a software string, without the rules suffix."""
     return _MARK.sub("", software_)
 
 
 def rules_of(software_: str) -> int:
-    """The newest rules that this software knows; 0.1.0 did not say them."""
+    """Return the newest rules version in a software string; 0.1.0 did not include one."""
     told = _MARK.search(software_)
     return int(told[1]) if told else FIRST_RELEASE
 
 
 def is_too_old(software_: str, *, rules: int) -> bool:
-    """True when it does not know these rules. Who tells no software is not judged."""
+    """Return whether the software lacks this rules version; False for an empty string."""
     return bool(software_) and rules_of(software_) < rules
 
 
 def old_nodes(state: ClusterState, *, rules: int) -> tuple[str, ...]:
-    """Names of members that do not know these rules, in order.
+    """Return the sorted names of members that do not support this rules version.
 
-    A voter counts while it is down, since it comes back to the log; a worker node comes back to
-    nothing but its registration, which is refused then.
+    A voter counts even while it is down, because it will replay the log when it returns. A worker
+    node that is down does not count, because its registration will be rejected.
     """
     return tuple(
         sorted(
@@ -114,20 +118,21 @@ def old_nodes(state: ClusterState, *, rules: int) -> tuple[str, ...]:
 
 
 def needed(command: wire.Command) -> int:
-    """The rules that the state must follow before this command may enter the log."""
+    """Return the rules version that must be active before this command may enter the log."""
     return COMMANDS.get(command.WhichOneof("kind") or "", 0)
 
 
 def claimed(state: ClusterState) -> int:
-    """The rules that a leader names in its claim: the state goes on with those it follows.
+    """Return the rules version for a leadership claim, which is the one already active.
 
-    A new cluster begins with the newest; all others get them by `finalize_upgrade` alone.
+    A new cluster starts with the newest version. An existing one advances only through
+    `finalize_upgrade`.
     """
     return max(state.rules_version, FIRST_RELEASE) if state.epoch else RULES_VERSION
 
 
 def drop_newer(command: wire.Command, *, rules: int) -> None:
-    """Clear the fields that came with rules after these, as if nobody had said them."""
+    """Clear all fields of a command that were introduced after rules version `rules`."""
     kind = command.WhichOneof("kind")
     if kind is not None and _may_have_newer(getattr(command, kind).DESCRIPTOR, rules):
         _drop(getattr(command, kind), rules)
@@ -143,7 +148,7 @@ def _drop(message: Message, rules: int) -> None:
 
 
 def parts(field: FieldDescriptor, value: object) -> Iterator[Message]:
-    """The messages in a field, as `ListFields` gives it."""
+    """Yield the messages in a field value returned by `ListFields`."""
     if isinstance(value, Message):
         yield value
     elif isinstance(value, Mapping):
@@ -159,7 +164,7 @@ def _is_newer(field: FieldDescriptor, rules: int) -> bool:
 
 @cache
 def _may_have_newer(top: Descriptor, rules: int) -> bool:
-    """Whether this message, or one inside of it, has a newer field."""
+    """Return whether this message type or a nested one has a field newer than `rules`."""
     seen, ahead = {top.full_name}, [top]
     while ahead:
         for field in ahead.pop().fields:

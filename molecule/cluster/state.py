@@ -1,7 +1,7 @@
-"""What every voter keeps in memory: nodes, deployments, executions, triggers; no payloads.
+"""The replicated state in each voter's memory: nodes, deployments, executions and triggers.
 
-How it changes is told by `transitions.py` and the `apply_*` modules; everybody else reads. The
-indexes at the end of `ClusterState` can be rebuilt from the tables and are never part of a
+Payloads are stored elsewhere. Only the state machine changes this state; all other code reads it.
+The indexes at the end of `ClusterState` are rebuilt from the tables and are never part of a
 snapshot.
 """
 
@@ -63,20 +63,20 @@ from molecule.model.ids import (
 from molecule.model.retention import DOCUMENT_CLASSES, RetentionClass
 
 RULES_VERSION: Final = 6
-"""The newest rules that this software knows; a changed rule keeps its old branch.
+"""The newest rules version that this software supports. A changed rule keeps its old branch.
 
-A state follows the rules of the claims in its log, so that older journals replay as they were.
+A state follows the rules version recorded in its log, so that older journals replay unchanged.
 """
 _FIRST_RULES: Final = 1
 TOTALS: Final = ("accepted", "moved", "late_words", "quarantined", "dead_letters", "in_doubt")
-"""What transitions count for ever, for metrics; `accepted` is one side of the conservation law."""
+"""Cumulative counters for metrics. `accepted` is one side of the conservation check."""
 
 Labels = dict[str, str]
 
 
 @dataclass(slots=True)
 class Node:
-    """A member as it registered. Only apply changes it."""
+    """A registered cluster member. Only the state machine changes it."""
 
     id: NodeId
     life: str
@@ -90,30 +90,32 @@ class Node:
     voter: bool
     registered_at_ms: int
     signs: bool = False
-    """True when it has the key of the cluster's authority."""
+    """True if the node has the private key of the cluster's certificate authority."""
     is_up: bool = True
     is_draining: bool = False
     lost_at_ms: int = 0
     lost_reason: str = ""
     past_lives: tuple[str, ...] = ()
     drain_life: str = ""
-    """While it drains: the life that is about to end, or empty when only a person ends it."""
+    """While draining for a shutdown, the id of the stopping run. Empty if an operator started the
+    drain.
+    """
     drain_at_ms: int = 0
     drain_until_ms: int = 0
     drain_actor: str = ""
     drain_index: int = 0
-    """Log index of the command by which it drains; 0 while it does not."""
+    """Log index of the command that started the drain; 0 if the node is not draining."""
     held: dict[ExecutionId, None] = field(default_factory=dict)
-    """What is assigned to it, in the order of the tokens; rebuilt after a restore."""
+    """Executions assigned to the node, in token order; rebuilt when a snapshot is loaded."""
 
     @property
     def is_schedulable(self) -> bool:
-        """True when it may be given work."""
+        """True if the node may be assigned work."""
         return self.is_up and not self.is_draining
 
     @property
     def slots_free(self) -> int:
-        """How many executions it can take now."""
+        """The number of additional executions that the node can take now."""
         return self.slots - len(self.held) if self.is_schedulable else 0
 
 
@@ -121,7 +123,7 @@ DeploymentName = tuple[str, ProcessName]
 
 
 class Hearing(NamedTuple):
-    """Whose ends the trigger of a version is told, and which: states as text, sorted."""
+    """A `process` trigger's subscription: the watched process and its final states, sorted."""
 
     process: ProcessName
     states: tuple[str, ...]
@@ -129,7 +131,7 @@ class Hearing(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Version:
-    """An immutable deployed copy of a process: what apply and the planner need to know of it."""
+    """An immutable deployed copy of a process, as far as the state machine and planner need it."""
 
     process: ProcessName
     id: VersionId
@@ -146,11 +148,11 @@ class Version:
     tracked: bool
     hold_for_ms: int
     isolation: str
-    """`shared`, or `process`: each attempt has a worker of its own."""
+    """`shared`, or `process` to give each attempt a dedicated worker."""
     overlap: str
-    """`allow`, `queue`, `skip` or `replace`: what a submission does to one that is not over."""
+    """`allow`, `queue`, `skip` or `replace`: how a submission treats an unfinished execution."""
     on_park: str
-    """`block` or `pass`: whether what is parked keeps its concurrency key."""
+    """`block` or `pass`: whether a parked execution keeps its concurrency key."""
     share: int
     zone: str
     spread: str
@@ -158,20 +160,20 @@ class Version:
     put_at_ms: int
     actor: str
     expires_ms: int = 0
-    """Executions that have not begun so long after they were accepted do not begin; 0: no limit."""
+    """Executions that have not started this long after acceptance expire; 0 means no limit."""
     dedup_window_ms: int = 0
-    """How long keys count after the end; 0: the cluster's own window."""
+    """How long idempotency keys are remembered after completion; 0 means the cluster default."""
     listener: Listener | None = None
-    gates: tuple[GatePolicy, ...] = ()  # of every connection it uses
-    durability: str = "durable"  # or `volatile`: its executions never enter the log
+    gates: tuple[GatePolicy, ...] = ()  # one per connection that the version uses
+    durability: str = "durable"  # or `volatile`: executions bypass the log
     hearing: Hearing | None = None
-    retain_ms: int = 0  # after the end; 0: only the cluster's own times count
+    retain_ms: int = 0  # after completion; 0: only cluster-wide retention applies
     deadline: Deadline | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class Environment:
-    """Where deployments live; its settings are a payload."""
+    """An environment that holds deployments; its settings are stored as a payload."""
 
     name: str
     digest: str
@@ -182,18 +184,18 @@ class Environment:
 
 @dataclass(frozen=True, slots=True)
 class Pause:
-    """A person stopped a process: nothing of it starts until it is resumed."""
+    """An operator's pause of a process: no execution starts until it is resumed."""
 
     at_ms: int
     actor: str
     reason: str
-    index: int = 0  # of the command in the log
-    mode: str = ""  # `freeze` or `stop`; empty: what runs goes on
+    index: int = 0  # log index of the pause command
+    mode: str = ""  # `freeze` or `stop`; empty: running executions continue
 
 
 @dataclass(frozen=True, slots=True)
 class FormerVersion:
-    """A version that was active, and how it became so."""
+    """A previously active version, with when and by whom it was activated."""
 
     version: VersionId
     activated_at_ms: int
@@ -202,7 +204,7 @@ class FormerVersion:
 
 @dataclass(frozen=True, slots=True)
 class Deployment:
-    """The fact that a version of a process is active in an environment."""
+    """The active version of a process in an environment."""
 
     environment: str
     process: ProcessName
@@ -211,20 +213,20 @@ class Deployment:
     activated_at_ms: int
     actor: str
     pause: Pause | None = None
-    trigger_since_ms: int = 0  # since when it is on without a break; 0: it is off
-    replaced: str = ""  # the version that was active directly before this one
+    trigger_since_ms: int = 0  # continuously enabled since this time; 0: disabled
+    replaced: str = ""  # the version that was active immediately before this one
     former: tuple[FormerVersion, ...] = ()
-    """The way back, newest first: what a rollback leads to."""
-    purged_before_ms: int = 0  # by the option `retain`: the horizon of this process alone
-    due_ms: int = 0  # of its deadline, the next time of the clock as the leader said it; 0: none
+    """Rollback targets, newest first."""
+    purged_before_ms: int = 0  # this process's own retention cutoff (option `retain`)
+    due_ms: int = 0  # next time-of-day deadline, as computed by the leader; 0: none
     breaches: tuple[Breaches, ...] = ()
-    held: Held | None = None  # by a restore
-    repeats: int = 0  # the generation before which all may be done again, as a person said
+    held: Held | None = None  # set by a restore
+    repeats: int = 0  # the generation for which an operator allowed effects to repeat
 
 
 @dataclass(frozen=True, slots=True)
 class TriggerAssignment:
-    """Which node runs the trigger of a deployment, under which token."""
+    """The node that runs a deployment's trigger, and the fencing token of that assignment."""
 
     environment: str
     process: ProcessName
@@ -237,7 +239,7 @@ class TriggerAssignment:
 
 @dataclass(slots=True)
 class Group:
-    """The executions of one trigger event. Only apply changes it."""
+    """The executions created by one trigger event. Only the state machine changes it."""
 
     id: GroupId
     environment: str
@@ -252,20 +254,22 @@ class Group:
     failed: int = 0
     cancelled: int = 0
     dead_letters: int = 0
-    next_ms: int = 0  # of a schedule: when it fires next
+    next_ms: int = 0  # for a schedule, the next time it fires
 
     @property
     def is_done(self) -> bool:
-        """True when the event was read to its end and nothing of it runs any more."""
+        """True once the event has been read completely and all its executions have finished."""
         return self.closed and self.open == 0
 
 
 class Lane(NamedTuple):
-    """Executions that may be assigned and that the same nodes can run, as they became ready."""
+    """The key of a FIFO queue of assignable executions that the same nodes can run."""
 
     priority: int
     returned: bool
-    """They had begun, and were lost or waited: they go ahead of fresh ones of their process."""
+    """True for executions resuming after a failover or wait; they precede new ones of their
+    process.
+    """
     environment: str
     process: ProcessName
     version: VersionId
@@ -273,13 +277,13 @@ class Lane(NamedTuple):
 
 @dataclass(slots=True)
 class Share:
-    """What a process has of the cluster: slots now, and turns since this replica started."""
+    """A process's fair-share accounting: slots in use, and turns since this replica started."""
 
-    open: int = 0  # executions that are not terminal
+    open: int = 0  # unfinished executions
     held: int = 0
     token_last: Token = NO_TOKEN
     passed: int = 0
-    """Its turns, each counted as one by its weight; who is behind comes first."""
+    """Virtual time: each turn adds the inverse of the process's weight. The lowest goes first."""
 
 
 VersionName = tuple[ProcessName, VersionId]
@@ -288,29 +292,31 @@ Ids = OrderedDict[ExecutionId, None]
 
 @dataclass(slots=True)
 class ClusterState:
-    """The whole replicated state at one log index. Only apply changes it; nobody else may."""
+    """The whole replicated state at one log index. Only the state machine may change it."""
 
     index: int = 0
-    time_ms: int = 0  # cluster time: of the last entry, never going back
+    time_ms: int = 0  # cluster time: the timestamp of the last entry, never decreasing
     set_forward_ms: int = 0
-    """How far the leader of this epoch has set it forward, beside what has passed."""
+    """How far this epoch's leader has stepped cluster time forward beyond elapsed time."""
     rules_version: int = _FIRST_RULES
     generation: Generation = FIRST
     backup: Backup = NO_BACKUP
     archived: Archived = NOT_ARCHIVED
-    upgrades: dict[int, Upgrade] = field(default_factory=dict)  # by the rules that began
+    upgrades: dict[int, Upgrade] = field(default_factory=dict)  # by rules version
     alerts: Alerts = field(default_factory=Alerts)
     epoch: Epoch = NO_EPOCH
     leader: NodeId = NO_NODE
     bounds: Bounds = field(default_factory=Bounds)
     claim_former: NodeId = NO_NODE
-    """Who led before the newest claim, when that was and how long nobody had led by then."""
+    """The leader before the latest claim. The next two fields hold the time of that claim and how
+    long the cluster had no leader.
+    """
     claim_at_ms: int = 0
     claim_leaderless_ms: int = 0
     lease_hold_ms: int = 0
-    """The longest lease plus margin that is granted now or may not be over yet."""
+    """The longest lease plus margin that is being granted or may still be valid."""
     former_leases: tuple[tuple[int, int], ...] = ()
-    """Lease plus margin of earlier leaders, and the cluster time until which one may last."""
+    """Leases of earlier leaders: (lease plus margin, cluster time until which one may be valid)."""
     token_last: Token = NO_TOKEN
     incarnation_last: Incarnation = NO_INCARNATION
     serial_last: int = 0
@@ -319,7 +325,7 @@ class ClusterState:
     counts: dict[ExecutionState, int] = field(
         default_factory=lambda: dict.fromkeys(ExecutionState, 0)
     )
-    """Executions by state, moved by transitions; terminal ones count for ever."""
+    """Number of executions in each state. Counts of final states are cumulative."""
 
     nodes: dict[NodeId, Node] = field(default_factory=dict)
     join_tokens: dict[str, JoinToken] = field(default_factory=dict)
@@ -333,68 +339,72 @@ class ClusterState:
     groups: dict[GroupId, Group] = field(default_factory=dict)
     documents: dict[Digest, DocumentUse] = field(default_factory=dict)
     losses: dict[str, Loss] = field(default_factory=dict)
-    """Post-mortems of lost lives of nodes, the oldest first."""
+    """Failover reports of lost node incarnations, oldest first."""
     key_holds: dict[KeyName, KeyHold] = field(default_factory=dict)
-    """Concurrency keys that are held for dead letters until those are settled."""
+    """Concurrency keys that are blocked until their dead letters are resolved."""
     stragglers: dict[ExecutionId, Straggler] = field(default_factory=dict)
     retained: dict[RetentionClass, OrderedDict[ExecutionId, Retained]] = field(
         default_factory=lambda: {name: OrderedDict() for name in DOCUMENT_CLASSES}
     )
-    """By class, in the order in which they ended."""
+    """Finished executions that reference documents, by retention class, in completion order."""
     retained_of: dict[DeploymentName, Ids] = field(default_factory=dict)
-    """Those with an owner, in the same order."""
+    """The retained executions that have a per-process cutoff, by process, in completion order."""
     horizons: dict[RetentionClass, int] = field(
         default_factory=lambda: dict.fromkeys(RetentionClass, 0)
     )
-    """What ended before this instant of the cluster's time is purged."""
+    """Retention cutoffs: data of executions that finished before this cluster time is purged."""
     letters: dict[LetterId, Letter] = field(default_factory=dict)
-    """Dead letters that are settled, and open ones that refer to stored documents."""
+    """Resolved dead letters, and open ones that reference stored documents."""
     steering: Steering = field(default_factory=Steering)
     letters_purged_index: int = 0
-    """Log index at which the last one was settled of those that are purged."""
+    """The highest log index at which a since-purged dead letter was resolved."""
 
     connections: dict[tuple[str, str], Connection] = field(default_factory=dict)
-    """By environment and name."""
+    """Connections by environment and name."""
 
     credentials: dict[CredentialName, Credential] = field(default_factory=dict)
     credentials_version: int = 0
-    """Of the last change of any of them; the next one that is set has the next number."""
+    """Counter of credential changes. The next credential that is set gets the next number."""
 
     keys_forgotten: dict[DeploymentName, int] = field(default_factory=dict)
-    """Time-bearing idempotency keys made up to here may have been forgotten: too old to be new."""
+    """Timestamped idempotency keys created up to this time may have been forgotten and are rejected
+    as too old.
+    """
 
     keys: dict[IdempotencyKey, ExecutionId] = field(default_factory=dict)
     lanes: dict[Lane, Ids] = field(default_factory=dict)
     key_queues: dict[KeyName, Ids] = field(default_factory=dict)
-    """All that hold or want a concurrency key, in order of commit; the first ones hold it."""
+    """Executions that hold or await each concurrency key, in commit order. The first ones
+    hold it.
+    """
     key_stragglers: dict[KeyName, dict[ExecutionId, None]] = field(default_factory=dict)
-    """Each takes one of the places in which executions of its key may run."""
+    """Stragglers by concurrency key. Each counts against the key's concurrency limit."""
     straggler_ends: DueTimes = field(default_factory=DueTimes)
-    """Of those without a node: when nothing of them can be under way."""
+    """For stragglers without a node, the time at which no request can still be in flight."""
     shares: dict[DeploymentName, Share] = field(default_factory=dict)
     turn: int = 0
-    """Where the last process stood that got a turn: nobody saves turns up while it has no work."""
+    """Virtual time of the last scheduled process, so that idle processes cannot save up turns."""
     parked: Ids = field(default_factory=OrderedDict)
     waits: DueTimes = field(default_factory=DueTimes)
     deadlines: DueTimes = field(default_factory=DueTimes)
     holds: DueTimes = field(default_factory=DueTimes)
-    """Those that wait for one certain node (failover `hold`), by the end of their patience."""
-    expiries: DueTimes = field(default_factory=DueTimes)  # of executions that never began
+    """Executions that wait for a specific node (failover `hold`), by the end of the hold."""
+    expiries: DueTimes = field(default_factory=DueTimes)  # executions that have not started
     key_tables: dict[TableName, KeyTable] = field(default_factory=dict)
     claims: dict[str, Claim] = field(default_factory=dict)
     tables_bytes: dict[str, int] = field(default_factory=dict)
     claim_ends: list[tuple[int, str]] = field(default_factory=list)
     audiences: dict[DeploymentName, tuple[DeploymentName, ...]] = field(default_factory=dict)
-    """As `audiences.of_all` says."""
+    """Subscribers of each process, as computed by `subscriptions.build_index`."""
     item_queues: dict[QueueName, ItemQueue] = field(default_factory=dict)
     items_bytes: dict[str, int] = field(default_factory=dict)
-    """Of all queues, by environment."""
+    """Total size of all queues, by environment."""
     baselines: dict[tuple[str, ProcessName, str], StoredSet] = field(default_factory=dict)
-    """By environment, process and step: the last whole set."""
+    """The last complete set of documents, by environment, process and step."""
     collections: dict[QueueName, Collection] = field(default_factory=dict)
     collection_ends: list[tuple[int, QueueName]] = field(default_factory=list)
-    """When each of them is complete at the latest, sorted."""
+    """Sorted timeouts of the collections."""
     settled_letters: OrderedDict[LetterId, None] = field(default_factory=OrderedDict)
-    """In the order in which they were settled."""
+    """Resolved dead letters, in order of resolution."""
     windows: dict[int, Ids] = field(default_factory=dict)
-    """Ended executions by the dedup window of their version, in the order in which they ended."""
+    """Finished executions by the deduplication window of their version, in completion order."""

@@ -1,7 +1,9 @@
-"""What people have set by hand beside connections, what they did, and what they are to hear.
+"""Replicated records of operator overrides, bulk actions, change history and notifications.
 
-Values only; `apply_levers.py`, `bulk.py` and `chronicle.py` change them. What stays true: all of it
-is part of the state, so it holds under each leader, through restarts and through deployments.
+Connection overrides are in `connection.py`. This module only defines values;
+`override_commands.py`, `bulk_commands.py` and `change_history.py` change them.
+
+Invariant: these records are replicated, so they survive leader changes, restarts and deployments.
 """
 
 from dataclasses import dataclass, field
@@ -13,27 +15,27 @@ from molecule.cluster.notice import Kept
 from molecule.model.ids import GroupId, ProcessName
 
 RULES: Final = 6
-"""Since these rules the state keeps what is told here, alerts and backups."""
+"""First rules version that stores these records, alerts and backups."""
 
 
 KEPT_MS: Final = 30 * 86_400_000
 LINES_MAX: Final = 10_000
-"""How long, and how many, lines of `cluster changes` are kept."""
+"""The maximum number of `cluster changes` entries; `HISTORY_RETENTION_MS` limits their age."""
 
 
 @dataclass(frozen=True, slots=True)
 class Maintenance:
-    """Nothing is started while it lasts; with `refuse` nothing is accepted either."""
+    """Maintenance mode: no execution starts, and with `refuse` none is accepted either."""
 
     mode: str
     until_ms: int
-    """0: until a person ends it."""
+    """Cluster time at which maintenance ends; 0 means until an operator ends it."""
     lever: Lever
 
 
 @dataclass(frozen=True, slots=True)
 class LogLevel:
-    """What workers write of a process until then."""
+    """A temporary log level that workers use for one process."""
 
     level: str
     until_ms: int
@@ -42,23 +44,23 @@ class LogLevel:
 
 @dataclass(frozen=True, slots=True)
 class Order:
-    """What a trigger finds in its group when it starts anew."""
+    """An operator's instruction that a trigger reads from its group when it restarts."""
 
     fire: int = 0
-    """Not 0: it is to fire once, now. Log index of the command, so each order is another one."""
+    """If not 0, fire once now. The value is the command's log index, so each order is distinct."""
     round: int = 0
-    """How often it went back: what it submits again has other keys."""
+    """Number of rewinds, which gives resubmitted records new idempotency keys."""
 
 
 @dataclass(slots=True)
 class Bulk:
-    """One action for each of many. Only apply changes it."""
+    """One action applied to many items. Only the state machine changes it."""
 
     id: str
     action: str
     filter: str
     options: str
-    """JSON."""
+    """Options of the action, as JSON."""
     rate_count: int
     rate_ms: int
     actor_kind: str
@@ -68,32 +70,32 @@ class Bulk:
     index: int
     items: list[str]
     outcomes: list[str]
-    """In the order of `items`; empty: nothing was done yet."""
+    """The outcome of each entry of `items`; empty if it has not been processed yet."""
     serial: int = 0
-    """In the order in which they were begun."""
+    """Position in the order in which bulk actions were started."""
     ended_at_ms: int = 0
     stopped_by: str = ""
     place: int = 0
-    """Of the first item without an outcome."""
+    """Index of the first item without an outcome."""
     numbers: dict[str, int] = field(default_factory=dict)
-    """Where each item is; made anew after a restore."""
+    """Item -> its index in `items`; rebuilt when a snapshot is loaded."""
 
     @property
     def is_over(self) -> bool:
-        """True when nothing more is done for it."""
+        """True once the bulk action has finished or was stopped."""
         return self.ended_at_ms > 0
 
 
 @dataclass(frozen=True, slots=True)
 class Happening:
-    """One line of `cluster changes`: who did what to what, and why."""
+    """One entry of `cluster changes`: who changed what, and why."""
 
     at_ms: int
     kind: str
     subject: str
     text: str
     actor: str
-    """Empty: nobody, it came about."""
+    """The actor who made the change; empty if it happened automatically."""
     reason: str
     times: int = 1
     last_at_ms: int = 0
@@ -101,19 +103,19 @@ class Happening:
 
 @dataclass(slots=True)
 class Steering:
-    """The part of the state that is told here."""
+    """The part of the replicated state that this module defines."""
 
     maintenance: Maintenance | None = None
     triggers: dict[tuple[str, ProcessName], Lever] = field(default_factory=dict)
-    """Paused ones."""
+    """Paused triggers."""
     queues: dict[QueueName, Lever] = field(default_factory=dict)
-    """Paused ones."""
+    """Paused queues."""
     orders: dict[GroupId, Order] = field(default_factory=dict)
     log_levels: dict[tuple[str, ProcessName], LogLevel] = field(default_factory=dict)
-    """Some may be over; see `log_levels.py`."""
+    """Temporary log levels, which may include expired ones; see `log_level_commands.py`."""
     bulks: dict[str, Bulk] = field(default_factory=dict)
-    """In the order in which they were begun."""
+    """Bulk actions, in the order they were started."""
     happenings: dict[tuple[int, int], Happening] = field(default_factory=dict)
-    """By log index and number in that entry, in order."""
+    """Change history, keyed and ordered by log index and number within the entry."""
     notices: dict[str, Kept] = field(default_factory=dict)
-    """What people are to be told, by id: `notices.py`."""
+    """Pending notifications by id; see `notification_outbox.py`."""

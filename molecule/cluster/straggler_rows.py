@@ -1,4 +1,4 @@
-"""Rows of stragglers: to bytes and back."""
+"""Encode and decode the rows of stragglers: finished executions that may still be running."""
 
 from molecule.cluster import stragglers
 from molecule.cluster.concurrency import KeyName, Straggler
@@ -8,7 +8,7 @@ from molecule.wire.v1 import state_pb2
 
 
 def encode(state: ClusterState, key: str) -> bytes | None:
-    """The row of one straggler; None when nobody waits for it any more."""
+    """Encode a straggler; return None if it no longer blocks its key."""
     late = state.stragglers.get(ExecutionId(key))
     if late is None:
         return None
@@ -25,7 +25,7 @@ def encode(state: ClusterState, key: str) -> bytes | None:
 
 
 def restore(state: ClusterState, _key: str, value: bytes) -> None:
-    """Put a straggler back from its row, into its indexes too."""
+    """Load a straggler from its row and add it to the indexes."""
     row = state_pb2.StragglerRow.FromString(value)
     late = Straggler(
         execution=ExecutionId(row.execution),
@@ -39,7 +39,7 @@ def restore(state: ClusterState, _key: str, value: bytes) -> None:
 
 
 def put_in_order(state: ClusterState) -> None:
-    """As their executions ended: in that order their keys are free when their node is lost."""
+    """Sort stragglers by completion, the order in which a node loss releases their keys."""
 
     def place(late: Straggler) -> tuple[int, int, int]:
         ended = state.ended.get(late.execution)

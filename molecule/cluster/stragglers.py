@@ -1,11 +1,14 @@
-"""Executions that ended while somebody may still be at work for them: their key waits.
+"""Block the concurrency key of a straggler: a finished execution that may still be running.
 
-People, later submissions and time-outs end an execution at once; whoever runs it hears of it a
-moment later, and what was sent may be under way for longer. The next of its concurrency key starts
-when the holder has said its last word, or is gone, and no effect in doubt can be under way. What
-stays true: each straggler has a node that will be heard of, or an instant at which it is over.
+An operator, a later submission or a timeout ends an execution immediately. Its owner learns of that
+slightly later, and a request may stay in flight longer still. The next execution of the key starts
+once the owner has sent its final acknowledgement or is lost, and no in-doubt effect can be in
+flight.
 
-What is parked and lets others pass is one, too, for as long as a request of it may be under way.
+A parked execution with `on_park: pass` is also a straggler while one of its requests may be in
+flight.
+
+Invariant: each straggler has either a node that will report back or a time at which it expires.
 """
 
 from dataclasses import replace
@@ -24,15 +27,17 @@ from molecule.model.ids import ExecutionId
 from molecule.wire.v1 import commands_pb2 as wire
 
 RULES: Final = 2
-"""Since these rules keys wait for stragglers; before, a key was free with the end."""
+"""First rules version in which stragglers block their key. Before, finishing released it."""
 _ORDER_RULES: Final = 6
-"""Since these keys of a lost node are free in the order that their rows tell."""
+"""First rules version that releases the keys of a lost node in an order derived from their rows."""
 
 GIVEN_UP_RULES: Final = 6
-"""Since these a request that a person gave up may be under way like one that is in doubt."""
+"""First rules version that treats a request abandoned by an operator as possibly in flight."""
 
 _UNANSWERED_RULES: Final = 6
-"""Since these a request in doubt may be under way also behind the last word of its holder."""
+"""First rules version that treats an in-doubt request as in flight even after its owner ended the
+attempt.
+"""
 
 _LEAVES_DOUBT: Final = (ExecutionState.IN_DOUBT, ExecutionState.WAITING)
 
@@ -40,7 +45,7 @@ _LEAVES_DOUBT: Final = (ExecutionState.IN_DOUBT, ExecutionState.WAITING)
 def begin(
     state: ClusterState, execution: Execution, changes: Changes, *, in_doubt_until_ms: int
 ) -> None:
-    """It is about to end: remember who may go on for it, if its concurrency key is its own now."""
+    """Register a finishing execution as a straggler if it holds a key and may still be running."""
     keyed = parts.whole(state, execution)
     if state.rules_version < RULES or not queues.wants_key(state, keyed):
         return
@@ -63,10 +68,10 @@ def begin(
 
 
 def _given_up_until_ms(state: ClusterState, execution: Execution) -> int:
-    """When the last request is over of which a person said that nobody shall ask; 0: there is none.
+    """Return when the last request that an operator abandoned must have ended; 0 if none.
 
-    That may be said at once, while the request still arrives: that of a lost node, or one that a
-    proxy or a broken connection left without a certain answer.
+    An operator may abandon an effect while its request is still in flight, for example after a node
+    loss or when a proxy or broken connection left the result uncertain.
     """
     if state.rules_version < GIVEN_UP_RULES:
         return 0
@@ -78,7 +83,7 @@ def _given_up_until_ms(state: ClusterState, execution: Execution) -> int:
 def let_pass(
     state: ClusterState, execution: Execution, changes: Changes, *, in_doubt_until_ms: int
 ) -> None:
-    """It was parked, and others may pass: as soon as no request in doubt can be under way."""
+    """Keep the key of a parked `on_park: pass` execution blocked while a request is in flight."""
     is_lost = execution.token_ended != execution.token
     key = queues.key_of(execution)
     if state.rules_version < RULES or key is None:
@@ -90,14 +95,14 @@ def let_pass(
 
 
 def come_back(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    """It is parked no more: what was in doubt is known, or over."""
+    """Remove the straggler record of an execution that is no longer parked."""
     late = state.stragglers.get(execution.id)
     if late is not None:
         _free(state, late, changes, reason="known")
 
 
 def put(state: ClusterState, late: Straggler) -> None:
-    """Into the table and its indexes, in place of what was known of it."""
+    """Insert or replace a straggler in the table and its indexes."""
     state.stragglers[late.execution] = late
     state.key_stragglers.setdefault(late.key, {})[late.execution] = None
     if not late.node:
@@ -105,7 +110,7 @@ def put(state: ClusterState, late: Straggler) -> None:
 
 
 def put_off(state: ClusterState, late_ms: int, changes: Changes) -> None:
-    """Their effects in doubt are over that much later."""
+    """Extend the in-flight time of all stragglers by `delay_ms`."""
     for late in [late for late in state.stragglers.values() if late.until_ms]:
         changes.dirty.mark("stragglers", late.execution)
         state.straggler_ends.remove(late.until_ms, late.execution)
@@ -113,22 +118,24 @@ def put_off(state: ClusterState, late_ms: int, changes: Changes) -> None:
 
 
 def hear(state: ClusterState, word: wire.EndAttempt, changes: Changes) -> bool:
-    """The last word of a holder whose execution was ended by others: it is at work no more.
+    """Handle the final acknowledgement from the owner of an execution that others ended.
 
-    True when that was all it had to say; what else it tells comes too late.
+    Return True if the command only acknowledges the stop. Any other result that it reports is
+    stale.
     """
     late = state.stragglers.get(ExecutionId(word.execution))
     if late is None or not late.node or late.token != word.token:
         return False
     is_handed_back = word.state == ExecutionState.PENDING
-    # Handed back for another reason, a request was cut off by a drain, or has no certain answer.
+    # If the attempt was returned for another reason, a drain cancelled a request or its result is
+    # uncertain.
     if word.state in _LEAVES_DOUBT or (is_handed_back and word.reason != reasons.STOPPED):
         _lose(state, late, changes, reason=reasons.STOPPED)
     else:
         _free(state, late, changes, reason=reasons.STOPPED)
     ended = state.ended.get(late.execution)
     if ended is not None and is_handed_back:
-        # Said again, it gets the same answer.
+        # Record the token so that a repeated acknowledgement gets the same result.
         changes.dirty.mark("ended", ended.id)
         state.ended[ended.id] = ended._replace(token_ended=late.token)
     return is_handed_back
@@ -137,7 +144,7 @@ def hear(state: ClusterState, word: wire.EndAttempt, changes: Changes) -> bool:
 def lose_worker(
     state: ClusterState, node: Node, report: wire.ReportWorkerDeath, changes: Changes
 ) -> None:
-    """A worker died, and with it whatever it did for executions that had ended."""
+    """Mark the stragglers that were running in a crashed worker as stopped."""
     for word in report.held:
         late = state.stragglers.get(ExecutionId(word.execution))
         if late is not None and (late.node, late.token) == (node.id, word.token):
@@ -145,17 +152,17 @@ def lose_worker(
 
 
 def lose_node(state: ClusterState, node: Node, changes: Changes) -> None:
-    """A node is lost, and with it whatever it did for executions that had ended."""
+    """Mark the stragglers that were running on a lost node as stopped."""
     found = [late for late in state.stragglers.values() if late.node == node.id]
     if state.rules_version >= _ORDER_RULES:
-        # The table stands in another order after a restart when one of them is forgotten.
+        # Sort explicitly: table order changes after a restart if a dedup record has expired.
         found.sort(key=lambda late: (late.ended_at_ms, late.token))
     for late in found:
         _lose(state, late, changes, reason=node.lost_reason)
 
 
 def release_key(state: ClusterState, command: wire.ReleaseKey, changes: Changes) -> Outcome:
-    """The leader says that the last effect in doubt is over; whether it is, is judged here."""
+    """Release a straggler's key at the leader's request, after checking that its time is up."""
     if command.epoch != state.epoch:
         return Rejected("stale_epoch", {"current": state.epoch})
     late = state.stragglers.get(ExecutionId(command.execution))
@@ -170,7 +177,7 @@ def release_key(state: ClusterState, command: wire.ReleaseKey, changes: Changes)
 
 
 def _lose(state: ClusterState, late: Straggler, changes: Changes, *, reason: str) -> None:
-    """Its holder is gone; only an effect in doubt may be under way still."""
+    """Record that the owner has stopped, so that only an in-doubt effect can be in flight."""
     if late.until_ms <= state.time_ms:
         _free(state, late, changes, reason=reason)
         return

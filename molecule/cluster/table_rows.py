@@ -1,7 +1,6 @@
-"""Rows of key tables and claims: to bytes and back.
+"""Encode and decode the snapshot rows of key tables and key claims.
 
-Which tables there are is told by `rows.py` and `restoring.py`; restoring a row makes its indexes,
-too.
+Loading a row also updates its indexes.
 """
 
 from molecule.cluster import claims, key_tables, row_parts
@@ -12,13 +11,13 @@ from molecule.wire.v1 import state_pb2
 
 
 def keys(state: ClusterState) -> list[str]:
-    """Of all rows of key tables."""
+    """Return the row keys of all rows in all key tables."""
     tables = state.key_tables.items()
     return [row_parts.joined((*name, key)) for name, table in tables for key in table.rows]
 
 
 def encode(state: ClusterState, key: str) -> bytes | None:
-    """A row of a key table; None when there is none."""
+    """Encode a row of a key table; return None if it does not exist."""
     environment, table, row_key = row_parts.separated(key)
     known = state.key_tables.get(TableName(environment, table))
     row = known.rows.get(row_key) if known is not None else None
@@ -35,7 +34,7 @@ def encode(state: ClusterState, key: str) -> bytes | None:
 
 
 def restore(state: ClusterState, _key: str, value: bytes) -> None:
-    """Put a row of a key table back."""
+    """Load a row of a key table."""
     row = state_pb2.TableRow.FromString(value)
     unique = tuple((pair.name, pair.value) for pair in row.unique)
     kept = KeyRow(row.value, unique, row.changed_at_ms)
@@ -43,7 +42,7 @@ def restore(state: ClusterState, _key: str, value: bytes) -> None:
 
 
 def encode_claim(state: ClusterState, key: str) -> bytes | None:
-    """The row of a claim; None when there is none."""
+    """Encode a claim; return None if it does not exist."""
     claim = state.claims.get(key)
     if claim is None:
         return None
@@ -56,7 +55,7 @@ def encode_claim(state: ClusterState, key: str) -> bytes | None:
 
 
 def restore_claim(state: ClusterState, key: str, value: bytes) -> None:
-    """Put a claim back."""
+    """Load a claim from its row."""
     row = state_pb2.ClaimRow.FromString(value)
     others = tuple(ExecutionId(one) for one in row.others)
     claims.put(state, key, Claim(row.effect, ExecutionId(row.execution), row.until_ms, others))

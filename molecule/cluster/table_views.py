@@ -1,4 +1,4 @@
-"""Key tables as people see them. Pure; rows come in the order of their keys, page by page."""
+"""Build JSON views of key tables and pages of their rows, ordered by key."""
 
 import heapq
 import json
@@ -12,7 +12,7 @@ View = Mapping[str, Any]
 
 
 def tables(state: ClusterState, environment: str) -> list[View]:
-    """Every table that has rows; all environments when none is named."""
+    """Return an environment's non-empty tables, or all if `environment` is empty."""
     return [
         table(name, state.key_tables[name])
         for name in sorted(state.key_tables)
@@ -21,7 +21,7 @@ def tables(state: ClusterState, environment: str) -> list[View]:
 
 
 def table(name: TableName, known: KeyTable) -> View:
-    """One table in numbers."""
+    """Return the name, row count and unique keys of one table."""
     return {
         "environment": name.environment,
         "table": name.table,
@@ -31,14 +31,14 @@ def table(name: TableName, known: KeyTable) -> View:
 
 
 def rows(known: KeyTable, *, after: str, limit: int) -> tuple[list[View], str | None]:
-    """Up to `limit` rows behind the key `after`, and the key that the next page begins behind."""
+    """Return up to `limit` rows after the key `after`, and the cursor of the next page."""
     keys = heapq.nsmallest(limit + 1, (key for key in known.rows if key > after))
     page = keys[:limit]
     return [row(key, known.rows[key]) for key in page], page[-1] if len(keys) > limit else None
 
 
 def row(key: str, known: KeyRow) -> View:
-    """One row with its value."""
+    """Return the view of one row, including its value."""
     return {
         "key": key,
         "value": json.loads(known.value),

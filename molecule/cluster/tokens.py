@@ -1,8 +1,9 @@
-"""The fence: is a word from a holder still good? One named check for each kind of word.
+"""Check the fencing token of worker commands, with one named check per kind of command.
 
-They are apart, although they ask the same today, because each guards a promise of its own: a test
-takes each one away and sees a scenario fail. What stays true: nothing said under an old token
-changes anything.
+Most checks are currently identical. They are separate because each protects its own guarantee: a
+mutation test removes each one and expects a scenario to fail.
+
+Invariant: a command with a stale fencing token changes nothing.
 """
 
 from molecule.cluster import losses
@@ -15,96 +16,97 @@ from molecule.model.ids import ExecutionId, ProcessName
 
 
 def holds(execution: Execution, token: int) -> bool:
-    """True when `token` is the one of the current assignment."""
+    """Return whether `token` belongs to the execution's current assignment."""
     return execution.state is ExecutionState.ASSIGNED and execution.token == token
 
 
 def may_checkpoint(execution: Execution, token: int) -> bool:
-    """True when this token may move the place from which the execution resumes."""
+    """Return whether this token may record a checkpoint."""
     return holds(execution, token)
 
 
 def may_intend(execution: Execution, token: int) -> bool:
-    """True when this token may begin an effect."""
+    """Return whether this token may start an effect."""
     return holds(execution, token)
 
 
 def may_confirm(execution: Execution, token: int) -> bool:
-    """True when this token may say what became of an effect."""
+    """Return whether this token may confirm the result of an effect."""
     return holds(execution, token)
 
 
 def may_use_tables(execution: Execution, token: int) -> bool:
-    """True when this token may read and change key tables, and claim keys."""
+    """Return whether this token may read and change key tables and claim keys."""
     return holds(execution, token)
 
 
 def may_use_queues(execution: Execution, token: int) -> bool:
-    """True when this token may put items into queues and take them."""
+    """Return whether this token may add and take queue items."""
     return holds(execution, token)
 
 
 def may_collect(execution: Execution, token: int) -> bool:
-    """True when this token may add documents to lists."""
+    """Return whether this token may add documents to collections."""
     return holds(execution, token)
 
 
 def may_compare(execution: Execution, token: int) -> bool:
-    """True when this token may bring whole sets."""
+    """Return whether this token may compare a set of documents with its baseline."""
     return holds(execution, token)
 
 
 def may_dispatch(execution: Execution, token: int) -> bool:
-    """True when this token may start other executions."""
+    """Return whether this token may start other executions."""
     return holds(execution, token)
 
 
 def may_begin_parts(execution: Execution, token: int) -> bool:
-    """True when this token may begin parts of the execution."""
+    """Return whether this token may start child executions."""
     return holds(execution, token)
 
 
 def may_take_place(execution: Execution, token: int) -> bool:
-    """True when this token may let a request leave where only so many may be under way."""
+    """Return whether this token may take a concurrency slot of a connection."""
     return holds(execution, token)
 
 
 def may_end(execution: Execution, token: int) -> bool:
-    """True when this token may end the attempt."""
+    """Return whether this token may end the attempt."""
     return holds(execution, token)
 
 
 def may_write(execution: Execution, token: int) -> bool:
-    """True when this token may put a document, as far as this copy of the state knows.
+    """Return whether this token may store a document, according to this replica.
 
-    A copy may be behind, so a newer token is let through: a document alone changes nothing, and the
-    command that names it is checked again.
+    The replica may lag, so a newer token is accepted. A document alone changes nothing, and the
+    command that references it is checked again.
     """
     return token >= execution.token
 
 
 def may_charge(execution: Execution, token: int) -> bool:
-    """True when the death of a worker that held this token concerns the execution."""
+    """Return whether the crash of a worker with this token affects the execution."""
     return holds(execution, token)
 
 
 def may_fire(state: ClusterState, deployment: DeploymentName, token: int) -> bool:
-    """True when a trigger under this token may submit and record progress."""
+    """Return whether a trigger with this token may submit executions and record progress."""
     trigger = state.triggers.get((deployment[0], ProcessName(deployment[1])))
     return trigger is not None and trigger.token == token
 
 
 def may_act(state: ClusterState, token: int) -> bool:
-    """True while a trigger runs under this token: who has another one moves no files any more."""
+    """Return whether a trigger currently runs with this token; a stale one must not move files."""
     return any(trigger.token == token for trigger in state.triggers.values())
 
 
 def refuse(
     state: ClusterState, execution_id: str, token: int, changes: Changes, *, word: str
 ) -> Outcome:
-    """The answer to a late word: counted, and told in the timeline of what is known.
+    """Reject a stale command, count it and record it in the execution's timeline.
 
-    Of an execution that has ended only the first few are told, or its timeline would grow for ever.
+    For a finished execution only the first few are recorded, so that its timeline cannot grow
+    forever.
     """
     execution = state.executions.get(ExecutionId(execution_id))
     if execution is not None:
@@ -128,5 +130,5 @@ def refuse(
 
 
 def repeated(token: int) -> Outcome:
-    """The answer to a word that was said and applied before under the same token."""
+    """Return the outcome for a command that was already applied with the same token."""
     return Applied(token, {"repeated": True})

@@ -1,8 +1,9 @@
-"""How an execution moves from state to state: the only code that changes `Execution.state`.
+"""Move executions between states. This is the only code that changes `Execution.state`.
 
-Each function keeps the indexes, the counters, the timeline and the rows in step; whether it may be
-called was checked before by an `apply_*` module. What stays true: every move is in
-`model.execution.TRANSITIONS`.
+Each function keeps the indexes, counters, timeline and rows consistent. The command handler has
+already checked that the call is allowed.
+
+Invariant: every transition is listed in `model.execution.TRANSITIONS`.
 """
 
 from collections.abc import Mapping
@@ -40,11 +41,11 @@ from molecule.model.ids import Token
 
 _S: Final = ExecutionState
 _PARTS_MS: Final = 10_000
-"""So long the end of a part waits for that of others at most."""
+"""How long a parent waits for further child executions after one has finished."""
 
 
 def accept(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    """Take a new execution in, PENDING, ready unless its key is held."""
+    """Add a new execution as PENDING, and make it ready unless its concurrency key is blocked."""
     changes.touch(execution)
     state.executions[execution.id] = execution
     state.keys[execution.idempotency_key] = execution.id
@@ -70,7 +71,7 @@ def assign(
     *,
     facts: Mapping[str, Any],
 ) -> Token:
-    """Give it to `node` under a new token."""
+    """Assign the execution to `node` and return the new fencing token."""
     changes.touch(execution)
     _leave(state, execution, changes)
     state.token_last = Token(state.token_last + 1)
@@ -90,7 +91,7 @@ def assign(
 
 
 def give_back(state: ClusterState, execution: Execution, changes: Changes, *, reason: str) -> None:
-    """Make it PENDING again, ready when it holds its key."""
+    """Return the execution to PENDING, and make it ready if it holds its concurrency key."""
     changes.touch(execution)
     stragglers.come_back(state, execution, changes)
     _leave(state, execution, changes)
@@ -111,9 +112,9 @@ def wait(
     awaited: tuple[Awaited, ...] = (),
     gate: str = "",
 ) -> None:
-    """Let it wait until the cluster's clock says `until_ms` or a signal comes; it holds no slot.
+    """Move the execution to WAITING, without a slot, until `until_ms` or an awaited signal.
 
-    0 for `until_ms`: no time ends it, only one of `awaited` or the leader's word.
+    If `until_ms` is 0, only one of `awaited` or a command from the leader ends the wait.
     """
     changes.touch(execution)
     _leave(state, execution, changes)
@@ -139,9 +140,10 @@ def wait(
 def end_wait_for_signal(
     state: ClusterState, execution: Execution, changes: Changes, *, reason: str = "signal"
 ) -> None:
-    """Let it go on when it waits for a signal that is there.
+    """Resume a waiting execution if a signal that it awaits has arrived.
 
-    With an effect in doubt it goes on when no late request of the old holder can be under way.
+    If an effect is in doubt, the execution resumes only when no request of the old owner can be in
+    flight.
     """
     if execution.state is not _S.WAITING:
         return
@@ -156,9 +158,10 @@ def end_wait_for_signal(
 
 
 def _go_on_soon(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    """Some of its parts have ended, and the others may take for ever: let it begin the next ones.
+    """Shorten the wait of a parent once some of its child executions have finished.
 
-    Nor may documents of the former be purged while it waits for the latter.
+    The remaining children may run indefinitely. The parent must start further ones, and must read
+    the finished results before they are purged.
     """
     if not _there(execution):
         return
@@ -170,7 +173,7 @@ def _go_on_soon(state: ClusterState, execution: Execution, changes: Changes) -> 
 def wait_no_longer_than(
     state: ClusterState, execution: Execution, changes: Changes, *, until_ms: int
 ) -> None:
-    """Let a wait end at this instant instead of its own."""
+    """Change the time at which a wait ends to `until_ms`."""
     changes.touch(execution)
     state.waits.remove(execution.wait_until_ms, execution.id)
     progress_of(execution).wait_until_ms = instant(until_ms)
@@ -178,9 +181,10 @@ def wait_no_longer_than(
 
 
 def has_awaited(execution: Execution) -> bool:
-    """True when a signal it waits for came and was not taken yet; of ends of parts, half of them.
+    """Return whether an awaited signal has arrived and has not been consumed.
 
-    Each time it goes on it reads all that it has, so it does not for every single part.
+    Completions of child executions count only once half of them have arrived, because each resume
+    reloads the parent's whole position.
     """
     there = _there(execution)
     if execution.progress is None or not there:
@@ -192,7 +196,7 @@ def has_awaited(execution: Execution) -> bool:
 
 
 def _there(execution: Execution) -> list[Awaited]:
-    """What it waits for and was told."""
+    """Return the awaited signals that have arrived and have not been consumed."""
     kept = {one.awaited for one in execution.signals.values() if not one.consumed}
     awaited = execution.progress.awaited if execution.progress is not None else ()
     return [one for one in awaited if one in kept]
@@ -207,7 +211,7 @@ def park(
     reason: str,
     facts: Mapping[str, Any],
 ) -> None:
-    """Put it where a person or a rule lets it go again: one of the states that are PARKED."""
+    """Move the execution to a PARKED state, where it waits for an operator or a rule."""
     if target not in (_S.IN_DOUBT, _S.COMPENSATION_FAILED) and execution.state is not _S.PENDING:
         give_back(state, execution, changes, reason=reason)
     changes.touch(execution)
@@ -225,7 +229,7 @@ def park(
 
 
 def doubt_ends_ms(state: ClusterState, execution: Execution) -> int:
-    """When the last possible request of an effect in doubt is over; 0 when none is in doubt."""
+    """Return when no request of an in-doubt effect can be in flight; 0 if none is in doubt."""
     deadlines = [
         intent.deadline_at_ms for intent in execution.intents.values() if intent.is_in_doubt
     ]
@@ -233,7 +237,7 @@ def doubt_ends_ms(state: ClusterState, execution: Execution) -> int:
 
 
 def forget_position(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    """Drop the checkpoint, so that the next holder starts anew; sequence and intents stay."""
+    """Drop the checkpoint so that the next owner starts over; keep the sequence and intents."""
     progress = execution.progress
     if progress is not None:
         documents.drop(state, changes, execution.id, slot="position", mark=progress.position)
@@ -254,12 +258,12 @@ def end(
     step: str = "",
     result: PayloadMark = NO_PAYLOAD,
 ) -> None:
-    """Bring it to its terminal state: out of the table, into history; its key still counts."""
-    invariant(target in TERMINAL, "end needs a terminal state", target=target)
+    """Move the execution to a final state and into history; its idempotency key is remembered."""
+    invariant(target in TERMINAL, "the target of `end` must be a terminal state", target=target)
     changes.touch(execution)
     punctuality.judge_end(state, execution, changes)
     for part in parts.open_of(state, execution):
-        part.callers = ()  # nobody is left who waits for it
+        part.callers = ()  # the waiting parent is finishing too
         end(state, part, _S.CANCELLED, changes, reason="whole_ended")
     if parts.whole(state, execution).concurrency_key:
         in_doubt_until_ms = doubt_ends_ms(state, execution)
@@ -297,7 +301,7 @@ def end(
 def _forget(
     state: ClusterState, execution: Execution, changes: Changes, *, result: PayloadMark
 ) -> None:
-    """Take it out of the tables; input and result stay referred to until they are purged."""
+    """Remove a finished execution; its input and result stay referenced until purged."""
     forget_position(state, execution, changes)
     holding.end(state, execution)
     for signal in execution.signals.values():
@@ -327,11 +331,11 @@ def _forget(
 
 
 def _leave(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    """Take it out of the indexes of the state it is in."""
+    """Remove the execution from the indexes of its current state."""
     match execution.state:
         case _S.PENDING:
             queues.leave_lane(state, execution)
-            # What has begun once does not expire any more.
+            # An execution that has started can no longer expire.
             state.expiries.remove(execution.expires_at_ms, execution.id)
         case _S.ASSIGNED:
             node = state.nodes[execution.node]
@@ -350,13 +354,13 @@ def _leave(state: ClusterState, execution: Execution, changes: Changes) -> None:
                 progress_of(execution).key_serial = state.serial_last
                 queues.join_key(state, execution)
         case _S.COMPLETED | _S.FAILED | _S.CANCELLED:
-            invariant(False, "a terminal execution is never left", execution=execution.id)
+            invariant(False, "an execution cannot leave a terminal state", execution=execution.id)
 
 
 def _resume_deadline(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    """The time it was parked does not count: a person may take longer than a time-out.
+    """Extend the deadline by the time spent parked, because an operator may be slow to act.
 
-    Nor does it for the execution that waits for it as for a part.
+    The deadline of a child execution's parent is extended too.
     """
     if execution.deadline_at_ms:
         parked_ms = state.time_ms - execution.changed_at_ms
@@ -379,7 +383,7 @@ def _enter(
     facts: Mapping[str, Any],
 ) -> None:
     source = execution.state
-    invariant(may_become(source, target), "no such transition", source=source, target=target)
+    invariant(may_become(source, target), "invalid state transition", source=source, target=target)
     state.counts[source] -= 1
     state.counts[target] += 1
     execution.state = target

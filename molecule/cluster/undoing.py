@@ -1,7 +1,9 @@
-"""What the cluster knows of effects that must be undone when their execution fails.
+"""Track whether an execution has effects that must be compensated if it fails.
 
-Which ones, and how, stands in the position; here is only whether there are some. What stays true:
-while there are, only a holder of the execution, who undoes them, or a person ends it as FAILED.
+The checkpoint says which effects and how; the state only records that some exist.
+
+Invariant: while compensation is outstanding, only an operator or an owner that has run the
+compensation can end the execution as FAILED.
 """
 
 from typing import Final
@@ -13,10 +15,10 @@ from molecule.cluster.state import ClusterState
 from molecule.model.execution import ExecutionState
 
 RULES: Final = 3
-"""Since these rules it is remembered; before, nothing could be undone."""
+"""First rules version that supports compensation."""
 
 _ONCE_RULES: Final = 6
-"""Since these a second cancellation does not interrupt what the first one brought about."""
+"""First rules version in which a second cancellation does not interrupt a running compensation."""
 
 _S: Final = ExecutionState
 REGISTERED: Final = "registered"
@@ -24,21 +26,21 @@ RUNNING: Final = "running"
 
 
 def keep(state: ClusterState, execution: Execution, told: str) -> None:
-    """Remember what the newest checkpoint tells."""
+    """Store the compensation status reported by the latest checkpoint."""
     if state.rules_version >= RULES and execution.progress is not None:
         execution.progress.undo = told if told in (REGISTERED, RUNNING) else ""
 
 
 def cancel(state: ClusterState, execution: Execution, changes: Changes, *, reason: str) -> None:
-    """Remember that it ends as CANCELLED, and let somebody undo what it did as soon as may be.
+    """Mark the execution as cancelled and schedule its compensation as early as possible.
 
-    Its holder gives it back. One in doubt waits for the answers first, and one that waits goes on
-    waiting for as long as a late request of its last holder may be under way.
+    The current owner returns the execution. An IN_DOUBT execution first waits for its effects to be
+    resolved. A WAITING execution waits as long as a request of its last owner may be in flight.
     """
     progress = progress_of(execution)
     is_known = execution.is_cancelled and execution.state is _S.ASSIGNED
     if is_known and state.rules_version >= _ONCE_RULES:
-        return  # its holder gives it back, or undoes already and need not stop for it
+        return  # the owner is already returning the execution or compensating
     changes.touch(execution)
     progress.cancelled = reason
     progress.cancelled_token = execution.token if execution.state is _S.ASSIGNED else NO_TOKEN
@@ -54,5 +56,5 @@ def cancel(state: ClusterState, execution: Execution, changes: Changes, *, reaso
 
 
 def may_park(state: ClusterState, execution: Execution) -> bool:
-    """True when its holder may say that something could not be undone."""
+    """Return whether the owner may park the execution because compensation failed."""
     return state.rules_version >= RULES and bool(execution.undo)

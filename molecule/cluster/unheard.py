@@ -1,7 +1,9 @@
-"""Whether an earlier holder of an execution may have sent what no checkpoint tells.
+"""Track whether a previous attempt may have sent requests after its last checkpoint.
 
-Its reason does not say so: each wait puts another one in its place. What stays true: only a holder
-that ends its attempt to wait is known to have kept all that it sent.
+`Execution.reason` cannot be used for this, because every wait overwrites it.
+
+Invariant: all requests of an attempt are known to be checkpointed only if the attempt ended by
+entering WAITING.
 """
 
 from typing import Final
@@ -12,33 +14,33 @@ from molecule.cluster.state import ClusterState
 from molecule.model import reasons
 
 _RULES: Final = 6
-"""Since these it is remembered; before, it is guessed."""
+"""First rules version that stores this flag. Older versions infer it."""
 
 _MOVES: Final = reasons.OWNER_LOST | {
     *("node_returned", "hold_over", "released"),
-    *("drained", "handed_back"),  # perhaps in the middle of a request
+    *("drained", "handed_back"),  # possibly in the middle of a request
 }
-"""These tell it also of what moved before an upgrade was final."""
+"""Reasons that imply the flag, which also covers moves before an upgrade was finalized."""
 
 
 def note(state: ClusterState, execution: Execution) -> None:
-    """The next holder goes on from a checkpoint behind which this one may have sent more."""
+    """Record that the current attempt may have sent requests after its last checkpoint."""
     if state.rules_version >= _RULES:
         progress_of(execution).is_unheard = True
 
 
 def may_repeat(state: ClusterState, execution: Execution) -> bool:
-    """True when what its holder sends may have been sent by an earlier one."""
+    """Return whether the current owner may resend requests that an earlier owner sent."""
     if execution.reason in _MOVES:
         return True
     if state.generation.number and _is_restored(state, execution):
         return True
     if state.rules_version < _RULES:
-        # A doubt is waited for, and then that is the reason. Its intent is still there.
+        # Waiting for an in-doubt effect overwrites the reason, but the intent remains.
         return execution.reason == "cancelled" or bool(execution.intents)
     return execution.progress is not None and execution.progress.is_unheard
 
 
 def _is_restored(state: ClusterState, execution: Execution) -> bool:
-    """It may have gone on in the time that is forgotten, also by parts that are begun anew now."""
+    """Return whether the execution or its parent may have run in the data-loss window."""
     return parts.whole(state, execution).accepted_at_ms <= state.generation.from_ms

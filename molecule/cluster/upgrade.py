@@ -1,10 +1,10 @@
-"""The noun of `upgrading.py`."""
+"""The replicated record of a rules version upgrade; `upgrade_commands.py` creates it."""
 
 from typing import NamedTuple
 
 
 class Upgrade(NamedTuple):
-    """When newer rules began, by whom and why; a cluster that began with them names nobody."""
+    """When a rules version took effect, by whom and why; no actor if the cluster began with it."""
 
     at_ms: int
     actor: str = ""

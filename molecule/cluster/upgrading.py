@@ -1,8 +1,10 @@
-"""The end of an upgrade: the state begins to follow the rules that the new software brought.
+"""Finalize an upgrade by switching the state to the rules version of the new software.
 
-What stays true: a person ends it, only while every member knows these rules, and there is no way
-back. Each end leaves a row. Software that is older than rows of upgrades stops at them, which is
-right: it must neither load this state nor take it as a snapshot.
+Invariant: only an operator finalizes an upgrade, only when every member supports the new rules
+version, and it cannot be reversed.
+
+Each upgrade writes a row. Software that predates these rows stops when it sees one, which is
+intended: it must not load this state or accept it as a snapshot.
 """
 
 from molecule.cluster import records, since
@@ -18,7 +20,7 @@ from molecule.wire.v1 import state_pb2
 def finalize_upgrade(
     state: ClusterState, command: wire.FinalizeUpgrade, changes: Changes
 ) -> Outcome:
-    """Follow the rules that are named; the same again is harmless."""
+    """Switch to the requested rules version; repeating the command is harmless."""
     if not since.FIRST_RELEASE < command.rules <= RULES_VERSION:
         return Rejected("invalid", {"field": "rules"})
     if command.rules <= state.rules_version:
@@ -32,7 +34,7 @@ def finalize_upgrade(
 
 
 def follow(state: ClusterState, rules: int, upgrade: Upgrade, changes: Changes) -> None:
-    """From here on these rules count, if they are newer; the first release has no row for them."""
+    """Activate a rules version if it is newer; that of the first release gets no row."""
     if rules <= state.rules_version:
         return
     changes.dirty.mark("header", "")
@@ -43,7 +45,7 @@ def follow(state: ClusterState, rules: int, upgrade: Upgrade, changes: Changes) 
 
 
 def encode(state: ClusterState, key: str) -> bytes | None:
-    """The row of one end of an upgrade, by the rules that began."""
+    """Encode the row of one upgrade, keyed by its rules version."""
     upgrade = state.upgrades.get(int(key))
     if upgrade is None:
         return None
@@ -53,6 +55,6 @@ def encode(state: ClusterState, key: str) -> bytes | None:
 
 
 def restore(state: ClusterState, key: str, value: bytes) -> None:
-    """Put such a row back."""
+    """Load an upgrade from its row."""
     row = state_pb2.UpgradeRow.FromString(value)
     state.upgrades[int(key)] = Upgrade(row.at_ms, row.actor, row.reason)

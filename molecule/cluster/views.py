@@ -1,7 +1,9 @@
-"""Read models: the state as plain JSON-able mappings for REST, the CLI and history rows.
+"""Build JSON views of executions, nodes and deployments for the API, CLI and history rows.
 
-Surfaces show them and add what only shells know (who leads, how old is the answer).
-What stays true: an execution looks the same while it lives and in history.
+Callers add information that is not in the state, such as the current Raft leader and the age of the
+data.
+
+Invariant: an execution has the same view while it is live and in history.
 """
 
 from collections import Counter
@@ -19,7 +21,7 @@ from molecule.model.execution import ACTIVE, PARKED, ExecutionState
 
 
 def execution(state: ClusterState, execution: Execution) -> dict[str, Any]:
-    """All that the state knows of an execution."""
+    """Return everything that the state knows about a live execution."""
     progress = execution.progress
     came = trace_context.unpacked(execution.trace)
     view: dict[str, Any] = {
@@ -76,7 +78,7 @@ def execution(state: ClusterState, execution: Execution) -> dict[str, Any]:
 
 
 def _wait(execution: Execution) -> dict[str, Any]:
-    """What ends the wait of an execution: a time, signals, people, ends of others."""
+    """Return what ends an execution's wait: a time, signals, approvals or other executions."""
     awaited = execution.progress.awaited if execution.progress is not None else ()
     return {
         "wait_until_ms": execution.wait_until_ms,
@@ -99,7 +101,7 @@ def _wait(execution: Execution) -> dict[str, Any]:
 
 
 def doubts(state: ClusterState, execution: Execution) -> list[dict[str, Any]]:
-    """The effects in doubt: what was sent, to where, when, and when it may be called not done."""
+    """Return the in-doubt effects, each with the earliest time it may be declared not done."""
     return [
         {
             **_intent(intent),
@@ -126,7 +128,7 @@ def _intent(intent: Intent) -> dict[str, Any]:
 
 
 def ended(ended: Ended) -> dict[str, Any]:
-    """What the state still knows of a terminal execution; history knows the rest."""
+    """Return what the state still knows about a finished execution; history has the rest."""
     return {
         "id": ended.id,
         "state": ended.state.value,
@@ -136,13 +138,13 @@ def ended(ended: Ended) -> dict[str, Any]:
 
 
 def is_drained(state: ClusterState, node: Node) -> bool:
-    """True when a node that drains has nothing left to hand back."""
+    """Return whether a draining node has no executions or triggers left."""
     has_trigger = any(trigger.node == node.id for trigger in state.triggers.values())
     return node.is_draining and not node.held and not has_trigger
 
 
 def node(state: ClusterState, node: Node) -> dict[str, Any]:
-    """A member as it registered, and what it has."""
+    """Return the registration and current load of a node."""
     return {
         "id": node.id,
         "incarnation": node.incarnation,
@@ -170,12 +172,12 @@ def node(state: ClusterState, node: Node) -> dict[str, Any]:
 
 
 def nodes(state: ClusterState) -> list[dict[str, Any]]:
-    """All nodes, by name."""
+    """Return all nodes, sorted by name."""
     return [node(state, state.nodes[name]) for name in sorted(state.nodes)]
 
 
 def status(state: ClusterState) -> dict[str, Any]:
-    """The cluster in numbers."""
+    """Return summary counts for the cluster."""
     return {
         "index": state.index,
         "time_ms": state.time_ms,
@@ -193,11 +195,11 @@ def status(state: ClusterState) -> dict[str, Any]:
 
 
 def conservation(state: ClusterState) -> dict[str, int]:
-    """Both sides of `accepted = completed + failed + cancelled + active + parked`.
+    """Return both sides of `accepted = completed + failed + cancelled + active + parked`.
 
-    Totals come from transitions, active and parked are recounted from the table.
+    The totals are maintained by state transitions; active and parked are recounted from the table.
     """
-    # One pass without a line of Python in it: it runs in the loop, and a backlog may be deep.
+    # Count in one pass of C code, because this runs on the event loop and the backlog may be large.
     states = Counter(map(attrgetter("state"), state.executions.values()))
     recounted = {
         "active": sum(states[name] for name in ACTIVE),
@@ -213,12 +215,12 @@ def conservation(state: ClusterState) -> dict[str, int]:
 
 
 def conservation_gap(sides: Mapping[str, int]) -> int:
-    """How many executions are unaccounted for; 0 in every good state."""
+    """Return the number of executions that are unaccounted for; 0 in a consistent state."""
     return sides["accepted"] - sum(count for name, count in sides.items() if name != "accepted")
 
 
 def deployments(state: ClusterState) -> list[dict[str, Any]]:
-    """Which version is active where, and which node runs its trigger."""
+    """Return each deployment with its active version and the node that runs its trigger."""
     views = []
     for name in sorted(state.deployments):
         deployment = state.deployments[name]
@@ -265,7 +267,7 @@ def _pause(deployment: Deployment) -> dict[str, Any]:
 
 
 def held_keys(state: ClusterState) -> list[dict[str, Any]]:
-    """Concurrency keys that are held for dead letters, and how many wait behind each."""
+    """Return the concurrency keys blocked by dead letters, and how many executions await each."""
     return [
         {
             "environment": key.environment,
@@ -281,7 +283,7 @@ def held_keys(state: ClusterState) -> list[dict[str, Any]]:
 
 
 def group(group: Group) -> dict[str, Any]:
-    """How far a trigger event is."""
+    """Return the progress of a trigger event."""
     return {
         "id": group.id,
         "environment": group.environment,
@@ -301,7 +303,7 @@ def group(group: Group) -> dict[str, Any]:
 
 
 def postmortem(loss: Loss) -> dict[str, Any]:
-    """What the loss of one life of a node was known by and what it cost."""
+    """Return a failover report: how a node loss was detected and what it affected."""
     return {
         "id": loss.id,
         "node": loss.node,
@@ -327,5 +329,5 @@ def postmortem(loss: Loss) -> dict[str, Any]:
 
 
 def postmortems(state: ClusterState) -> list[dict[str, Any]]:
-    """All that are remembered, the newest first."""
+    """Return all stored failover reports, newest first."""
     return [postmortem(loss) for loss in reversed(state.losses.values())]

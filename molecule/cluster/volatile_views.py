@@ -1,7 +1,8 @@
-"""How recorded volatile executions are told from the rest, and shown.
+"""Recognise recorded volatile executions and build their views.
 
-Their history row holds their timeline as well. What stays true: the id alone tells whether an
-execution was volatile.
+The history row of a volatile execution also contains its timeline.
+
+Invariant: the id alone shows whether an execution was volatile.
 """
 
 from collections.abc import Mapping
@@ -13,36 +14,37 @@ _LENGTH: Final = 21
 
 
 def is_id(name: str) -> bool:
-    """True for an id that a volatile execution has."""
+    """Return whether `name` has the form of a volatile execution id."""
     return name.startswith(apply_volatile.PREFIX) and len(name) == _LENGTH
 
 
 def unknown(name: str) -> str:
-    """Why there is nothing to show."""
+    """Return the message for a volatile execution that was not recorded."""
     return (
-        f"there is no record of {name}: it was volatile, and of those only a sample is recorded "
-        "a moment after they ended (limits.volatile_sample_every)"
+        f"no record of execution {name}: it was volatile, and only a sample of volatile "
+        "executions is recorded, shortly after they finish (limits.volatile_sample_every)"
     )
 
 
 def shown(view: dict[str, Any]) -> dict[str, Any]:
-    """The view of an ended execution without its lines."""
+    """Remove the embedded timeline from the view of a finished execution and return the view."""
     view.pop("lines", None)
     return view
 
 
 def lines(view: Mapping[str, Any]) -> list[Mapping[str, Any]]:
-    """Its timeline."""
+    """Return the timeline embedded in the view."""
     return list(view.get("lines", ()))
 
 
 def why(view: Mapping[str, Any], *, index: int) -> dict[str, Any]:
-    """Why it is as it is, in the form of other answers: nothing was decided about it in the log."""
+    """Return the `why` response for a volatile execution, for which the log has no decisions."""
     tries = view["attempts"]
     what = "a dry run" if view["durability"] == "dry run" else "volatile"
     text = (
-        f"it was {what}, so no decision about it is in the log: asked for by {view['actor']}, "
-        f"run at once on {view['node']}, {'at the first try' if tries == 1 else f'try {tries}'}"
+        f"this execution was {what}, so the log has no decisions about it: it was "
+        f"submitted by {view['actor']} and ran immediately on {view['node']} (attempt "
+        f"{tries})"
     )
     ended = f"ended {view['state']}"
     if view["error"]:
