@@ -1,4 +1,4 @@
-"""`molecule chaos`: faults on a cluster of one's own, with a history, and a verdict from it.
+"""Fault injection against a user's own cluster, behind the `molecule chaos` command.
 
-Who breaks things writes the history; who judges reads it and nothing else.
+The fault injector records a history of the run. The checker reads only that history.
 """

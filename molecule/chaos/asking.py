@@ -1,7 +1,7 @@
-"""Asking the cluster over HTTPS: every address of a context, each answer believed or not.
+"""Query the cluster under test over HTTPS, and submit the workload to it.
 
-What must stay true: whatever a node or something in its place answers, nothing raises; what is not
-JSON, or no object, is no answer.
+Invariant: no response raises an exception, whether it comes from a node or from something else at
+that address. A body that is not a JSON object counts as no response.
 """
 
 import asyncio
@@ -19,14 +19,14 @@ from molecule.model.execution import ExecutionState
 
 _ASK_S: Final = 5.0
 _SUBMIT_S: Final = 2.0
-"""Clients give up after so long, and the outcome is unknown to them."""
+"""Submission timeout. When it expires, the client does not know the outcome."""
 
 _NOTHING_SENT: Final = (httpx2.ConnectError, httpx2.ConnectTimeout, httpx2.PoolTimeout)
 
 
 @dataclass(frozen=True, slots=True)
 class Work:
-    """What clients submit."""
+    """The process, environment and input that the clients submit."""
 
     process: str
     environment: str
@@ -35,7 +35,7 @@ class Work:
 
 @dataclass(frozen=True, slots=True)
 class Told:
-    """What an address says of an execution; `state` None: it knows of none such."""
+    """The state of an execution according to one node; None if the node does not know it."""
 
     state: ExecutionState | None
     reason: str = ""
@@ -43,13 +43,13 @@ class Told:
 
 @dataclass(slots=True)
 class Site:
-    """The cluster, as its addresses tell it."""
+    """An HTTPS client for all addresses of the cluster under test."""
 
     urls: tuple[str, ...]
     http: httpx2.AsyncClient
 
     async def get(self, url: str, path: str, **query: str) -> dict[str, Any] | None:
-        """What an address answers; None when it does not, or not with success and an object."""
+        """Return the JSON object from a successful GET request, or None on any failure."""
         try:
             answer = await self.http.get(f"{url}{path}", params=query)
         except httpx2.RequestError:
@@ -57,7 +57,7 @@ class Site:
         return told(answer) if answer.is_success else None
 
     async def first(self, path: str, **query: str) -> dict[str, Any] | None:
-        """What the first address that has an answer tells."""
+        """Send a GET request to each address in turn and return the first valid response."""
         for url in self.urls:
             found = await self.get(url, path, **query)
             if found is not None:
@@ -65,19 +65,19 @@ class Site:
         return None
 
     async def status(self) -> dict[str, Any] | None:
-        """The cluster as it is now: told by an address that hears the leader."""
+        """Return the current cluster status from a node that can reach the leader."""
         return await self.first("/api/v1/cluster", fresh="true")
 
     async def nodes(self) -> dict[str, dict[str, Any]]:
-        """What the cluster knows of each node now; empty when nobody can tell."""
+        """Return the current status of each node by ID; empty if no address responds."""
         status = await self.status() or {}
         rows = status.get("nodes")
         if not isinstance(rows, list):
             return {}
         return {str(row["id"]): row for row in rows if isinstance(row, dict) and "id" in row}
 
-    async def ending(self, url: str, execution: str) -> "Told | None":
-        """How an address tells an execution; None when it tells nothing of it."""
+    async def ending(self, url: str, execution: str) -> Told | None:
+        """Return the state of an execution at one address, or None without a valid response."""
         try:
             answer = await self.http.get(f"{url}/api/v1/executions/{execution}")
         except httpx2.RequestError:
@@ -89,16 +89,19 @@ class Site:
         return None if state is None else Told(state, str(found.get("reason", "")))
 
     async def leader_heard(self, url: str) -> str | None:
-        """Whom the node at an address hears lead; empty: nobody. None when no node tells."""
+        """Return the leader according to the node at `url`.
+
+        The result is empty if that node knows of no leader, and None if no node responds.
+        """
         try:
             found = told(await self.http.get(f"{url}/readyz")) or {}
         except httpx2.RequestError:
             return None
-        # A gateway whose node process is silent names no node, and knows of no leader either.
+        # A gateway that cannot reach its node process reports neither a node nor a leader.
         return str(found.get("leader", "")) if found.get("node") else None
 
     async def is_ready(self, url: str) -> bool:
-        """It answers and takes work, or is drained by a person and in order otherwise."""
+        """Return whether the node accepts work, or is healthy but drained by an operator."""
         try:
             answer = await self.http.get(f"{url}/readyz")
         except httpx2.RequestError:
@@ -108,7 +111,7 @@ class Site:
 
 
 def client(context: Context) -> httpx2.AsyncClient:
-    """A client that trusts the context's authority and carries its token."""
+    """Create an HTTP client that trusts the context's CA and sends its API token."""
     token = context.token()
     return httpx2.AsyncClient(
         verify=context.trust(),
@@ -119,7 +122,7 @@ def client(context: Context) -> httpx2.AsyncClient:
 
 
 def told(answer: httpx2.Response) -> dict[str, Any] | None:
-    """The object that an answer holds; None when it holds none."""
+    """Return the JSON object in a response body, or None if there is none."""
     try:
         value = answer.json()
     except (ValueError, RecursionError):
@@ -130,7 +133,7 @@ def told(answer: httpx2.Response) -> dict[str, Any] | None:
 async def submit(
     site: Site, recording: Recording, work: Work, *, client: str, url: str, key: str
 ) -> Answered:
-    """Submit once at an address, and write down what was asked and what became of it."""
+    """Send one submission to `url`, and record the request and its outcome."""
     operation = recording.next_operation()
     recording.add(Invoked, operation=operation, client=client, url=url, idempotency_key=key)
 
@@ -146,13 +149,13 @@ async def submit(
     try:
         facts = await outcome(send)
     finally:
-        # Also when whoever asks is cancelled: a request without an answer is unknown.
+        # Record the outcome on cancellation too: a request without a response is unknown.
         answered = recording.add(Answered, operation=operation, **facts)
     return answered
 
 
 async def outcome(send: Callable[[], Awaitable[httpx2.Response]]) -> dict[str, Any]:
-    """What a client knows of a submission after it: fields of `Answered`."""
+    """Send a submission and return its outcome as fields of `Answered`."""
     try:
         answer = await send()
     except _NOTHING_SENT as error:
@@ -173,7 +176,7 @@ async def outcome(send: Callable[[], Awaitable[httpx2.Response]]) -> dict[str, A
 
 
 def state_of(found: dict[str, Any]) -> ExecutionState | None:
-    """The state that an answer tells; None when it tells none that exists."""
+    """Return the execution state in a response body, or None if it has no valid state."""
     try:
         return ExecutionState(str(found.get("state")))
     except ValueError:
@@ -182,7 +185,7 @@ def state_of(found: dict[str, Any]) -> ExecutionState | None:
 
 @dataclass(slots=True)
 class Clients:
-    """Submit until they are told to stop: a few at once, each insisting with one key."""
+    """Concurrent clients that submit work until stopped, retrying with the same key."""
 
     site: Site
     recording: Recording
@@ -194,7 +197,7 @@ class Clients:
     _run: str = field(default_factory=lambda: secrets.token_hex(6))
 
     async def work_on(self) -> None:
-        """All clients."""
+        """Run all clients until `stopping` is set."""
         async with asyncio.TaskGroup() as group:
             for number in range(1, self.count + 1):
                 group.create_task(self._client(number))
@@ -205,7 +208,7 @@ class Clients:
             made += 1
             key = f"chaos-{self._run}-{number}-{made}"
             for attempt in range(self.tries_max):
-                # Each time another address, so that one node that is down holds nobody up.
+                # Rotate through the addresses, so that one failed node does not block a client.
                 url = self.site.urls[(number + made + attempt) % len(self.site.urls)]
                 answered = await submit(
                     self.site, self.recording, self.work, client=f"c{number}", url=url, key=key

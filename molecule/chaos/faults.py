@@ -1,7 +1,7 @@
-"""What a fault is, and what kinds of them users can ask for.
+"""Define the fault interface and the fault kinds that users can request.
 
-What must stay true: a fault counts only when its effect was seen, never because a command that
-makes it returned; `end` heals whatever `begin` did, also when `begin` came half way.
+Invariant: a fault counts only if its effect was observed; a successful injection command is not
+enough. `end` undoes everything that `begin` did, even if `begin` stopped halfway.
 """
 
 import enum
@@ -9,15 +9,15 @@ from typing import Any, Final, Protocol
 
 
 class NotConfirmed(Exception):
-    """The fault was made and nothing shows that it worked."""
+    """The fault was injected, but its effect was not observed."""
 
 
 class NotHealed(Exception):
-    """The victim does not take work again; the message says what was tried."""
+    """A victim did not resume accepting work; the message says what was tried."""
 
 
 class Kind(enum.StrEnum):
-    """Kinds of faults, by the names that `--faults` takes."""
+    """Fault kinds, by the names that `--faults` accepts."""
 
     KILL = "kill"
     KILL_WORKER = "kill_worker"
@@ -26,15 +26,15 @@ class Kind(enum.StrEnum):
 
 
 ABOUT: Final = {
-    Kind.KILL: "a node is gone, and started again later",
-    Kind.KILL_WORKER: "a worker is gone; its supervisor starts another",
-    Kind.FREEZE: "a node stands still, and goes on later",
-    Kind.PARTITION: "the other nodes hear nothing of a node",
+    Kind.KILL: "kills a node and restarts it later",
+    Kind.KILL_WORKER: "kills a worker; its supervisor starts a new one",
+    Kind.FREEZE: "pauses a node and resumes it later",
+    Kind.PARTITION: "isolates a node from the other nodes",
 }
 
 
 class Aim(enum.StrEnum):
-    """At whom."""
+    """The role of the nodes that a fault targets."""
 
     LEADER = "leader"
     FOLLOWER = "follower"
@@ -43,16 +43,16 @@ class Aim(enum.StrEnum):
 
 
 class Fault(Protocol):
-    """One fault, made for its victims."""
+    """One fault, bound to the nodes that it targets (its victims)."""
 
     async def begin(self) -> None:
-        """Make it; `NotConfirmed` when it cannot be made."""
+        """Inject the fault. Raises `NotConfirmed` if that is not possible."""
 
     async def confirm(self) -> dict[str, Any]:
-        """What shows that it works, at the end of its time; `NotConfirmed` when nothing does."""
+        """Wait out the fault and return evidence of its effect, or raise `NotConfirmed`."""
 
     async def end(self) -> None:
-        """Heal it; returns when the victims take work again. `NotHealed` when they do not.
+        """Heal the fault and wait until the victims accept work, or raise `NotHealed`.
 
-        May be run again, also when it was cancelled half way.
+        Safe to call again, even after a call was cancelled halfway.
         """

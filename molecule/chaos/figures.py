@@ -1,6 +1,6 @@
-"""What a history came to, in numbers: `report.json`, and what the page draws.
+"""Compute the statistics of a run for `report.json` and the HTML report.
 
-Computed from the history alone, so that anybody can do it again.
+The only input is the history, so the report can be regenerated at any time.
 """
 
 from bisect import bisect_right
@@ -15,12 +15,13 @@ from molecule.chaos.records import Ending, Outcome, Phase
 
 _SECOND_US: Final = 1_000_000
 BINS_FROM_MS: Final = (0, 100, 200, 300, 500, 1_000, 2_000, 4_000, 8_000, 16_000)
-"""Each bin of a histogram reaches up to the next one; the last has no end. The same in every
-report, so that runs can be compared."""
+"""Lower bounds of the histogram bins; the last bin is open-ended. All reports use the same bins so
+that runs can be compared.
+"""
 
 
 def figures(history: History) -> dict[str, Any]:
-    """All of them, as plain JSON-able values."""
+    """Return all report data as JSON-serializable values."""
     header = history.header
     judgement = judge.judge(history)
     outcomes = Counter(one.outcome.value for one in history.operations)
@@ -52,7 +53,7 @@ def figures(history: History) -> dict[str, Any]:
 
 
 def spread(values_ms: Iterable[int | None]) -> dict[str, Any] | None:
-    """Median, largest, all in order, and how many are in each bin; None where none is known."""
+    """Return the median, maximum, sorted values and histogram; None without values."""
     known = sorted(value for value in values_ms if value is not None)
     if not known:
         return None
@@ -66,7 +67,7 @@ def spread(values_ms: Iterable[int | None]) -> dict[str, Any] | None:
 
 
 def _recovery(faults: list[dict[str, Any]]) -> list[dict[str, Any]]:
-    """By kind and victim, the outages of the faults that were seen to work."""
+    """Return the outage distribution of confirmed faults by kind and victim role."""
     outages: dict[tuple[str, str], list[int]] = {}
     for fault in faults:
         if fault["confirmed"]:
@@ -96,7 +97,7 @@ def _fault(history: History, fault: Struck) -> dict[str, Any]:
 
 
 def _course(history: History) -> dict[str, Any]:
-    """Second by second: accepted and unknown answers; phases as they came."""
+    """Return accepted and unknown responses per second, and the start of each phase."""
     accepted = Counter(at_us // _SECOND_US for at_us in history.accepted_at_us)
     unknown = Counter(
         (one.answered.at_us if one.answered else one.invoked.at_us) // _SECOND_US

@@ -1,7 +1,9 @@
-"""What is read when all is quiet: what every address tells of submissions, nodes and books.
+"""Read the final state of executions, nodes and counters from every address.
 
-Only what was seen is written down. What must stay true: it comes to its end in bounded time, also
-when something is stuck or silent; that is what the judge must see then.
+Only observations are recorded, never conclusions.
+
+Invariant: the reads finish in bounded time even if an execution is stuck or a node is unresponsive,
+because the checker needs to see exactly those cases.
 """
 
 import asyncio
@@ -19,13 +21,13 @@ _AT_ONCE: Final = 8
 _LOOK_S: Final = 0.2
 _PROBE_WITHIN_S: Final = 60.0
 _TRIES_LATE: Final = 5
-"""So often an address is asked that says nothing although the time is over."""
+"""Number of attempts for an address that is still unresponsive after the deadline."""
 
 
 async def read_all(
     site: Site, recording: Recording, nodes: tuple[str, ...], *, ended_within_s: float
 ) -> None:
-    """Probes, nodes, states of everything that was acknowledged, keys, books."""
+    """Record readiness, node status, execution states, key lookups and counters."""
     for url in site.urls:
         answered = await takes_work(site, url, within_s=_PROBE_WITHIN_S)
         recording.add(Probed, url=url, answered=answered)
@@ -33,7 +35,7 @@ async def read_all(
     history = History(recording.records)
     executions = sorted(set().union(*history.acknowledged.values()))
     keys = dict.fromkeys(one.invoked.idempotency_key for one in history.operations)
-    # Nobody else is asked: one that is cut off still answers, and tells what was so long ago.
+    # Query only nodes that are ready: a partitioned node still responds, but with stale data.
     answering = tuple(probe.url for probe in history.each(Probed) if probe.answered)
     deadline_s = time.monotonic() + ended_within_s
     for url in answering:
@@ -47,7 +49,7 @@ async def read_all(
 
 
 async def takes_work(site: Site, url: str, *, within_s: float) -> bool:
-    """Whether an address is ready, or becomes so in time."""
+    """Return whether an address is ready or becomes ready within `within_s` seconds."""
     end_s = time.monotonic() + within_s
     while not await site.is_ready(url):
         if time.monotonic() > end_s:
@@ -57,7 +59,7 @@ async def takes_work(site: Site, url: str, *, within_s: float) -> bool:
 
 
 async def _nodes(site: Site, recording: Recording, nodes: tuple[str, ...]) -> None:
-    """Each node that was there at the beginning; those that left on purpose are down, too."""
+    """Record whether each initial node is up; a node that left the cluster counts as down."""
     rows = await _insisted(lambda: _rows_up(site, nodes)) or await site.nodes()
     for node in nodes:
         if node in rows:
@@ -74,7 +76,7 @@ async def _rows_up(site: Site, nodes: tuple[str, ...]) -> dict[str, Any] | None:
 async def _endings(
     site: Site, recording: Recording, url: str, executions: Iterable[str], *, deadline_s: float
 ) -> None:
-    """How an address tells each of these; once it has become silent it is asked no more."""
+    """Record the state of each execution at `url`; stop if the address stops responding."""
     is_silent = False
 
     async def ending(execution: str) -> None:
@@ -91,9 +93,9 @@ async def _endings(
 
 
 async def _ended(site: Site, url: str, execution: str, deadline_s: float) -> Told | None:
-    """How an address tells an execution, once it is active no more or time is over.
+    """Poll an execution until it is no longer active or the deadline passes.
 
-    None when it tells nothing, then as before.
+    Returns the last reported state, or None if the address never responded.
     """
     found: Told | None = None
     tries = 0
@@ -109,7 +111,7 @@ async def _ended(site: Site, url: str, execution: str, deadline_s: float) -> Tol
 
 
 async def _keys(site: Site, recording: Recording, keys: Iterable[str]) -> None:
-    """The executions of each key; when nobody answers any more, nobody is asked any more."""
+    """Record the executions of each idempotency key; stop if no address responds."""
     is_silent = False
 
     async def key(named: str) -> None:
@@ -127,7 +129,7 @@ async def _keys(site: Site, recording: Recording, keys: Iterable[str]) -> None:
 
 
 async def _law(site: Site, url: str) -> dict[str, int] | None:
-    """Both sides of the conservation law; None when the address tells them not, or not whole."""
+    """Return the conservation counters at `url`, or None if any of them is missing."""
     status = await _insisted(lambda: site.get(url, "/api/v1/cluster"))
     law = (status or {}).get("conservation")
     names = ("accepted", *SIDES)
@@ -137,7 +139,7 @@ async def _law(site: Site, url: str) -> dict[str, int] | None:
 
 
 async def _insisted(ask: Callable[[], Awaitable[Any]], *, tries: int = 50) -> Any:
-    """The first answer; None when none came after many tries."""
+    """Retry a request until it returns a value; return None after `tries` attempts."""
     for _ in range(tries):
         found = await ask()
         if found is not None:
@@ -147,7 +149,7 @@ async def _insisted(ask: Callable[[], Awaitable[Any]], *, tries: int = 50) -> An
 
 
 async def _each(asked: Iterable[Awaitable[None]]) -> None:
-    """All of them, a few at the same time."""
+    """Await all requests with limited concurrency."""
     waiting = iter(asked)
 
     async def one_after_the_other() -> None:

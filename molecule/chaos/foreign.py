@@ -1,7 +1,7 @@
-"""Faults of a cluster elsewhere: hooks make and heal them, the other nodes confirm them.
+"""Inject and heal faults in a remote cluster by running the user's hook commands.
 
-What must stay true: that a hook ended with 0 confirms nothing; what counts is what the cluster
-itself tells of the victim. Every `end` is run, also when another one failed.
+Invariant: a hook that exits with 0 confirms nothing; only the cluster's own view of the victim
+does. The `end` hook runs for every node, even if it failed for another node.
 """
 
 import asyncio
@@ -22,20 +22,22 @@ _LOOK_S: Final = 0.5
 
 @dataclass(slots=True)
 class Hooked:
-    """One kind of fault at some nodes, by the user's commands."""
+    """A fault that the user's hook commands inject into some nodes."""
 
     site: Site
     given: Hooks
     hook: Hook
     nodes: tuple[str, ...]
     takes_majority: bool = False
-    """Nobody is left who could take a node for down: that nobody leads is what shows."""
+    """The victims are a majority. No leader is left to mark them down, so the absence of a leader
+    confirms the fault.
+    """
     _before: dict[str, int] = field(default_factory=dict)
     _spares_nobody: bool = False
-    """Every node that the cluster told of is a victim."""
+    """Every node of the cluster is a victim."""
 
     async def begin(self) -> None:
-        """Run `begin` for each node."""
+        """Run the `begin` hook for each node."""
         rows = await self.site.nodes()
         self._before = {node: _incarnation(rows.get(node)) for node in self.nodes}
         self._spares_nobody = set(rows) == set(self.nodes)
@@ -43,15 +45,15 @@ class Hooked:
             try:
                 await hooks.run(self.hook.begin, node, timeout_s=self.given.timeout_s)
             except HookFailed as error:
-                raise NotConfirmed(f"`begin` failed: {error}") from None
+                raise NotConfirmed(f"the `begin` hook failed: {error}") from None
 
     async def confirm(self) -> dict[str, Any]:
-        """The cluster takes each victim for down, or knows it in another life by now."""
+        """Wait until the cluster reports each victim as down or as a newer incarnation."""
         look = self._leaderless if self.takes_majority else self._down
         try:
             return await until(
                 look,
-                what=f"the cluster to notice it of {' '.join(self.nodes)}",
+                what=f"the cluster to detect the fault on {' '.join(self.nodes)}",
                 within_s=self.given.seen_within_s,
                 pause_s=_LOOK_S,
             )
@@ -59,7 +61,7 @@ class Hooked:
             raise NotConfirmed(str(error)) from None
 
     async def end(self) -> None:
-        """Run `end` for each node and wait until the cluster takes all of them for up."""
+        """Run the `end` hook for each node and wait until the cluster reports them as up."""
         await run_ends(self.hook.end, self.nodes, timeout_s=self.given.timeout_s)
         await until_up(self.site, self.nodes)
 
@@ -71,15 +73,19 @@ class Hooked:
             if row is None:
                 return None
             if row.get("up") is False:
-                found[node] = f"down: {row.get('lost_reason') or 'no reason told'}"
+                found[node] = f"down: {row.get('lost_reason') or 'no reason reported'}"
             elif _incarnation(row) > self._before[node] >= 0:
-                found[node] = f"another life: {row['incarnation']}"
+                found[node] = f"new incarnation: {row['incarnation']}"
             else:
                 return None
         return found
 
     async def _leaderless(self) -> dict[str, Any] | None:
-        """Who was spared has to say so: silence may come of anything between us and the cluster."""
+        """Return evidence that the cluster has no leader, or None.
+
+        If any node was spared, one must report that there is no leader. A missing response proves
+        nothing, because the network path to the cluster may have failed.
+        """
         heard = await asyncio.gather(*map(self.site.leader_heard, self.site.urls))
         if any(heard):
             return None
@@ -95,7 +101,7 @@ async def run_ends(
     timeout_s: float,
     folder: str | None = None,
 ) -> None:
-    """Run `end` for every node, each a few times if need be; `NotHealed` when one fails."""
+    """Run the `end` hook for every node, with retries; raise `NotHealed` if any fails."""
     failed = []
     for node in nodes:
         for attempt in range(1, _TRIES + 1):
@@ -108,11 +114,11 @@ async def run_ends(
                 else:
                     await asyncio.sleep(_BETWEEN_TRIES_S)
     if failed:
-        raise NotHealed(f"`end` failed: {'; '.join(failed)}")
+        raise NotHealed(f"the `end` hook failed: {'; '.join(failed)}")
 
 
 async def until_up(site: Site, nodes: tuple[str, ...]) -> None:
-    """Wait until the cluster takes all of these for up; `NotHealed` when it does not."""
+    """Wait until the cluster reports all `nodes` as up, or raise `NotHealed`."""
 
     async def look() -> bool | None:
         rows = await site.nodes()

@@ -1,8 +1,10 @@
-"""The file beside the context that says what is broken on purpose right now, and by whom.
+"""Track the currently injected faults in a file next to the context file.
 
-It is written before a fault is made and outlives a run that is killed: the next run, or
-`molecule chaos heal`, heals from it. What must stay true: one run at a time breaks a cluster, and
-no fault is made that this file does not know.
+The file is written before each fault is injected and survives a killed run. The next run, or
+`molecule chaos heal`, uses it to heal the remaining faults.
+
+Invariant: only one run injects faults into a cluster at a time, and every injected fault is listed
+in this file.
 """
 
 import contextlib
@@ -25,36 +27,38 @@ _SUFFIX: Final = ".chaos-unhealed"
 
 
 class Busy(Exception):
-    """Another run breaks this cluster at the moment; or the file cannot be used."""
+    """Another run is injecting faults into this cluster, or the fault file is unusable."""
 
 
 @dataclass(frozen=True, slots=True)
 class Unhealed:
-    """A fault that was begun and not healed yet, with all that healing takes."""
+    """An injected fault that is not healed yet, with everything needed to heal it."""
 
     fault: int
     kind: str
     nodes: tuple[str, ...]
     by: str
     end: tuple[str, ...] = ()
-    """The command of a hook."""
+    """The command of the `end` hook."""
     timeout_s: float = 0.0
     folder: str = ""
-    """Where the command runs: it may be named from there. Empty: wherever we are."""
+    """Working directory of the command, whose path may be relative. Empty: the current
+    directory.
+    """
 
 
 def place(source: str) -> Path:
-    """Where the file of a context is, by whatever name that is known."""
+    """Return the fault file's path for a context file, resolving symbolic links."""
     context = Path(source).resolve()
     return context.with_name(f"{context.name}{_SUFFIX}")
 
 
 @contextlib.contextmanager
 def alone(path: Path) -> Iterator[None]:
-    """While this lasts nobody else begins a run or heals by this file; `Busy`: somebody does.
+    """Prevent other commands from starting a run or healing; raise `Busy` if one is.
 
-    The lock is on the context and ends with its process. Where a file system has no locks, only
-    runs are kept apart, by the file itself.
+    The lock is taken on the context file and is released when the process exits. On a file system
+    without locks, only the existence of the fault file keeps two runs apart.
     """
     try:
         descriptor = os.open(path.with_name(path.name.removesuffix(_SUFFIX)), os.O_RDONLY)
@@ -73,11 +77,13 @@ def _lock(descriptor: int) -> None:
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
-        raise Busy("another command breaks or heals this cluster at the moment") from None
+        raise Busy(
+            "another command is currently injecting or healing faults in this cluster"
+        ) from None
 
 
 class Sheet:
-    """The file, while a run holds it. Use as a context manager; left empty, it goes."""
+    """A context manager that owns the fault file during a run and deletes it if empty."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -95,7 +101,7 @@ class Sheet:
         try:
             descriptor = os.open(self.path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
         except FileExistsError:
-            raise Busy(f"{self.path} is there: another run began just now") from None
+            raise Busy(f"{self.path} already exists: another run has just started") from None
         except OSError as error:
             raise Busy(f"{self.path} cannot be written: {error.strerror}") from None
         os.close(descriptor)
@@ -107,12 +113,12 @@ class Sheet:
                 self.path.unlink(missing_ok=True)
 
     def begin(self, fault: Unhealed) -> None:
-        """Before the fault is made."""
+        """Add a fault to the file; call this before injecting it."""
         self._open[fault.fault] = fault
         self._write()
 
     def healed(self, fault: int) -> None:
-        """The fault is no more."""
+        """Remove a healed fault from the file."""
         self._open.pop(fault, None)
         self._write()
 
@@ -129,7 +135,8 @@ class Sheet:
             file.flush()
             os.fsync(file.fileno())
         fresh.replace(self.path)
-        # Without this a machine that loses power has broken others and does not know it.
+        # Sync the directory, or a power loss on this machine could erase the record of injected
+        # faults.
         folder = os.open(self.path.parent, os.O_RDONLY)
         try:
             os.fsync(folder)
@@ -138,7 +145,10 @@ class Sheet:
 
 
 def left(path: Path) -> tuple[Unhealed, ...] | None:
-    """What a run left that is over; None when there is no file. `Busy` while it goes on."""
+    """Return the faults that an earlier run left unhealed, or None if there is no file.
+
+    Raises `Busy` if that run is still active, or if the file is unreadable or damaged.
+    """
     try:
         text = path.read_text(encoding="utf-8")
     except FileNotFoundError:
@@ -146,7 +156,7 @@ def left(path: Path) -> tuple[Unhealed, ...] | None:
     except OSError as error:
         raise Busy(f"{path} cannot be read: {error.strerror}") from None
     if not text:
-        return ()  # Its run was killed before it wrote anything, and so before any fault.
+        return ()  # The run was killed before its first write, so it injected no fault.
     try:
         told = json.loads(text)
         mark = ProcessMark(told["run"]["pid"], told["run"]["started_ticks"])
@@ -154,18 +164,20 @@ def left(path: Path) -> tuple[Unhealed, ...] | None:
     except (ValueError, KeyError, TypeError) as error:
         raise Busy(f"{path} is damaged: {type(error).__name__}: {error}") from None
     if local_process.is_running(mark):
-        raise Busy(f"process {mark.pid} breaks this cluster at the moment")
+        raise Busy(f"process {mark.pid} is currently injecting faults into this cluster")
     return faults
 
 
 async def heal(fault: Unhealed, site: Site, local: LocalCluster | None) -> None:
-    """Heal what another run has left; `NotHealed` when that does not work."""
+    """Heal a fault that an earlier run left behind, or raise `NotHealed`."""
     if fault.by == means.HOOK:
         folder = fault.folder or None
         await foreign.run_ends(fault.end, fault.nodes, timeout_s=fault.timeout_s, folder=folder)
         await foreign.until_up(site, fault.nodes)
     elif local is None:
-        raise NotHealed(f"the local cluster with {' '.join(fault.nodes)} is not there any more")
+        raise NotHealed(
+            f"the local cluster that contained {' '.join(fault.nodes)} no longer exists"
+        )
     else:
         await processes.revive(local, fault.nodes)
 

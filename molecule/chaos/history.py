@@ -1,7 +1,7 @@
-"""A history: the records of one run in the order of its file, written, read and looked up.
+"""Write, read and query the history of a run: its records, in file order.
 
-What must stay true: a file that is broken or contradicts itself is refused with the number of the
-line; one that ends early, because its writer was killed, is read and tells that it is not whole.
+Invariant: a malformed or inconsistent file is rejected with the line number. A file that ends early
+because its writer was killed is accepted and reported as incomplete.
 """
 
 import itertools
@@ -33,13 +33,13 @@ from molecule.chaos.records import (
 
 FILE: Final = "history.jsonl"
 LINE_CHARACTERS_MAX: Final = 2**20
-"""A longer line was not written by us."""
+"""Molecule never writes a longer line."""
 
 _R = TypeVar("_R", bound=Record)
 
 
 class BrokenHistory(Exception):
-    """The file is no history of a run. `line` counts from 1."""
+    """The file is not a valid history. Line numbers start at 1."""
 
     def __init__(self, line: int, why: str) -> None:
         super().__init__(f"line {line}: {why}")
@@ -47,20 +47,20 @@ class BrokenHistory(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Operation:
-    """A submission with its answer; None: the writer was killed before one came."""
+    """A submission and its response, which is None if the writer was killed first."""
 
     invoked: Invoked
     answered: Answered | None
 
     @property
     def outcome(self) -> Outcome:
-        """Without an answer it is unknown."""
+        """The outcome of the submission; `unknown` if no response was recorded."""
         return Outcome.UNKNOWN if self.answered is None else self.answered.outcome
 
 
 @dataclass(frozen=True, slots=True)
 class Struck:
-    """A fault from its beginning to its end; what is missing is None."""
+    """The records of one fault from injection to healing; missing records are None."""
 
     began: FaultBegan
     confirmed: FaultConfirmed | None
@@ -69,28 +69,28 @@ class Struck:
 
     @property
     def is_confirmed(self) -> bool:
-        """Its effect was seen, and nothing took that back."""
+        """Whether the fault's effect was observed and no record contradicts that."""
         return self.confirmed is not None and self.unconfirmed is None
 
 
 class History:
-    """Records in order. Made from records or by `read`, which refuse what is broken."""
+    """The ordered records of a run. Construction raises `BrokenHistory` if they are invalid."""
 
     def __init__(self, records: Iterable[Record]) -> None:
         self.records = tuple(records)
         if not self.records or not isinstance(self.records[0], Header):
-            raise BrokenHistory(1, "there is no header")
+            raise BrokenHistory(1, "the header is missing")
         self.header = self.records[0]
         _check(self.records)
 
     @classmethod
     def read(cls, path: Path) -> "History":
-        """The history that a file holds; BrokenHistory names the first line that is wrong."""
+        """Read a history file; raise `BrokenHistory` for the first invalid line."""
         with path.open(encoding="utf-8", errors="replace") as file:
             return cls(_records(file))
 
     def each(self, kind: type[_R]) -> tuple[_R, ...]:
-        """All records of one kind, in the order of the file."""
+        """Return all records of one type, in file order."""
         return tuple(record for record in self._by_kind[kind] if isinstance(record, kind))
 
     @cached_property
@@ -102,19 +102,19 @@ class History:
 
     @property
     def closed(self) -> Closed | None:
-        """Its last line; None when its writer never came so far."""
+        """The closing record, or None if the writer never finished."""
         last = self.records[-1]
         return last if isinstance(last, Closed) else None
 
     @cached_property
     def operations(self) -> tuple[Operation, ...]:
-        """Every submission with its answer, in the order in which they were sent."""
+        """Every submission with its response, in the order sent."""
         answers = {answer.operation: answer for answer in self.each(Answered)}
         return tuple(Operation(sent, answers.get(sent.operation)) for sent in self.each(Invoked))
 
     @cached_property
     def acknowledged(self) -> dict[str, set[str]]:
-        """By idempotency key: the executions that clients were told of."""
+        """The executions acknowledged to clients, by idempotency key."""
         found: dict[str, set[str]] = defaultdict(set)
         for operation in self.operations:
             if operation.answered is not None and operation.outcome is Outcome.OK:
@@ -123,7 +123,7 @@ class History:
 
     @cached_property
     def accepted_at_us(self) -> list[int]:
-        """When submissions were answered as accepted, in order."""
+        """The sorted times at which submissions were acknowledged."""
         return sorted(
             one.answered.at_us
             for one in self.operations
@@ -132,7 +132,7 @@ class History:
 
     @cached_property
     def faults(self) -> tuple[Struck, ...]:
-        """Every fault, in the order of their beginnings."""
+        """Every fault, in order of injection."""
         confirmed = {record.fault: record for record in self.each(FaultConfirmed)}
         unconfirmed = {record.fault: record for record in self.each(FaultUnconfirmed)}
         ended = {record.fault: record for record in self.each(FaultEnded)}
@@ -147,12 +147,12 @@ class History:
         )
 
     def phase(self, phase: Phase) -> PhaseBegan | None:
-        """Where a phase begins."""
+        """Return the record that starts a phase, or None."""
         return next((began for began in self.each(PhaseBegan) if began.phase is phase), None)
 
 
 class Recording:
-    """A history while it is made: one clock, one order; each line is in the file at once."""
+    """Writes a history, timestamping records with one clock and flushing each line."""
 
     def __init__(self, file: TextIO) -> None:
         self._file = file
@@ -162,11 +162,11 @@ class Recording:
         self.records: list[Record] = []
 
     def now_us(self) -> int:
-        """Microseconds since the run began, by the one clock of its history."""
+        """Return the microseconds since the run started, on the history's monotonic clock."""
         return (time.monotonic_ns() - self._began_ns) // 1000
 
     def add(self, kind: type[_R], **fields: Any) -> _R:
-        """Write down what was just seen."""
+        """Timestamp a new record and append it to the history."""
         record = kind(at_us=self.now_us(), wall_ms=time.time_ns() // 1_000_000, **fields)
         self.records.append(record)
         self._file.write(line_of(record))
@@ -174,20 +174,20 @@ class Recording:
         return record
 
     def next_operation(self) -> int:
-        """A number for a request."""
+        """Allocate the next request number."""
         return next(self._operations)
 
     def next_fault(self) -> int:
-        """A number for a fault."""
+        """Allocate the next fault number."""
         return next(self._faults)
 
     def close(self, *, interrupted: bool) -> None:
-        """The last line."""
+        """Append the closing record."""
         self.add(Closed, records=len(self.records), interrupted=interrupted)
 
 
 def line_of(record: Record) -> str:
-    """A record as a line of the file, its end included."""
+    """Serialize a record as one line, including the newline."""
     return record.model_dump_json() + "\n"
 
 
@@ -196,7 +196,8 @@ def _records(file: Iterable[str]) -> Iterable[Record]:
         if len(line) > LINE_CHARACTERS_MAX:
             raise BrokenHistory(number, f"longer than {LINE_CHARACTERS_MAX} characters")
         if not line.endswith("\n"):
-            return  # The writer was killed within it: what it would have said, nobody knows.
+            # The writer was killed in the middle of this line, so its content is unknown.
+            return
         try:
             yield RECORD.validate_json(line)
         except ValidationError as error:
@@ -212,20 +213,22 @@ def _check(records: tuple[Record, ...]) -> None:
     for line, record in enumerate(records, start=1):
         match record:
             case Header() if line > 1:
-                raise BrokenHistory(line, "another header")
+                raise BrokenHistory(line, "duplicate header")
             case Invoked(operation=operation):
                 if operation in asked:
-                    raise BrokenHistory(line, f"operation {operation} was sent before")
+                    raise BrokenHistory(line, f"operation {operation} was already invoked")
                 asked.add(operation)
             case Answered(operation=operation):
                 if operation not in asked or operation in answered:
-                    raise BrokenHistory(line, f"operation {operation} waits for no answer")
+                    raise BrokenHistory(
+                        line, f"operation {operation} is not waiting for a response"
+                    )
                 if record.outcome is Outcome.OK and not record.execution:
-                    raise BrokenHistory(line, "the answer tells no execution")
+                    raise BrokenHistory(line, "the successful response has no execution")
                 answered.add(operation)
             case FaultBegan(fault=fault):
                 if fault in began:
-                    raise BrokenHistory(line, f"fault {fault} began before")
+                    raise BrokenHistory(line, f"fault {fault} has already started")
                 began.add(fault)
             case FaultConfirmed(fault=fault) | FaultUnconfirmed(fault=fault):
                 _check_known(line, fault, began)
@@ -233,11 +236,15 @@ def _check(records: tuple[Record, ...]) -> None:
                 _check_known(line, fault, began)
             case Closed(records=count):
                 if line != len(records) or count != line - 1:
-                    raise BrokenHistory(line, f"closes {count} records behind {line - 1}")
+                    raise BrokenHistory(
+                        line,
+                        f"the closing record must be last; it counts {count} records and "
+                        f"follows {line - 1}",
+                    )
             case _:
                 pass
 
 
 def _check_known(line: int, fault: int, began: set[int]) -> None:
     if fault not in began:
-        raise BrokenHistory(line, f"fault {fault} is not under way")
+        raise BrokenHistory(line, f"fault {fault} has not started")

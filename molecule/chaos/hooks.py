@@ -1,7 +1,9 @@
-"""Hooks: commands of the user that make a fault where Molecule cannot reach, and heal it.
+"""Parse and run hooks: user commands that inject and heal faults on remote machines.
 
-They stand in the context under `chaos`. What must stay true: a command is a list of arguments and
-never passes a shell; it is ended when its time is over, with all that it started.
+Hooks are configured in the context file under `chaos`.
+
+Invariant: a command is an argument list and never goes through a shell. On timeout, it is killed
+together with all of its child processes.
 """
 
 import asyncio
@@ -17,7 +19,7 @@ from molecule.cli.local_process import ProcessMark
 from molecule.definition import durations
 
 KINDS: Final = ("kill", "freeze", "partition")
-"""Faults that hooks can make."""
+"""The fault kinds that hooks can inject."""
 
 PLACEHOLDER: Final = "{node}"
 _SAID_CHARACTERS: Final = 300
@@ -25,16 +27,16 @@ _GIVEN: Final = ("hooks", "seen_within", "hook_timeout")
 
 
 class WrongHooks(Exception):
-    """The context says something of chaos that cannot be meant; the message says what."""
+    """The `chaos` section of the context is invalid; the message says why."""
 
 
 class HookFailed(Exception):
-    """A command did not end with 0 in its time; the message says which and what it said."""
+    """A hook command failed or timed out; the message names it and quotes its output."""
 
 
 @dataclass(frozen=True, slots=True)
 class Hook:
-    """How one fault is made and healed."""
+    """The commands that inject and heal one kind of fault."""
 
     begin: tuple[str, ...]
     end: tuple[str, ...]
@@ -42,17 +44,17 @@ class Hook:
 
 @dataclass(frozen=True, slots=True)
 class Hooks:
-    """All that a context says of chaos."""
+    """The `chaos` section of a context."""
 
     by_kind: Mapping[str, Hook] = field(default_factory=dict)
     seen_within_s: float = 60.0
-    """So long the cluster has to notice what a hook did, or the fault is not confirmed."""
+    """Time for the cluster to detect a hook's effect. After that, the fault is unconfirmed."""
     timeout_s: float = 120.0
-    """So long a command may take."""
+    """Timeout of each hook command."""
 
 
 def read(told: Any) -> Hooks:
-    """What the member `chaos` of a context says; `WrongHooks` names the fault in it."""
+    """Parse the `chaos` section of a context; raise `InvalidHooks` if it is invalid."""
     if told is None:
         return Hooks()
     if not isinstance(told, dict):
@@ -60,7 +62,7 @@ def read(told: Any) -> Hooks:
     _only(told, _GIVEN, "chaos")
     hooks = told.get("hooks", {})
     if not isinstance(hooks, dict):
-        raise WrongHooks("`chaos.hooks` must be an object with faults as names")
+        raise WrongHooks("`chaos.hooks` must be an object whose keys are fault kinds")
     _only(hooks, KINDS, "chaos.hooks")
     return Hooks(
         {kind: _hook(kind, hook) for kind, hook in hooks.items()},
@@ -72,7 +74,10 @@ def read(told: Any) -> Hooks:
 async def run(
     command: tuple[str, ...], node: str, *, timeout_s: float, folder: str | None = None
 ) -> None:
-    """Run a command for a node, in this folder or our own; HookFailed: it fails or takes longer."""
+    """Run a hook command for a node; raise `HookFailed` on failure or timeout.
+
+    The command runs in `folder`, or in the current directory if that is None.
+    """
     arguments = [argument.replace(PLACEHOLDER, node) for argument in command]
     named = " ".join(arguments)
     try:
@@ -82,7 +87,7 @@ async def run(
             stdout=asyncio.subprocess.PIPE,
             stderr=asyncio.subprocess.STDOUT,
             cwd=folder,
-            # Ctrl-C is for us: who heals must not be ended by it.
+            # Use a new session so that Ctrl-C does not kill a hook that is healing a fault.
             start_new_session=True,
         )
     except (OSError, ValueError) as error:
@@ -92,7 +97,7 @@ async def run(
             said, _ = await process.communicate()
     except TimeoutError:
         await _end(process)
-        raise HookFailed(f"{named}: not within {timeout_s:.0f} s") from None
+        raise HookFailed(f"{named}: timed out after {timeout_s:.0f} s") from None
     except asyncio.CancelledError:
         await _end(process)
         raise
@@ -102,13 +107,13 @@ async def run(
 
 
 async def _end(process: asyncio.subprocess.Process) -> None:
-    """Kill it with all that it started, also when it has ended itself and left others."""
+    """Kill a hook and all of its children, even if the hook itself has already exited."""
     if process.returncode is None:
         with contextlib.suppress(ProcessLookupError):
             os.killpg(process.pid, signal.SIGKILL)
         await process.wait()
     else:
-        # Its number may be somebody else's by now; then a mark without a start is of nobody.
+        # The PID may have been reused. A start time of 0 never matches the new process.
         local_process.signal_all(ProcessMark(process.pid, 0), signal.SIGKILL)
 
 
@@ -126,7 +131,7 @@ def _command(told: dict[str, Any], name: str, place: str) -> tuple[str, ...]:
     if not is_list or not given or not given[0]:
         raise WrongHooks(f"`{place}.{name}` must be a command as a list of arguments")
     if not any(PLACEHOLDER in argument for argument in given[1:]):
-        raise WrongHooks(f"`{place}.{name}` must name the node: one argument holds {PLACEHOLDER}")
+        raise WrongHooks(f"`{place}.{name}` must contain {PLACEHOLDER} in one of its arguments")
     return tuple(given)
 
 
@@ -143,4 +148,6 @@ def _seconds(told: dict[str, Any], name: str, otherwise: float) -> float:
 def _only(told: dict[str, Any], names: tuple[str, ...], place: str) -> None:
     strange = sorted(set(told) - set(names))
     if strange:
-        raise WrongHooks(f"`{place}` knows no `{strange[0]}`: {', '.join(names)}")
+        raise WrongHooks(
+            f"`{place}` has an unknown key `{strange[0]}`; valid keys: {', '.join(names)}"
+        )

@@ -1,7 +1,6 @@
-"""Which faults can be made from here, at whom, and why the others cannot; only decides.
+"""Decide which faults can be injected from this machine, and into which nodes.
 
-What must stay true: no more voters are harmed at once than the cluster can lose, unless that was
-asked for.
+Invariant: no fault affects more voters than the cluster can lose, unless `--lose-majority` is set.
 """
 
 import random
@@ -19,17 +18,17 @@ HOOK: Final = "hook"
 
 @dataclass(frozen=True, slots=True)
 class Members:
-    """Whom the cluster consists of, as it tells it now."""
+    """The current membership, as reported by the cluster."""
 
     nodes: tuple[str, ...]
-    """Those that are up: at others a fault would show what was so before."""
+    """The nodes that are up. A fault on a node that is already down would prove nothing."""
     voters: tuple[str, ...]
     leader: str
     may_lose: int
 
     @classmethod
     def told(cls, status: Mapping[str, Any]) -> "Members":
-        """From what `GET /api/v1/cluster` answers."""
+        """Build the membership from a `GET /api/v1/cluster` response."""
         rows = [row for row in status.get("nodes") or () if isinstance(row, dict)]
         lost = status.get("may_lose_voters")
         return cls(
@@ -41,25 +40,25 @@ class Members:
 
     @property
     def majority(self) -> int:
-        """So many voters decide."""
+        """The number of voters that form a quorum."""
         return len(self.voters) // 2 + 1
 
     def loses_majority(self, nodes: tuple[str, ...]) -> bool:
-        """Harming these leaves no majority."""
+        """Return whether losing `nodes` would leave the cluster without a quorum."""
         return len(set(nodes) & set(self.voters)) > self.may_lose
 
 
 @dataclass(frozen=True, slots=True)
 class Means:
-    """What there is to make faults with."""
+    """The available ways to inject faults: signals to local processes, and hooks."""
 
     local: frozenset[str]
-    """Nodes whose processes run on this machine, started from the context's folder."""
+    """Nodes that run on this machine and were started from the context's folder."""
     hooks: Hooks
     lose_majority: bool = False
 
     def by(self, kind: Kind, node: str) -> str:
-        """The means for a kind at a node; empty when there is none."""
+        """Return the method that injects `kind` into `node`; empty if there is none."""
         if node in self.local and kind in _BY_PROCESSES:
             return PROCESSES
         return HOOK if kind in self.hooks.by_kind else ""
@@ -67,7 +66,7 @@ class Means:
 
 @dataclass(frozen=True, slots=True)
 class Option:
-    """A kind of fault: at which nodes it can be made and by what, or why not."""
+    """A fault kind with its injection method and possible victims, or why it has none."""
 
     kind: Kind
     by: str
@@ -76,13 +75,13 @@ class Option:
 
     @property
     def is_possible(self) -> bool:
-        """It can be made at somebody."""
+        """Whether the fault can be injected into at least one node."""
         return bool(self.nodes)
 
 
 @dataclass(frozen=True, slots=True)
 class Strike:
-    """A fault that was decided on."""
+    """A fault that has been chosen for injection, with its victims."""
 
     kind: Kind
     aim: Aim
@@ -91,12 +90,12 @@ class Strike:
 
 
 def options(means: Means, members: Members) -> tuple[Option, ...]:
-    """Every kind of fault."""
+    """Return the availability of every fault kind."""
     return tuple(_option(means, members, kind) for kind in Kind)
 
 
 def strike(means: Means, members: Members, kind: Kind, rng: random.Random) -> Strike | None:
-    """A fault of this kind that may be made now; None when there is none."""
+    """Choose victims for a fault of `kind`; return None if no node is eligible now."""
     aims = list(_aims(means, members, kind))
     if not aims:
         return None
@@ -113,21 +112,21 @@ def _option(means: Means, members: Members, kind: Kind) -> Option:
     by = ", ".join(sorted({means.by(kind, node) for node in reached}))
     nodes = tuple(node for node in reached if _may_harm(means, members, kind, node))
     if not nodes:
-        why = "the cluster can lose no voter now; --lose-majority makes it all the same"
+        why = "the cluster cannot lose a voter now; use --lose-majority to inject it anyway"
         return Option(kind, by, (), why)
     spared = [node for node in reached if node not in nodes]
-    why = f"not at {', '.join(spared)}: the cluster can lose no voter now" if spared else ""
+    why = f"not on {', '.join(spared)}: the cluster cannot lose a voter now" if spared else ""
     return Option(kind, by, nodes, why)
 
 
 def _unreached(means: Means, kind: Kind) -> str:
     if kind not in _BY_PROCESSES:
-        here = "what runs on this machine has no links that could be cut; " if means.local else ""
-        return f"{here}the context has no hook `{kind}`"
-    nobody = "no node runs on this machine from the context's folder"
+        here = "nodes on this machine cannot be partitioned directly; " if means.local else ""
+        return f"{here}the context has no `{kind}` hook"
+    nobody = "no node from the context's folder runs on this machine"
     if kind is Kind.KILL_WORKER:
-        return f"{nobody}, and hooks reach whole nodes only"
-    return f"{nobody}, and the context has no hook `{kind}`"
+        return f"{nobody}, and hooks can only target whole nodes"
+    return f"{nobody}, and the context has no `{kind}` hook"
 
 
 def _may_harm(means: Means, members: Members, kind: Kind, node: str) -> bool:
@@ -137,7 +136,7 @@ def _may_harm(means: Means, members: Members, kind: Kind, node: str) -> bool:
 
 
 def _aims(means: Means, members: Members, kind: Kind) -> Iterator[tuple[Aim, list[str]]]:
-    """Aims with the nodes that each may choose from."""
+    """Yield each possible victim role with its candidate nodes."""
     nodes = [
         node
         for node in members.nodes

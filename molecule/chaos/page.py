@@ -1,6 +1,8 @@
-"""The page of a run: one file of HTML without anything from elsewhere, for light and dark screens.
+"""Render the report of a run as one self-contained HTML file with light and dark themes.
 
-Draws figures and computes none of them. What must stay true: every text of a history is escaped.
+This module only renders the report data and computes no statistics.
+
+Invariant: every string that comes from a history is escaped.
 """
 
 import html
@@ -40,22 +42,27 @@ figcaption small { display: block; color: var(--soft); font-weight: 400; }
 _BIN_WIDTH: Final = 28
 _BIN_HEIGHT: Final = 56
 _LABEL_HEIGHT: Final = 15
-_RECOVERY: Final = """<p>How many faults of each kind and victim had an outage of how many
-seconds.</p>"""
+_RECOVERY: Final = (
+    "<p>Number of faults by outage duration in seconds, for each kind and victim.</p>"
+)
 _CLASSES: Final = {"kept": "kept", "broken": "broken", "proves nothing": "nothing"}
-_COURSE: Final = """<p>Submissions accepted in each second, answers that stayed unknown above them;
-faults as bands.</p>"""
-_OUTAGE: Final = """<p>Outage: the longest time around the fault in which no address accepted
-anything.</p>"""
+_COURSE: Final = (
+    "<p>Submissions accepted per second, with unknown outcomes stacked on top. Shaded bands "
+    "mark faults.</p>"
+)
+_OUTAGE: Final = (
+    "<p>Outage: the longest interval around the fault in which no address accepted a "
+    "submission.</p>"
+)
 _SENTENCES: Final = {
-    "kept": "Every promise was kept, and every fault was seen to work.",
-    "broken": "A promise was broken.",
-    "proves nothing": "Nothing that was seen is broken, but the run does not prove anything.",
+    "kept": "All guarantees held, and the effect of every fault was confirmed.",
+    "broken": "A guarantee was violated.",
+    "proves nothing": "No violation was found, but the run is inconclusive.",
 }
 
 
 def page(figures: dict[str, Any]) -> str:
-    """The whole page."""
+    """Render the complete HTML report."""
     verdict = figures["verdict"]
     began = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime(figures["began_wall_ms"] / 1000))
     about = (
@@ -74,12 +81,12 @@ def page(figures: dict[str, Any]) -> str:
             f'<h1>Chaos run: <span class="{_CLASSES[verdict]}">{verdict}</span></h1>',
             f'<p class="about">{html.escape(about)}</p>',
             f"<p>{_SENTENCES[verdict]}</p>",
-            _list("Broken", figures["violations"]),
-            _list("What the run lacks", figures["lacks"]),
-            "<h2>Course</h2>",
+            _list("Violations", figures["violations"]),
+            _list("Coverage gaps", figures["lacks"]),
+            "<h2>Timeline</h2>",
             _COURSE,
             _course(figures),
-            "<h2>What was seen</h2>",
+            "<h2>Summary</h2>",
             _shown(figures),
             "<h2>Recovery</h2>",
             _OUTAGE,
@@ -94,7 +101,7 @@ def page(figures: dict[str, Any]) -> str:
 
 
 def histograms(rows: Iterable[dict[str, Any]], cost: str, *, bins_from_ms: Sequence[int]) -> str:
-    """One for each kind and victim of which this cost is known; they need `HISTOGRAM_STYLE`."""
+    """Render a histogram of `cost` per fault kind and victim; needs `HISTOGRAM_STYLE`."""
     drawn = "".join(
         _histogram(f"{row['kind'].replace('_', ' ')}: {row['aim']}", row[cost], bins_from_ms)
         for row in rows
@@ -104,7 +111,7 @@ def histograms(rows: Iterable[dict[str, Any]], cost: str, *, bins_from_ms: Seque
 
 
 def _histogram(title: str, spread: dict[str, Any], bins_from_ms: Sequence[int]) -> str:
-    """Each bar stands between the numbers of its seconds, and has its count above it."""
+    """Render one histogram, with bin edges in seconds and the count above each bar."""
     counts = spread["histogram"]
     base, margin = _LABEL_HEIGHT + _BIN_HEIGHT, _BIN_WIDTH // 4
     width = margin + _BIN_WIDTH * len(counts)
@@ -160,10 +167,10 @@ def _course(figures: dict[str, Any]) -> str:
         drawn.append(_bar("bar", second * wide, wide, low, 0))
         drawn.append(_bar("unknown", second * wide, wide, high, low))
     return (
-        f'<svg viewBox="0 0 {_WIDTH} {_HEIGHT + 18}" role="img" aria-label="Course of the run">'
+        f'<svg viewBox="0 0 {_WIDTH} {_HEIGHT + 18}" role="img" aria-label="Timeline of the run">'
         f'{"".join(drawn)}<line class="axis" x1="0" x2="{_WIDTH}" y1="{_HEIGHT}" y2="{_HEIGHT}"/>'
         f'<text x="0" y="{_HEIGHT + 14}">0 s</text><text x="{_WIDTH}" y="{_HEIGHT + 14}" '
-        f'text-anchor="end">{len(accepted)} s; at most {top} a second</text></svg>'
+        f'text-anchor="end">{len(accepted)} s; peak {top} per second</text></svg>'
     )
 
 
@@ -181,7 +188,7 @@ def _shown(figures: dict[str, Any]) -> str:
     faults = figures["faults"]
     answers = figures["answers"]
     rows = (
-        ("faults confirmed, of all", f"{sum(one['confirmed'] for one in faults)} of {len(faults)}"),
+        ("faults confirmed", f"{sum(one['confirmed'] for one in faults)} of {len(faults)}"),
         ("submissions acknowledged", f"{figures['acknowledged']:,}"),
         ("answers", ", ".join(f"{count:,} {name}" for name, count in answers.items())),
         ("ended", ", ".join(f"{n:,} {state}" for state, n in figures["ended"].items()) or "none"),
@@ -190,14 +197,14 @@ def _shown(figures: dict[str, Any]) -> str:
 
 
 def _faults(faults: list[dict[str, Any]]) -> str:
-    headings = ("", "fault", "at", "nodes", "by", "began", "lasted", "outage", "seen by")
+    headings = ("", "fault", "at", "nodes", "by", "began", "lasted", "outage", "evidence")
     return _table(headings, (_fault(fault) for fault in faults))
 
 
 def _fault(fault: dict[str, Any]) -> tuple[str, ...]:
     seen = json.dumps(fault["evidence"])[1:-1].replace('"', "")
     if not fault["confirmed"]:
-        seen = f"not confirmed: {fault['why_not'] or 'nothing showed it'}"
+        seen = f"not confirmed: {fault['why_not'] or 'no effect was observed'}"
     if not fault["healed"]:
         seen += "; not healed"
     lasted = "" if fault["ended_ms"] is None else _ms(fault["ended_ms"] - fault["began_ms"])

@@ -1,7 +1,6 @@
-"""Faults of a local cluster: its processes are killed or frozen; the kernel confirms it.
+"""Kill or freeze the processes of a local cluster, confirmed by the process table.
 
-What must stay true: only processes of this cluster are ever signalled, and what was stopped is let
-go on whatever happened in between.
+Invariant: only processes of this cluster are signalled, and a stopped process is always resumed.
 """
 
 import asyncio
@@ -25,7 +24,7 @@ _STOPPED: Final = "T"
 
 @dataclass(slots=True)
 class Kill:
-    """`kill -9` of every process of some nodes; they are started again after a while."""
+    """Sends SIGKILL to every process of some nodes, and restarts the nodes after a delay."""
 
     local: LocalCluster
     nodes: tuple[str, ...]
@@ -34,15 +33,15 @@ class Kill:
     _there: int = 0
 
     async def begin(self) -> None:
-        """All at once."""
+        """Kill all processes of the victims."""
         self._marks = _marks(self.local, self.nodes)
         for mark in self._marks.values():
-            # Counted before: the others die with their supervisor, often ahead of their signal.
+            # Count first: children often die with their supervisor before they are signalled.
             self._there += len(local_process.members(mark))
             local_process.signal_all(mark, signal.SIGKILL)
 
     async def confirm(self) -> dict[str, Any]:
-        """No process is left of those that were there."""
+        """Confirm that all of the victims' processes are gone, then wait for `down_s`."""
         missing = [node for node in self.nodes if node not in self._marks]
         if missing:
             raise NotConfirmed(f"{', '.join(missing)} was not running")
@@ -55,13 +54,13 @@ class Kill:
         return {"processes_killed": self._there, "processes_left": 0, "down_s": self.down_s}
 
     async def end(self) -> None:
-        """Start them again."""
+        """Restart the victims."""
         await revive(self.local, self.nodes)
 
 
 @dataclass(slots=True)
 class KillWorker:
-    """`kill -9` of one worker of a node: its supervisor starts another, with another number."""
+    """Sends SIGKILL to one worker of a node, which the supervisor then replaces."""
 
     local: LocalCluster
     node: str
@@ -69,7 +68,7 @@ class KillWorker:
     _before: frozenset[int] = frozenset()
 
     async def begin(self) -> None:
-        """One process."""
+        """Kill one worker process."""
         mark = self.local.mark(self.local.node(self.node))
         found = self._workers()
         if mark is None or not found:
@@ -79,7 +78,7 @@ class KillWorker:
         local_process.send(mark, self._pid, signal.SIGKILL)
 
     async def confirm(self) -> dict[str, Any]:
-        """It is gone and another one is there."""
+        """Confirm that the worker is gone and that a new one has started."""
 
         async def look() -> int | None:
             pids = {member.pid for member in self._workers()}
@@ -87,13 +86,13 @@ class KillWorker:
             return min(fresh) if fresh and self._pid not in pids else None
 
         try:
-            another = await until(look, what="another worker", within_s=_ANOTHER_WITHIN_S)
+            another = await until(look, what="a replacement worker", within_s=_ANOTHER_WITHIN_S)
         except NotInTime as error:
             raise NotConfirmed(str(error)) from None
         return {"killed": self._pid, "started": another}
 
     async def end(self) -> None:
-        """The supervisor mends it."""
+        """Wait until the node is ready; its supervisor has replaced the worker."""
         await revive(self.local, (self.node,))
 
     def _workers(self) -> list[Member]:
@@ -104,7 +103,7 @@ class KillWorker:
 
 @dataclass(slots=True)
 class Freeze:
-    """SIGSTOP of every process of some nodes; SIGCONT after a while."""
+    """Sends SIGSTOP to every process of some nodes, and SIGCONT after a delay."""
 
     local: LocalCluster
     nodes: tuple[str, ...]
@@ -113,7 +112,7 @@ class Freeze:
     _reached: set[int] = field(default_factory=set)
 
     async def begin(self) -> None:
-        """Every process, twice over, as new ones may be starting."""
+        """Stop every process, in two passes to catch processes that are just starting."""
         self._marks = _marks(self.local, self.nodes)
         for _ in range(2):
             for mark in self._marks.values():
@@ -122,10 +121,10 @@ class Freeze:
                         self._reached.add(member.pid)
 
     async def confirm(self) -> dict[str, Any]:
-        """The kernel tells each of them as stopped, now and at the end of the time.
+        """Confirm that the processes are stopped, both now and at the end of the freeze.
 
-        A worker whose lease runs out meanwhile is ended by its timer, and counts no more; its node
-        must still be there.
+        A worker whose lease expires during the freeze is killed by its timer and no longer counts.
+        Its node must still be running.
         """
         missing = [node for node in self.nodes if node not in self._marks]
         if missing:
@@ -147,12 +146,12 @@ class Freeze:
             raise NotConfirmed(f"{len(awake)} of {stopped} processes did not stay stopped")
         ended = [node for node, mark in self._marks.items() if not local_process.is_running(mark)]
         if ended:
-            raise NotConfirmed(f"{', '.join(ended)} ended while it was stopped")
+            raise NotConfirmed(f"{', '.join(ended)} exited while frozen")
         stayed = len(self._states())
         return {"stopped_processes": stopped, "until_the_end": stayed, "seconds": self.seconds}
 
     async def end(self) -> None:
-        """Let them go on."""
+        """Resume the victims."""
         await revive(self.local, self.nodes)
 
     def _states(self) -> list[str]:
@@ -163,9 +162,9 @@ class Freeze:
 
 
 async def revive(local: LocalCluster, nodes: tuple[str, ...]) -> None:
-    """Let every process of these nodes go on, start nodes that are gone, wait for all of them.
+    """Resume stopped processes, restart dead nodes and wait until all nodes are ready.
 
-    `NotHealed` when one does not take work again; the others are healed all the same.
+    Raises `NotHealed` if any node does not become ready. The other nodes are still healed.
     """
     failed: dict[str, str] = {}
     for step in (_let_go, _start_if_gone, _wait):
@@ -199,11 +198,11 @@ async def _wait(local: LocalCluster, node: str) -> None:
 
 
 async def _start_anew(local: LocalCluster, node: str, left: ProcessMark | None) -> None:
-    """What is left of a node whose supervisor is gone holds its ports: it ends first."""
+    """Restart a node, first killing orphaned processes that still hold its ports."""
     if left is not None:
         local_process.signal_all(left, signal.SIGKILL)
         await local_process.until_gone(left, within_s=_SEEN_WITHIN_S)
-    # The first one that a process starts takes seconds, and clients are at work on this loop.
+    # The first start takes seconds and must not block the clients on this event loop.
     await asyncio.to_thread(local.start, local.node(node))
 
 

@@ -1,7 +1,7 @@
-"""The records of a run: what was asked, answered, seen and broken, line by line.
+"""Define the record types of a history: requests, responses, faults and final reads.
 
-What must stay true: each record says what its writer saw by itself, and never what it concluded;
-an answer that never came is `unknown`, which is an answer of its own.
+Invariant: a record holds what its writer observed, never a conclusion. A response that never
+arrived is recorded with the distinct outcome `unknown`.
 """
 
 from enum import StrEnum
@@ -12,24 +12,24 @@ from pydantic import BaseModel, ConfigDict, Field, JsonValue, TypeAdapter
 from molecule.model.execution import ExecutionState
 
 FORMAT: Final = 1
-"""Version of the form of a history; a reader refuses every other."""
+"""Version of the history format. A reader rejects any other version."""
 
 SIDES: Final = ("completed", "failed", "cancelled", "active", "parked")
-"""What `accepted` is made up of in the cluster's own conservation law."""
+"""The counters that must add up to `accepted` (the cluster's conservation law)."""
 
 
 class Outcome(StrEnum):
-    """What a client knows after its request."""
+    """The outcome of a request as the client sees it."""
 
     OK = "ok"
     REFUSED = "refused"
-    """Definite: nothing happened."""
+    """The request definitely had no effect."""
     UNKNOWN = "unknown"
-    """It may have happened, or may still happen."""
+    """The request may have taken effect, or may still take effect."""
 
 
 class Phase(StrEnum):
-    """Parts of a run, in this order: faults stop before the final reads."""
+    """The phases of a run, in order. Faults stop before the final reads."""
 
     FAULTS = "faults"
     CALM = "calm"
@@ -37,7 +37,7 @@ class Phase(StrEnum):
 
 
 class Record(BaseModel):
-    """One line: when it was written down, by the monotonic clock of the run and by the wall's."""
+    """One line of a history, timestamped by the run's monotonic clock and the wall clock."""
 
     model_config = ConfigDict(frozen=True, extra="forbid", allow_inf_nan=False)
 
@@ -46,7 +46,7 @@ class Record(BaseModel):
 
 
 class Header(Record):
-    """The first line: what the run was to do, and on whom."""
+    """The first record: the parameters of the run and the cluster under test."""
 
     kind: Literal["header"] = "header"
     format: Literal[1] = FORMAT
@@ -62,14 +62,14 @@ class Header(Record):
 
 
 class PhaseBegan(Record):
-    """Everything behind this line belongs to the phase, until the next one begins."""
+    """The start of a phase. Later records belong to it until the next phase starts."""
 
     kind: Literal["phase"] = "phase"
     phase: Phase
 
 
 class Invoked(Record):
-    """A client submits. It has one request until that is answered; `operation` is its number."""
+    """A client sent submission number `operation`. Each client has one request in flight."""
 
     kind: Literal["invoked"] = "invoked"
     operation: int
@@ -79,19 +79,19 @@ class Invoked(Record):
 
 
 class Answered(Record):
-    """What became of a request. Without an answer in time the outcome is `unknown`."""
+    """The outcome of a request; `unknown` if no response arrived in time."""
 
     kind: Literal["answered"] = "answered"
     operation: int
     outcome: Outcome
     code: str = ""
-    """Of the problem that was answered, or what happened instead of an answer."""
+    """The error code of the response, or the reason why there was no response."""
     execution: str = ""
-    """Of an accepted submission."""
+    """The execution ID, if the submission was accepted."""
 
 
 class FaultBegan(Record):
-    """A fault is being made."""
+    """Injection of a fault has started."""
 
     kind: Literal["fault_began"] = "fault_began"
     fault: int
@@ -102,7 +102,7 @@ class FaultBegan(Record):
 
 
 class FaultConfirmed(Record):
-    """The fault was seen to work: processes gone or stopped, a node taken for down."""
+    """A fault's effect was observed, such as dead processes or a node marked as down."""
 
     kind: Literal["fault_confirmed"] = "fault_confirmed"
     fault: int
@@ -110,7 +110,7 @@ class FaultConfirmed(Record):
 
 
 class FaultUnconfirmed(Record):
-    """The fault was made and nothing showed that it worked."""
+    """A fault was injected, but its effect was not observed."""
 
     kind: Literal["fault_unconfirmed"] = "fault_unconfirmed"
     fault: int
@@ -118,7 +118,7 @@ class FaultUnconfirmed(Record):
 
 
 class FaultEnded(Record):
-    """The fault is healed, as far as the one who made it can tell; else why it is not."""
+    """A fault was healed as far as the injector can see, or healing failed for reason `why`."""
 
     kind: Literal["fault_ended"] = "fault_ended"
     fault: int
@@ -127,7 +127,7 @@ class FaultEnded(Record):
 
 
 class Probed(Record):
-    """The last look at an address of the cluster: it answers and takes work, or not."""
+    """The final readiness probe of one address."""
 
     kind: Literal["probed"] = "probed"
     url: str
@@ -135,7 +135,7 @@ class Probed(Record):
 
 
 class NodeSeen(Record):
-    """The last word of the cluster about one of its nodes."""
+    """The final status of one node according to the cluster."""
 
     kind: Literal["node_seen"] = "node_seen"
     node: str
@@ -143,7 +143,7 @@ class NodeSeen(Record):
 
 
 class Books(Record):
-    """The conservation law as an address tells it at the end."""
+    """The conservation counters that one address reports at the end of the run."""
 
     kind: Literal["books"] = "books"
     url: str
@@ -156,7 +156,7 @@ class Books(Record):
 
 
 class Ending(Record):
-    """An execution as an address tells it at the end; `state` None: it knows of none such."""
+    """The final state of an execution at one address; None if it is unknown there."""
 
     kind: Literal["ending"] = "ending"
     url: str
@@ -166,7 +166,7 @@ class Ending(Record):
 
 
 class KeyRead(Record):
-    """Which executions there are of one idempotency key, at the end."""
+    """The executions that exist for one idempotency key at the end of the run."""
 
     kind: Literal["key_read"] = "key_read"
     idempotency_key: str
@@ -174,14 +174,14 @@ class KeyRead(Record):
 
 
 class Trouble(Record):
-    """Something that keeps the run from proving anything, and that no check would see."""
+    """A problem that makes the run inconclusive and that no check would detect."""
 
     kind: Literal["trouble"] = "trouble"
     what: str
 
 
 class Closed(Record):
-    """The last line: the writer came to its end. `records` counts the lines before it."""
+    """The last record of a finished history. `records` counts the lines before it."""
 
     kind: Literal["closed"] = "closed"
     records: int

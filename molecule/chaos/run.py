@@ -1,7 +1,7 @@
-"""One run: work goes on, faults follow one another, all is healed, and everything is read.
+"""Execute one chaos run: submit work, inject and heal faults, and read the final state.
 
-What must stay true: each fault is healed before the next one is made and before the run ends,
-whatever ends it; the sheet of unhealed faults knows it before it is made.
+Invariant: each fault is healed before the next one is injected and before the run ends, however it
+ends. Each fault is written to the file of unhealed faults before it is injected.
 """
 
 import asyncio
@@ -42,14 +42,14 @@ _FREEZES_S: Final = (1.0, 2.0, 5.0)
 _LOOK_S: Final = 0.2
 _READY_S: Final = 5.0
 _AT_WORK_WITHIN_S: Final = 30.0
-"""Where processors are scarce the first answer takes longer than the time before the faults."""
+"""On an overloaded machine, the first response can take longer than the warm-up."""
 _RECOVERED_WITHIN_S: Final = 90.0
 _WHOLE_WITHIN_S: Final = 120.0
 
 
 @dataclass(frozen=True, slots=True)
 class Order:
-    """What was asked for."""
+    """The parameters of a run."""
 
     seed: int
     minutes: float
@@ -59,7 +59,7 @@ class Order:
 
 
 class Run:
-    """Made for one cluster and one order; `play` once."""
+    """A single-use chaos run against one cluster."""
 
     def __init__(
         self,
@@ -79,10 +79,11 @@ class Run:
         self._recording = recording
         self._sheet = sheet
         self._say = say
-        self._rng = random.Random(order.seed)  # noqa: S311  # a plan to repeat, and no secret
+        # a reproducible plan, not a secret
+        self._rng = random.Random(order.seed)  # noqa: S311
 
     async def play(self, nodes: tuple[str, ...]) -> None:
-        """All phases; the header stands in the history already."""
+        """Run all phases. The caller has already written the header to the history."""
         await self._leave_alone()
         stopping = asyncio.Event()
         clients = Clients(self._site, self._recording, self._order.work, stopping)
@@ -98,22 +99,22 @@ class Run:
             finally:
                 stopping.set()
         self._recording.add(PhaseBegan, phase=Phase.FINAL)
-        self._say("the faults are over; reading how everything ended")
+        self._say("fault injection has finished; reading the final state")
         await final.read_all(
             self._site, self._recording, nodes, ended_within_s=self._order.ended_within_s
         )
 
     async def _leave_alone(self) -> None:
-        """An address that takes no work before the first fault is not asked, nor judged by it."""
+        """Exclude addresses that are not ready before the first fault from requests and checks."""
         site = self._site
         ready = [url for url in site.urls if await final.takes_work(site, url, within_s=_READY_S)]
         others = [url for url in site.urls if url not in ready]
         if ready and others:
-            self._say(f"takes no work already, and is left alone: {', '.join(others)}")
+            self._say(f"excluded because not ready before the first fault: {', '.join(others)}")
             self._site = Site(tuple(ready), site.http)
 
     async def _is_at_work(self) -> bool:
-        """Wait until something was accepted; else breaking anything would show nothing."""
+        """Wait for the first accepted submission; without one, faults would prove nothing."""
         end_s = time.monotonic() + _AT_WORK_WITHIN_S
         while True:
             is_last = time.monotonic() > end_s
@@ -123,12 +124,14 @@ class Run:
             if is_last:
                 break
             await asyncio.sleep(_LOOK_S)
-        codes = ", ".join(sorted({answer.code for answer in answers})) or "no answer"
-        self._trouble(f"nothing was accepted before the first fault ({codes}); none was made")
+        codes = ", ".join(sorted({answer.code for answer in answers})) or "no response"
+        self._trouble(
+            f"no submission was accepted during the warm-up ({codes}), so no fault was injected"
+        )
         return False
 
     async def _strike_all(self) -> None:
-        """Each kind once at least, however short the time."""
+        """Inject faults until the time is up and each kind has been injected at least once."""
         end_s = time.monotonic() + self._order.minutes * 60
         kinds = _turns(self._order.kinds, self._rng)
         count = 0
@@ -143,7 +146,7 @@ class Run:
             await asyncio.sleep(self._rng.uniform(*_BETWEEN_S))
 
     async def _aimed(self, kind: Kind) -> Strike | None:
-        """Waits for a cluster that can lose whom the fault would harm."""
+        """Choose victims, waiting until the cluster can tolerate their loss."""
         end_s = time.monotonic() + _WHOLE_WITHIN_S
         while time.monotonic() < end_s:
             status = await self._site.status()
@@ -153,7 +156,7 @@ class Run:
                 if strike is not None:
                     return strike
             await asyncio.sleep(_LOOK_S)
-        self._trouble(f"no {kind} could be made any more: the cluster can lose no node")
+        self._trouble(f"cannot inject another {kind} fault: the cluster cannot lose a node")
         return None
 
     async def _one(self, strike: Strike) -> None:
@@ -180,9 +183,10 @@ class Run:
             await self._heal(fault, number)
 
     async def _heal(self, fault: Fault, number: int) -> None:
-        """To its end, however often the run is stopped meanwhile: `end` may be run again.
+        """Heal a fault completely, and only then propagate any cancellation.
 
-        A signal stops it, and so does a client that fails, for a full disk say.
+        The run is cancelled by a signal or by a failing client, for example on a full disk. `end`
+        is safe to call again, so it is retried after each cancellation.
         """
         stopped: asyncio.CancelledError | None = None
         while True:
@@ -195,7 +199,7 @@ class Run:
             raise stopped
 
     async def _end(self, fault: Fault, number: int) -> None:
-        """What cannot be healed stays on the sheet; the run goes on to its end."""
+        """Heal a fault. On failure, leave it in the fault file and let the run continue."""
         try:
             await fault.end()
         except NotHealed as error:
@@ -206,7 +210,7 @@ class Run:
             self._recording.add(FaultEnded, fault=number)
 
     def _made(self, number: int, strike: Strike) -> tuple[Fault, Unhealed]:
-        """The fault, and what heals it if this process does not live to do it."""
+        """Build the fault, and the record needed to heal it if this process is killed."""
         facts: dict[str, Any] = {
             "fault": number,
             "kind": strike.kind.value,
@@ -225,7 +229,7 @@ class Run:
 
     def _of_processes(self, strike: Strike) -> Fault:
         if self._local is None:
-            raise RuntimeError("processes are a means of a local cluster alone")
+            raise RuntimeError("process faults require a local cluster")
         match strike.kind:
             case Kind.KILL:
                 return Kill(self._local, strike.nodes, round(self._rng.uniform(*_DOWN_S), 1))
@@ -234,17 +238,17 @@ class Run:
             case Kind.FREEZE:
                 return Freeze(self._local, strike.nodes, self._rng.choice(_FREEZES_S))
             case Kind.PARTITION:
-                raise RuntimeError("no processes make a partition")
+                raise RuntimeError("a partition cannot be injected by signalling processes")
 
     async def _accepts_again(self) -> bool:
-        """Wait until a submission was sent and accepted behind the fault."""
+        """Wait until a submission that was sent after the fault is accepted."""
         since_us = self._recording.now_us()
         end_s = time.monotonic() + _RECOVERED_WITHIN_S
         while time.monotonic() < end_s:
             if _accepted_since(self._recording, since_us):
                 return True
             await asyncio.sleep(_LOOK_S)
-        self._trouble(f"nothing was accepted for {_RECOVERED_WITHIN_S:.0f} s after a fault")
+        self._trouble(f"no submission was accepted for {_RECOVERED_WITHIN_S:.0f} s after a fault")
         return False
 
     def _trouble(self, what: str) -> None:
@@ -253,7 +257,7 @@ class Run:
 
 
 def _turns(kinds: tuple[Kind, ...], rng: random.Random) -> Iterator[Kind]:
-    """Each kind as often as the others, in another order each time."""
+    """Yield the kinds endlessly, in a newly shuffled order on each pass."""
     while True:
         yield from rng.sample(kinds, len(kinds))
 
