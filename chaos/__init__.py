@@ -1,6 +1,6 @@
-"""Faults against real processes, and the proof of what held: histories, checks, verdicts.
+"""Fault-injection test harness: runs real processes, records a history and checks it.
 
-Start with `records.py`, what a history consists of; then `verdict.py`, which asks every check of
-`checks/`. Reading and judging is pure and imports `molecule.model` alone of the product; whatever
-makes faults or traffic writes a history and is judged by nothing else.
+Start with `records.py`, which defines the history, and then `checker.py`, which runs every check in
+`checks/`. Reading and checking a history is pure and imports only `molecule.model` from the
+product. Fault injectors and workloads write the history, and the result depends on nothing else.
 """

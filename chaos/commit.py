@@ -1,11 +1,11 @@
-"""Which state of the code is under test."""
+"""Identify the git commit under test."""
 
 import subprocess
 from pathlib import Path
 
 
 def commit() -> str:
-    """The commit of this tree, with a mark when it was changed since; empty outside of one."""
+    """Return the current commit, with `-dirty` if modified; empty outside a repository."""
     told = subprocess.run(
         ["git", "describe", "--always", "--dirty", "--abbrev=40", "--exclude=*"],
         cwd=Path(__file__).parent,
@@ -17,6 +17,6 @@ def commit() -> str:
 
 
 def short(told: str) -> str:
-    """For people: 12 digits, and whether the tree was changed."""
+    """Abbreviate a commit to 12 digits for display, noting uncommitted changes."""
     digits, _, mark = told.partition("-")
     return f"{digits[:12] or 'unknown'}{' and changes' if mark else ''}"

@@ -1,7 +1,9 @@
-"""The first line of a history: what a run was to do, on whom, and what it must show at least.
+"""Define the header of a history: the run's parameters and its minimum coverage.
 
-Who runs it declares this before the first request, so that a check knows what to expect without
-having seen it. What must stay true: demands can be raised by a run and never lowered to nothing.
+The runner writes the header before the first request, so the checkers know what to expect
+independently of what happened.
+
+Invariant: a run can raise the required coverage but never lower it to zero.
 """
 
 from typing import Final, Literal
@@ -12,81 +14,86 @@ from chaos.record import Record, Value
 from molecule.model.effect import Effect
 
 FORMAT: Final = 2
-"""Version of the form of a history; a reader refuses every other."""
+"""Version of the history format. A reader rejects any other version."""
 
 
 class DeclaredStep(Value):
-    """A step that calls the recording target once in each execution that completes.
+    """A step that calls the recording target once in every completed execution.
 
-    No other step of its process, however deep, has its name.
+    Its name is unique within its process, including nested steps.
     """
 
     step: str
     effect: Effect
     takes_key: bool = False
-    """The target applies an effect key once, whatever arrives."""
+    """The target applies each effect key only once."""
 
 
 class DeclaredProcess(Value):
-    """What a process of the workload does, as far as the checks rely on it."""
+    """The behaviour of a workload's process that the checkers rely on."""
 
     steps: tuple[DeclaredStep, ...] = ()
-    """All that call the target, one after the other in this order."""
+    """The steps that call the target, in execution order."""
     may_be_replaced: bool = False
-    """`overlap: replace`: a later submission may end it as CANCELLED."""
+    """`overlap: replace`: a later submission may cancel an execution."""
     ordered: bool = False
-    """Executions with one concurrency key run one after the other (`limit` 1, `on_park: block`)."""
+    """Executions with the same concurrency key run serially (`limit` 1, `on_park: block`)."""
     may_restart: bool = False
-    """`failover: restart`: committed steps may be done again."""
+    """`failover: restart`: committed steps may run again."""
     holds: tuple[str, ...] = ()
-    """Places at real servers, each of which has one effect of every execution that completes."""
+    """Tables or streams on real servers that each store one effect per completed execution."""
     gives_back: bool = False
-    """Its result is the document that it was given."""
+    """The process returns its input document as its result."""
     may_fail: bool = False
-    """Its executions may end as FAILED; those of all others complete or are cancelled."""
+    """Executions may end as FAILED. Otherwise they must complete or be cancelled."""
 
 
 class Demands(Value):
-    """What a run must show at least, or it proves nothing. The first six are never 0."""
+    """The minimum counts that make a run conclusive. The first six are never 0."""
 
     submissions: int = Field(default=100, ge=1)
-    """Acknowledged ones."""
+    """Acknowledged submissions."""
     completed: int = Field(default=100, ge=1)
     effects: int = Field(default=100, ge=1)
     faults: int = Field(default=1, ge=1)
-    """Confirmed by their effect, and met by work."""
+    """Confirmed faults that overlapped with work."""
     unknown_answers: int = Field(default=1, ge=1)
     moved_executions: int = Field(default=1, ge=1)
     late_words: int = Field(default=0, ge=0)
-    """Words of former owners, refused: for runs that wake somebody up."""
+    """Rejected stale commands from former owners, for runs in which such owners resume."""
     register_reads: int = Field(default=0, ge=0)
     register_writes: int = Field(default=0, ge=0)
-    """Those that changed something, as their clients were told."""
+    """Register writes that were acknowledged as having changed the value."""
     ordered_executions: int = Field(default=0, ge=0)
-    """Executions that had to wait behind another one of their key, or could have."""
+    """Executions that followed another with the same concurrency key and may have waited for it."""
     firings: int = Field(default=0, ge=0)
     cancelled: int = Field(default=0, ge=0)
     messages: int = Field(default=0, ge=0)
-    """Those that a broker has acknowledged."""
+    """Messages that a broker acknowledged."""
     held: int = Field(default=0, ge=0)
-    """Effects that real servers hold at the end."""
+    """Effects stored on real servers at the end of the run."""
     deployments: int = Field(default=0, ge=0)
-    """Those that were accepted while work went on."""
+    """Deployments that were accepted under load."""
 
 
 class Bounds(Value):
-    """Numbers of the cluster under test that the checks allow for."""
+    """The tolerances that the checkers apply to the cluster under test."""
 
     late_effect_ms: int = Field(ge=0)
-    """Lease, margin and the longest time-out of a step: how long after an execution was taken
-    from its owner a request of that owner may still arrive."""
+    """How long a former owner's request may still arrive after it lost the execution: the lease,
+    the margin and the longest step timeout.
+    """
     recovery_ms_max: int | None = None
-    """From the end of a fault to the next accepted submission; no bound when it is None."""
+    """The limit from the end of a fault to the next accepted submission; None for no limit."""
     goals_times: int | None = None
-    """So many times the goals of the contract an outage may last. None on a machine without room
-    for all nodes: there is no bound then, and a false verdict of death is only told."""
+    """The factor by which an outage may exceed its goal in the execution contract. None on a
+    machine too small for all nodes: outages are then unlimited, and false node losses are only
+    reported.
+    """
     timed_out_ms: int | None = None
-    """On a machine that is too busy a step may time out without a fault, and is repeated then."""
+    """The delay after which a repeat counts as a timeout on an overloaded machine and needs no
+    fault.
+    """
     memory_growth_bytes_max: int = 128 * 2**20
     descriptors_growth_max: int = 32
     tasks_growth_max: int = 16
@@ -94,7 +101,7 @@ class Bounds(Value):
 
 
 class Header(Record):
-    """The first line: what was run, on whom, and what it must show."""
+    """The first record: the parameters of the run, its nodes and its minimum coverage."""
 
     kind: Literal["header"] = "header"
     format: Literal[2] = FORMAT
@@ -106,10 +113,10 @@ class Header(Record):
     bounds: Bounds
     demands: Demands = Demands()
     kinds: tuple[str, ...] = ()
-    """Of faults: those that were to strike, as far as the time goes."""
+    """The fault kinds to inject, as far as time allows."""
     kinds_demanded: tuple[str, ...] = ()
-    """Those that were asked for by name; each has to have a turn."""
+    """The fault kinds that were requested by name. Each must be injected at least once."""
     names_senders: bool = True
-    """The kernel tells whose worker sends an effect; on some machines it does not."""
+    """Whether the kernel can identify the worker that sent an effect on this machine."""
     parked_may_remain: bool = False
-    """Nobody answers for what is in doubt or quarantined before the end of the run."""
+    """In-doubt and quarantined executions may remain, because the run does not resolve them."""

@@ -1,7 +1,9 @@
-"""What the execution contract wants of recovery, by fault and victim.
+"""Define the recovery time goals of the execution contract, by fault kind and victim.
 
-`docs/execution-contract.md` has the table. What must stay true: a goal stands only beside faults
-that its sentence speaks of; with fewer than a hundred of them the longest stands for 99 of 100.
+The table is in `docs/execution-contract.md`.
+
+Invariant: a goal applies only to the faults that the contract names for it. With fewer than 100
+samples, the maximum substitutes for the 99th percentile.
 """
 
 from collections.abc import Sequence
@@ -12,7 +14,7 @@ from typing import Final
 _KILLS: Final = frozenset(("kill", "kill_node_process"))
 _FROZEN: Final = frozenset(("freeze", "freeze_node_process", "long_freeze"))
 _CUT_OFF: Final = frozenset(("isolate", "deaf", "mute", "halves"))
-"""From the majority, in one direction or in both."""
+"""Faults that separate a node from the majority, in one direction or in both."""
 _SILENCES: Final = _FROZEN | _CUT_OFF
 _LEADER: Final = "leader"
 _FOLLOWERS: Final = frozenset(("busy follower", "idle follower"))
@@ -20,13 +22,13 @@ _FOLLOWERS: Final = frozenset(("busy follower", "idle follower"))
 
 @dataclass(frozen=True, slots=True)
 class Goal:
-    """Limits in milliseconds; no limit of the median where only the longest has one."""
+    """Limits in milliseconds for the maximum and, optionally, the median."""
 
     longest_ms: int
     median_ms: int | None = None
 
     def is_met(self, values_ms: Sequence[int]) -> bool:
-        """By these measurements, one or more."""
+        """Return whether one or more measurements meet the goal."""
         if self.median_ms is not None and median(values_ms) >= self.median_ms:
             return False
         return max(values_ms) < self.longest_ms
@@ -37,7 +39,7 @@ class Goal:
 
 
 def of_outage(kind: str, aim: str) -> Goal | None:
-    """Until the next submission is accepted, whoever led being the victim."""
+    """Return the goal for the time until a submission is accepted after a leader fault."""
     if aim != _LEADER:
         return None
     if kind in _KILLS:
@@ -46,7 +48,7 @@ def of_outage(kind: str, aim: str) -> Goal | None:
 
 
 def of_work(kind: str, aim: str) -> Goal | None:
-    """From the fault until the work of its victim runs elsewhere."""
+    """Return the goal for the time from a fault until the victim's work runs elsewhere."""
     if kind not in _SILENCES:
         return None
     if aim == _LEADER:
@@ -55,7 +57,7 @@ def of_work(kind: str, aim: str) -> Goal | None:
 
 
 def of_known_work(kind: str, aim: str) -> Goal | None:
-    """From when the cluster took the work from a dead node until it runs elsewhere."""
+    """Return the goal for the time from revoking a dead node's work until it runs again."""
     if kind in _KILLS and (aim == _LEADER or aim in _FOLLOWERS):
         return Goal(2_000, 500)
     return None

@@ -1,8 +1,9 @@
-"""A history: the records of one run in the order of its file, written, read and looked up.
+"""Write, read and query the history of a run: its records, in file order.
 
-What a record means is left to `records.py`, what follows from them to `checks/`. What must stay
-true: a file that is broken, cut short or contradicts itself is refused with the number of the
-line; no check ever sees a part of a run for the whole.
+`records.py` defines the records, and `checks/` draws conclusions from them.
+
+Invariant: a malformed, truncated or inconsistent file is rejected with the line number, so no
+checker mistakes a partial run for a complete one.
 """
 
 from bisect import bisect_right
@@ -42,13 +43,13 @@ from chaos.records import (
 from molecule.model.execution import TERMINAL, ExecutionState
 
 LINE_CHARACTERS_MAX = 4 * 2**20
-"""A longer line was not written by us."""
+"""The harness never writes a longer line."""
 
 _R = TypeVar("_R", bound=Record)
 
 
 class BrokenHistory(Exception):
-    """The file is no history of a whole run. `line` counts from 1."""
+    """The file is not a valid history of a complete run. `line` starts at 1."""
 
     def __init__(self, line: int, why: str) -> None:
         super().__init__(f"line {line}: {why}")
@@ -58,35 +59,35 @@ class BrokenHistory(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Operation:
-    """A request of a client with its answer."""
+    """A client request and its response."""
 
     invoked: Invoked
     answered: Answered
 
     @property
     def ask(self) -> Ask:
-        """What was asked for."""
+        """The request that the client sent."""
         return self.invoked.ask
 
     @property
     def is_ok(self) -> bool:
-        """It was done, and the client was told."""
+        """Whether the client received a successful response."""
         return self.answered.outcome is Outcome.OK
 
     @property
     def may_have_happened(self) -> bool:
-        """False only when the client was told that it certainly did not."""
+        """False only if the request was definitely rejected."""
         return self.answered.outcome is not Outcome.REFUSED
 
     @property
     def lines(self) -> tuple[int, int]:
-        """Where it stands."""
+        """The history lines of the request and of the response."""
         return self.invoked.line, self.answered.line
 
 
 @dataclass(frozen=True, slots=True)
 class Fault:
-    """A fault from its beginning to its end; what is missing is None."""
+    """The records of one fault from injection to healing; missing records are None."""
 
     began: FaultBegan
     confirmed: FaultConfirmed | None
@@ -94,7 +95,7 @@ class Fault:
 
 
 class History:
-    """Records with their line numbers. Made by `of` or `read`, which refuse what is broken."""
+    """Records with their line numbers. `from_records` and `read` build and validate one."""
 
     def __init__(self, header: Header, records: tuple[Record, ...]) -> None:
         self.header = header
@@ -102,7 +103,7 @@ class History:
 
     @classmethod
     def of(cls, records: Iterable[Record]) -> Self:
-        """The history of these records, numbered anew; BrokenHistory when they are none."""
+        """Build a validated history from records, numbering them; raise `BrokenHistory`."""
         numbered = tuple(record.numbered(line) for line, record in enumerate(records, start=1))
         header = _header(numbered)
         _check_ends(numbered)
@@ -112,7 +113,7 @@ class History:
         return cls(header, numbered)
 
     def each(self, kind: type[_R]) -> tuple[_R, ...]:
-        """All records of one kind, in the order of the file."""
+        """Return all records of one type, in file order."""
         return tuple(record for record in self._by_kind[kind] if isinstance(record, kind))
 
     @cached_property
@@ -124,28 +125,28 @@ class History:
 
     @cached_property
     def operations(self) -> tuple[Operation, ...]:
-        """Every request with its answer, in the order in which they were sent."""
+        """Every request with its response, in the order sent."""
         answers = {answer.operation: answer for answer in self.each(Answered)}
         return tuple(Operation(sent, answers[sent.operation]) for sent in self.each(Invoked))
 
     @cached_property
     def submissions(self) -> tuple[tuple[Submit, Operation], ...]:
-        """Every submission that was sent, repeats too."""
+        """Every submission that was sent, including retries."""
         return tuple((one.ask, one) for one in self.operations if isinstance(one.ask, Submit))
 
     @cached_property
     def messages(self) -> tuple[tuple[Publish, Operation], ...]:
-        """Every message that a broker was given, repeats too."""
+        """Every message that was published to a broker, including retries."""
         return tuple((one.ask, one) for one in self.operations if isinstance(one.ask, Publish))
 
     @cached_property
     def asked_for(self) -> tuple[tuple[Submit | Publish, Operation], ...]:
-        """Every request for an execution: submissions, and messages that a trigger takes."""
+        """Every request for an execution: submissions, and messages for a trigger."""
         return (*self.submissions, *self.messages)
 
     @cached_property
     def ends_told(self) -> tuple[tuple[str, ExecutionState, Operation], ...]:
-        """Each answer that told a client of the terminal state of an execution."""
+        """Every response that reported the terminal state of an execution to a client."""
         found = []
         for operation in self.operations:
             state = operation.answered.state
@@ -162,7 +163,7 @@ class History:
 
     @cached_property
     def faults(self) -> tuple[Fault, ...]:
-        """Every fault, in the order of their beginnings."""
+        """Every fault, in order of injection."""
         confirmed = {record.fault: record for record in reversed(self.each(FaultConfirmed))}
         ended = {record.fault: record for record in self.each(FaultEnded)}
         return tuple(
@@ -171,14 +172,14 @@ class History:
         )
 
     def is_struck(self, first_us: int, last_us: int) -> bool:
-        """Whether any fault was there at some instant between two, both included."""
+        """Return whether any fault was active between two instants, inclusive."""
         begins, lasts = self._struck
         place = bisect_right(begins, last_us)
         return place > 0 and lasts[place - 1] >= first_us
 
     @cached_property
     def _struck(self) -> tuple[list[int], list[float]]:
-        """When faults began, and of all that began up to each of them the last end."""
+        """The sorted start times of the faults, and the running maximum of their end times."""
         spans = sorted(
             (fault.began.at_us, fault.ended.at_us if fault.ended else float("inf"))
             for fault in self.faults
@@ -187,7 +188,7 @@ class History:
 
     @cached_property
     def endings(self) -> dict[str, tuple[Ending, ...]]:
-        """What the nodes told at the end of each execution, by its id."""
+        """The final state that each node reported, by execution ID."""
         found: dict[str, list[Ending]] = defaultdict(list)
         for ending in self.each(Ending):
             found[ending.execution].append(ending)
@@ -195,27 +196,27 @@ class History:
 
     @cached_property
     def timelines(self) -> dict[str, Timeline]:
-        """The timeline of each execution that one was read of; of several the first."""
+        """The first recorded timeline of each execution, by execution ID."""
         return {timeline.execution: timeline for timeline in reversed(self.each(Timeline))}
 
     def phase(self, phase: Phase) -> PhaseBegan | None:
-        """Where a phase begins."""
+        """Return the record that starts a phase, or None."""
         return next((began for began in self.each(PhaseBegan) if began.phase is phase), None)
 
-    # Files.
+    # Reading and writing files.
 
     @classmethod
     def read(cls, file: Iterable[str]) -> Self:
-        """The history that a file holds; BrokenHistory names the first line that is wrong."""
+        """Read a history file; raise `BrokenHistory` for the first invalid line."""
         return cls.of(_records(file))
 
     def write(self, file: TextIO) -> None:
-        """Write what `read` reads."""
+        """Write the history in the format that `read` accepts."""
         file.writelines(line_of(record) for record in self.records)
 
 
 def line_of(record: Record) -> str:
-    """A record as a line of the file, its end included."""
+    """Serialize a record as one line, including the newline."""
     return record.model_dump_json() + "\n"
 
 
@@ -224,7 +225,7 @@ def _records(file: Iterable[str]) -> Iterator[Record]:
         if len(line) > LINE_CHARACTERS_MAX:
             raise BrokenHistory(number, f"longer than {LINE_CHARACTERS_MAX} characters")
         if not line.endswith("\n"):
-            raise BrokenHistory(number, "cut short: it has no end")
+            raise BrokenHistory(number, "truncated: the line has no newline")
         try:
             record: Record = RECORD.validate_json(line)
         except ValidationError as error:
@@ -240,26 +241,27 @@ def _said(error: ValidationError) -> str:
 
 def _header(records: tuple[Record, ...]) -> Header:
     if not records:
-        raise BrokenHistory(1, "there is no header: the file is empty")
+        raise BrokenHistory(1, "the header is missing: the file is empty")
     header = records[0]
     if not isinstance(header, Header):
-        raise BrokenHistory(1, "there is no header")
+        raise BrokenHistory(1, "the header is missing")
     for record in records[1:]:
         if isinstance(record, Header):
-            raise BrokenHistory(record.line, "another header")
+            raise BrokenHistory(record.line, "duplicate header")
     return header
 
 
 def _check_ends(records: tuple[Record, ...]) -> None:
     for record in records[:-1]:
         if isinstance(record, Closed):
-            raise BrokenHistory(record.line + 1, "stands behind the end")
+            raise BrokenHistory(record.line + 1, "this record follows the closing record")
     last = records[-1]
     if not isinstance(last, Closed):
-        raise BrokenHistory(last.line, "the history ends here without being closed")
+        raise BrokenHistory(last.line, "the history ends without a closing record")
     if last.records != len(records) - 1:
         raise BrokenHistory(
-            last.line, f"closes {last.records} records and stands behind {len(records) - 1}"
+            last.line,
+            f"the closing record counts {last.records} records but follows {len(records) - 1}",
         )
 
 
@@ -269,27 +271,32 @@ def _check_operations(records: tuple[Record, ...]) -> None:
     for record in records:
         if isinstance(record, Invoked):
             if record.operation in asked:
-                raise BrokenHistory(record.line, f"operation {record.operation} was sent before")
+                raise BrokenHistory(
+                    record.line, f"operation {record.operation} was already invoked"
+                )
             asked[record.operation] = record
         elif isinstance(record, Answered):
             sent = asked.get(record.operation)
             if sent is None or record.operation in answered:
                 raise BrokenHistory(
-                    record.line, f"operation {record.operation} does not wait for an answer"
+                    record.line, f"operation {record.operation} is not waiting for a response"
                 )
             answered.add(record.operation)
             if record.at_us < sent.at_us:
-                raise BrokenHistory(record.line, f"answers before line {sent.line} has asked")
+                raise BrokenHistory(
+                    record.line,
+                    f"the response is timestamped before its request in line {sent.line}",
+                )
             missing = _missing(sent.ask, record)
             if missing:
-                raise BrokenHistory(record.line, f"the answer tells no {missing}")
+                raise BrokenHistory(record.line, f"the response has no {missing}")
     for operation, sent in asked.items():
         if operation not in answered:
-            raise BrokenHistory(sent.line, f"operation {operation} was never answered")
+            raise BrokenHistory(sent.line, f"operation {operation} has no response")
 
 
 def _missing(ask: Ask, answer: Answered) -> str:
-    """What an answer of this kind has to tell and does not."""
+    """Return the name of a required field that a response lacks, or an empty string."""
     if answer.outcome is not Outcome.OK:
         return ""
     match ask:
@@ -309,14 +316,17 @@ def _check_faults(records: tuple[Record, ...]) -> None:
     for record in records:
         if isinstance(record, FaultBegan):
             if record.fault in began:
-                raise BrokenHistory(record.line, f"fault {record.fault} began before")
+                raise BrokenHistory(record.line, f"fault {record.fault} has already started")
             began[record.fault] = record
         elif isinstance(record, FaultConfirmed | FaultEnded):
             start = began.get(record.fault)
             if start is None or record.fault in ended:
-                raise BrokenHistory(record.line, f"fault {record.fault} is not under way")
+                raise BrokenHistory(record.line, f"fault {record.fault} is not active")
             if record.at_us < start.at_us:
-                raise BrokenHistory(record.line, f"stands before line {start.line} in time")
+                raise BrokenHistory(
+                    record.line,
+                    f"the record is timestamped before its fault started in line {start.line}",
+                )
             if isinstance(record, FaultEnded):
                 ended.add(record.fault)
 
@@ -327,5 +337,5 @@ def _check_phases(records: tuple[Record, ...]) -> None:
     for record in records:
         if isinstance(record, PhaseBegan):
             if order.index(record.phase) <= reached:
-                raise BrokenHistory(record.line, f"the phase {record.phase} comes too late")
+                raise BrokenHistory(record.line, f"the phase {record.phase} is out of order")
             reached = order.index(record.phase)

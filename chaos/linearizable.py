@@ -1,9 +1,10 @@
-"""Whether one order of a register's operations explains every answer: Wing and Gong's search.
+"""Check a register for linearizability with the Wing and Gong search.
 
-Each operation is done between its request and its answer; what was tried is remembered, as Lowe
-proposes. What a register is in the product is left to whoever records. An operation of unknown
-outcome may take effect at any time after its request, or never. What must stay true: a search that
-became too long says so, and never guesses.
+Each operation takes effect between its request and its response. Visited states are memoized, as
+Lowe proposes. An operation with an unknown outcome may take effect at any time after its request,
+or never. The caller decides what a register represents.
+
+Invariant: a search that exceeds its step limit reports `UNDECIDED` and never guesses.
 """
 
 from collections.abc import Iterator, Sequence
@@ -12,14 +13,15 @@ from enum import StrEnum
 from typing import Final, Literal
 
 STEPS_MAX: Final = 2_000_000
-"""Of one register: some seconds. Good histories of 1,000 operations, a tenth of them unknown, need
-up to 100,000."""
+"""The step limit per register, which takes a few seconds. A valid history of 1,000 operations, 10%
+of them unknown, needs up to 100,000 steps.
+"""
 
 NEVER: Final = float("inf")
 
 
 class Judgement(StrEnum):
-    """What the search found."""
+    """The outcome of the search."""
 
     LINEARIZABLE = "linearizable"
     NOT_LINEARIZABLE = "not linearizable"
@@ -28,10 +30,10 @@ class Judgement(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Call:
-    """One operation. Values are texts that are equal when the values are; None is no value.
+    """One register operation. Values are canonical strings, and None means no value.
 
-    `ended` is NEVER when the outcome is unknown. A read told `value`; a write sets it; a swap sets
-    it if the register has `expected`, and `matched` tells whether it had.
+    `ended` is NEVER if the outcome is unknown. A read returned `value`, and a write sets it. A swap
+    sets it if the register holds `expected`, and `matched` says whether it did.
     """
 
     action: Literal["read", "write", "swap"]
@@ -42,7 +44,7 @@ class Call:
     matched: bool | None = None
 
     def after(self, current: str | None) -> tuple[bool, str | None]:
-        """Whether the answer fits a register that has `current`, and what it has afterwards."""
+        """Return whether the response is consistent with `current`, and the next value."""
         match self.action:
             case "read":
                 return current == self.value, current
@@ -56,9 +58,9 @@ class Call:
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """The judgement; and the calls at which the longest explanation ends.
+    """The outcome of the search, and the calls at which the longest linearization ends.
 
-    None of them can come next. Only told of a register that is not linearizable.
+    None of the `stuck` calls can come next. They are set only if the register is not linearizable.
     """
 
     judgement: Judgement
@@ -66,13 +68,14 @@ class Finding:
 
 
 def judge(calls: Sequence[Call], *, steps_max: int = STEPS_MAX) -> Finding:
-    """The finding over all calls of one register, which begins without a value."""
+    """Search for a linearization of all calls on one register, which starts empty."""
     order = sorted(range(len(calls)), key=lambda place: calls[place].began)
     needed = sum(1 << place for place in order if calls[place].ended != NEVER)
     seen: dict[tuple[int, str | None], list[int]] = {}
     best = -1
     stuck: tuple[int, ...] = ()
-    # Each level holds what was done, the value, the last call, and those still to be tried next.
+    # Each frame holds the set of linearized calls, the value, the last call and the untried
+    # candidates.
     stack: list[tuple[int, str | None, Call | None, Iterator[int]]] = [
         (0, None, None, iter(_next(calls, order, done=0)))
     ]
@@ -104,9 +107,9 @@ def judge(calls: Sequence[Call], *, steps_max: int = STEPS_MAX) -> Finding:
 
 
 def _is_vain(call: Call, current: str | None, *, last: Call | None) -> bool:
-    """Whether never to do an unknown call, or the unknown one before it, comes to the same.
+    """Return whether an unknown call is equivalent to omitting it or the one before it.
 
-    It is so when it changes nothing, or overwrites what nobody can have seen.
+    That is the case if it changes nothing, or overwrites an unknown write that no read observed.
     """
     if call.ended != NEVER:
         return False
@@ -117,9 +120,10 @@ def _is_vain(call: Call, current: str | None, *, last: Call | None) -> bool:
 def _is_known(
     seen: dict[tuple[int, str | None], list[int]], reached: tuple[int, str | None], used: int
 ) -> bool:
-    """Whether the search was here before with no more unknown calls used up; else remember it.
+    """Return whether this state was visited using a subset of these unknown calls.
 
-    Who used fewer of them can do all that the other one can.
+    If not, remember the state. A visit that used fewer unknown calls has every option that this one
+    has.
     """
     before = seen.setdefault(reached, [])
     if any(earlier & ~used == 0 for earlier in before):
@@ -129,9 +133,10 @@ def _is_known(
 
 
 def _next(calls: Sequence[Call], order: Sequence[int], *, done: int) -> list[int]:
-    """Calls that may come next: they began before the first of the rest has ended.
+    """Return the calls that can come next: those that began before any pending call ended.
 
-    Those that ended first are tried first, and unknown ones last, when an answer asks for them.
+    They are sorted by end time, so unknown calls are tried last, only when a response requires
+    them.
     """
     found: list[int] = []
     ends = NEVER

@@ -1,8 +1,9 @@
-"""How long it took until the work of a fault's victims ran elsewhere.
+"""Measure how long the work of a fault's victims took to run on another node.
 
-From the timelines: whoever held an execution when a fault began, when it was taken from him, and
-when the next node got it. What must stay true: only work that was taken counts, never work that
-left its node by itself or came back to it.
+The timelines show which node owned an execution when the fault started, when the execution was
+revoked, and when the next node received it.
+
+Invariant: only revoked work counts, not work that a node released itself or received back.
 """
 
 from bisect import bisect_right
@@ -17,17 +18,19 @@ from chaos.records import TimelineRow
 _LEFT_BY_ITSELF: Final = frozenset(
     ("waiting", "in_doubt", "held", "cancel", "released", "resolved")
 )
-"""Between two owners these say that the first one let it go, or that somebody else decided."""
+"""Between two assignments, these rows mean that the owner released the execution or that another
+party intervened.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class Moves:
-    """What one fault moved; the longest of all its executions. None: it moved nothing."""
+    """The number of executions that a fault moved, and their longest times; None if none."""
 
     executions: int
     since_fault_ms: int | None
     since_known_ms: int | None
-    """Since the cluster took the work from its node."""
+    """The time since the cluster revoked the execution from the victim."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,7 +42,7 @@ class _Move:
 
 
 def moved(history: History) -> list[Moves]:
-    """One for each fault of the history, in its order."""
+    """Return the failover times of each fault, in history order."""
     moves = sorted(
         (move for line in history.timelines.values() for move in _of(line.rows)),
         key=lambda move: move.taken_ms,
@@ -48,7 +51,7 @@ def moved(history: History) -> list[Moves]:
 
 
 def _by(fault: Fault, faults: tuple[Fault, ...], moves: list[_Move]) -> Moves:
-    """Those that began between this fault and the next one, as one of them alone made them."""
+    """Summarize the moves between this fault and the next, which only it can have caused."""
     began_ms = fault.began.wall_ms
     later = [other.began.wall_ms for other in faults if other.began.wall_ms > began_ms]
     first = bisect_right(moves, began_ms, key=lambda move: move.taken_ms)

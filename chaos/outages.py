@@ -1,7 +1,7 @@
-"""How long nobody took any work around a fault, as those who asked saw it.
+"""Measure how long clients could not submit work around each fault.
 
-What must stay true: silence that began with a fault, or soon behind its end, is told to its own
-end, and only what follows the beginning of another fault is left to that one.
+Invariant: an outage that starts during a fault, or shortly after it, counts in full. Only the part
+after the next fault starts is attributed to that next fault.
 """
 
 from bisect import bisect_left, bisect_right
@@ -10,18 +10,18 @@ from itertools import pairwise
 from chaos.history import History
 
 _BEHIND_MS = 3_000
-"""So long behind the end of a fault silence still begins because of it."""
+"""An outage that starts within this time after a fault ends is attributed to that fault."""
 
 
 def accepted_ms(history: History) -> list[int]:
-    """When submissions were answered as accepted, in order, since the run began."""
+    """Return the sorted times at which submissions were acknowledged, since the run start."""
     return sorted(
         operation.answered.at_us // 1000 for _, operation in history.submissions if operation.is_ok
     )
 
 
 def outages_ms(history: History) -> dict[int, int]:
-    """By the number of each fault that ended: the longest silence that it may have made."""
+    """Return the longest outage attributable to each finished fault, by fault number."""
     accepted = accepted_ms(history)
     begins = sorted(fault.began.at_us // 1000 for fault in history.faults)
     return {
@@ -37,7 +37,7 @@ def outages_ms(history: History) -> dict[int, int]:
 
 
 def alone(history: History) -> set[int]:
-    """The numbers of the faults beside which no other one was there at any time."""
+    """Return the numbers of the faults that overlapped with no other fault."""
     spans = {
         fault.began.fault: (
             fault.began.at_us,
@@ -63,7 +63,7 @@ def _longest(accepted: list[int], *, first_ms: int, last_ms: int, begins: list[i
         last_ms = min(last_ms, next_ms)
     first = max(0, bisect_left(accepted, first_ms) - 1)
     behind = bisect_right(accepted, last_ms)
-    # What is silent at the last instant is so until somebody is answered or the next fault begins.
+    # An outage at the end of the window lasts until the next acknowledgement or the next fault.
     heard_ms = accepted[behind] if behind < len(accepted) else last_ms
     end_ms = heard_ms if next_ms is None else min(heard_ms, next_ms)
     gaps = (after - before for before, after in pairwise([*accepted[first:behind], end_ms]))

@@ -1,8 +1,9 @@
-"""Records of what is outside of the API: schedules, messages, what servers hold, a run's trouble.
+"""Define the history records for events outside the client API.
 
-Deployments and lost lives of nodes stand here, too.
+They cover schedules, broker messages, effects stored on servers, deployments, node losses and
+problems of the run itself.
 
-What must stay true: as in `records.py`, each says what its writer saw by itself.
+Invariant: as in `records.py`, each record holds only what its writer observed.
 """
 
 from typing import Literal
@@ -13,9 +14,10 @@ from chaos.record import Record, Value
 
 
 class Publish(Value):
-    """Give a broker a message that a trigger takes; done when the broker has it.
+    """Publish a message for a trigger. It succeeds when the broker acknowledges it.
 
-    `idempotency_key` is that of the execution which it becomes, `order_key` its concurrency key.
+    `idempotency_key` and `order_key` are the idempotency key and concurrency key of the resulting
+    execution.
     """
 
     action: Literal["publish"] = "publish"
@@ -25,43 +27,43 @@ class Publish(Value):
 
 
 class Due(Record):
-    """What a schedule had to fire, each time once, by when it was on; not by what it fired."""
+    """The times at which a schedule had to fire once, computed from when it was enabled."""
 
     kind: Literal["due"] = "due"
     schedule: str
     nominal_at_ms: tuple[int, ...]
     may_fire_at_ms: tuple[int, ...] = ()
-    """Further ones, so near to the switching that nobody knows whether they count."""
+    """Times so close to enabling or disabling the schedule that they may or may not fire."""
 
 
 class Trouble(Record):
-    """Something that makes a run worthless and that no check would see, in words."""
+    """A problem that invalidates the run and that no checker would detect."""
 
     kind: Literal["trouble"] = "trouble"
     what: str
 
 
 class Held(Record):
-    """An effect that a server holds at the end: a row, or an entry of a stream.
+    """An effect stored on a server at the end of the run: a row or a stream entry.
 
-    Those of one place stand in the order in which it took them.
+    The records of one table or stream are in the order in which the server stored them.
     """
 
     kind: Literal["held"] = "held"
     place: str
     idempotency_key: str
-    """Of the execution that it names as its own."""
+    """The idempotency key of the execution that the effect names as its source."""
 
 
 class Deployed(Record):
-    """A node said that it has deployed new versions, while work went on."""
+    """A node acknowledged a deployment of new versions under load."""
 
     kind: Literal["deployed"] = "deployed"
     node: str
 
 
 class Lost(Record):
-    """A life of a node was called lost at an entry of the log, as a saved state remembers it."""
+    """A node incarnation was declared lost at a log index, according to a saved state."""
 
     kind: Literal["lost"] = "lost"
     node: str

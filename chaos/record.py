@@ -1,7 +1,8 @@
-"""What every record of a history has: when it was written down, and at which line it stands.
+"""Define the base class of history records, with timestamps and a line number.
 
-The kinds of records are left to `declared.py` and `records.py`. What must stay true: a record never
-changes, and a field that nobody knows is refused.
+The record types are in `history_header.py`, `records.py` and `external_records.py`.
+
+Invariant: records are immutable, and unknown fields are rejected.
 """
 
 from typing import Self
@@ -10,13 +11,13 @@ from pydantic import BaseModel, ConfigDict, Field, PrivateAttr
 
 
 class Value(BaseModel):
-    """A part of a record."""
+    """An immutable, strictly validated part of a record."""
 
     model_config = ConfigDict(frozen=True, extra="forbid", strict=True, allow_inf_nan=False)
 
 
 class Record(Value):
-    """One line: when it was written down, by the monotonic clock of the run and by the wall's."""
+    """One line of a history, timestamped by the run's monotonic clock and the wall clock."""
 
     at_us: int = Field(ge=0)
     wall_ms: int = Field(ge=0)
@@ -24,11 +25,11 @@ class Record(Value):
 
     @property
     def line(self) -> int:
-        """Number of its line in the file, from 1; 0 while it stands in none."""
+        """The line number in the history, starting at 1; 0 if not assigned yet."""
         return self._line
 
     def numbered(self, line: int) -> Self:
-        """The same record at a line."""
+        """Return a copy of the record with the given line number."""
         copy = self.model_copy()
         copy._line = line  # noqa: SLF001
         return copy

@@ -1,8 +1,9 @@
-"""The records of a history: what was asked, answered, seen and broken during one run.
+"""Define the record types of a history: requests, responses, effects, faults and reads.
 
-Whoever runs clients, targets and faults writes them; what they prove is left to `checks/`. What
-must stay true: each record says what its writer saw by itself, and never what it concluded; all
-`at_us` of a history are of one monotonic clock.
+Clients, the recording target and the fault injector write them, and `checks/` interprets them.
+
+Invariant: a record holds what its writer observed, never a conclusion. All `at_us` values of a
+history come from one monotonic clock.
 """
 
 from enum import StrEnum
@@ -17,17 +18,17 @@ from molecule.model.execution import TERMINAL, ExecutionState
 
 
 class Outcome(StrEnum):
-    """What a client knows after its request. UNKNOWN is an answer of its own, not a failure."""
+    """The outcome of a request as the client sees it. UNKNOWN is not a failure."""
 
     OK = "ok"
     REFUSED = "refused"
-    """Definite: nothing happened."""
+    """The request definitely had no effect."""
     UNKNOWN = "unknown"
-    """It may have happened, or may still happen."""
+    """The request may have taken effect, or may still take effect."""
 
 
 class Phase(StrEnum):
-    """Parts of a run, in this order: faults stop before the final reads."""
+    """The phases of a run, in order. Faults stop before the final reads."""
 
     FAULTS = "faults"
     CALM = "calm"
@@ -35,14 +36,14 @@ class Phase(StrEnum):
 
 
 class PhaseBegan(Record):
-    """Everything behind this line belongs to the phase, until the next one begins."""
+    """The start of a phase. Later records belong to it until the next phase starts."""
 
     kind: Literal["phase"] = "phase"
     phase: Phase
 
 
 class Closed(Record):
-    """The last line: the writer came to its end. `records` counts the lines before it."""
+    """The last record of a finished history. `records` counts the lines before it."""
 
     kind: Literal["closed"] = "closed"
     records: int
@@ -52,7 +53,7 @@ class Closed(Record):
 
 
 class Submit(Value):
-    """Ask for an execution. `digest` names the body, `order_key` is its concurrency key."""
+    """Submit an execution. `digest` identifies the body; `order_key` is the concurrency key."""
 
     action: Literal["submit"] = "submit"
     process: str
@@ -60,11 +61,11 @@ class Submit(Value):
     digest: str
     order_key: str = ""
     about: str = ""
-    """What its document names as its subject; so do the effects of its steps."""
+    """The subject named in the input document. The effects of its steps name it too."""
 
 
 class Cancel(Value):
-    """End an execution as CANCELLED."""
+    """Cancel an execution."""
 
     action: Literal["cancel"] = "cancel"
     execution: str
@@ -78,14 +79,14 @@ class Show(Value):
 
 
 class Read(Value):
-    """Read a register as it is now; reads that may be old are not recorded as these."""
+    """Read the current value of a register. Possibly stale reads are not recorded as this."""
 
     action: Literal["read"] = "read"
     register_name: str
 
 
 class Write(Value):
-    """Give a register a value; None deletes it."""
+    """Set a register; None deletes it."""
 
     action: Literal["write"] = "write"
     register_name: str
@@ -93,7 +94,7 @@ class Write(Value):
 
 
 class Swap(Value):
-    """Give a register a value if it has another one now; None stands for no value."""
+    """Compare and swap a register; None means no value."""
 
     action: Literal["swap"] = "swap"
     register_name: str
@@ -107,7 +108,7 @@ Ask = Annotated[
 
 
 class Invoked(Record):
-    """A client sends a request. It has one until it is answered; `operation` is its number."""
+    """A client sent request number `operation`. Each client has one request in flight."""
 
     kind: Literal["invoked"] = "invoked"
     operation: int
@@ -116,26 +117,26 @@ class Invoked(Record):
 
 
 class Answered(Record):
-    """What became of a request. Without an answer in time the outcome is `unknown`."""
+    """The outcome of a request; `unknown` if no response arrived in time."""
 
     kind: Literal["answered"] = "answered"
     operation: int
     outcome: Outcome
     code: str = ""
-    """Of the problem that was answered."""
+    """The error code of the response."""
     execution: str = ""
-    """Of an accepted submission."""
+    """The execution ID, if a submission was accepted."""
     state: ExecutionState | None = None
-    """In which the execution was at the answer."""
+    """The state of the execution at the time of the response."""
     value: JsonValue = None
-    """Of a read."""
+    """The value that a read returned."""
     digest: str = ""
-    """Of the one document that a waiting caller was given as the result; as in `Submit`."""
+    """The digest of the single result document returned to a waiting caller, as in `Submit`."""
     matched: bool | None = None
-    """Of a swap: whether the register had the expected value, and so has the new one."""
+    """For a swap, whether the register held the expected value and was updated."""
 
 
-# --- outside of the cluster -----------------------------------------------
+# --- outside the cluster --------------------------------------------------
 
 
 class EffectSeen(Record):
@@ -148,25 +149,25 @@ class EffectSeen(Record):
     """The execution that the effect key names."""
     step: str
     digest: str
-    """Of the bytes that arrived."""
+    """The digest of the request body."""
     applied: bool
-    """False when the target knew the key and changed nothing."""
+    """False if the target had already seen the key and changed nothing."""
     about: str = ""
     node: str = ""
-    """Whose worker sent it, as the kernel tells of the connection; empty: it was gone by then."""
+    """The node whose worker sent the request; empty if the connection was already closed."""
     arrival: int = 0
-    """Its number, which its end has as well."""
+    """The sequence number of the request, which its `EffectOver` record repeats."""
 
 
 class EffectOver(Record):
-    """The target has done all that an arrival asked for, whoever still listens."""
+    """The target finished processing a request, whether or not the caller still waits."""
 
     kind: Literal["effect_over"] = "effect_over"
     arrival: int
 
 
 class FaultBegan(Record):
-    """A fault is being made. `unseats`: it is aimed at the leader, who cannot stay it."""
+    """Injection of a fault has started. `unseats`: the leader must lose its leadership."""
 
     kind: Literal["fault_began"] = "fault_began"
     fault: int
@@ -174,11 +175,11 @@ class FaultBegan(Record):
     nodes: tuple[str, ...]
     unseats: bool = False
     delays_words: bool = False
-    """What its victims say meanwhile is heard only afterwards."""
+    """The victims' worker commands are delivered only after the fault."""
 
 
 class FaultConfirmed(Record):
-    """The fault was seen to work: packets dropped, a process stopped, an error returned."""
+    """A fault's effect was observed, such as dropped packets or a stopped process."""
 
     kind: Literal["fault_confirmed"] = "fault_confirmed"
     fault: int
@@ -186,7 +187,7 @@ class FaultConfirmed(Record):
 
 
 class FaultEnded(Record):
-    """The fault is healed, as far as the one who made it can tell."""
+    """A fault was healed, as far as the injector can see."""
 
     kind: Literal["fault_ended"] = "fault_ended"
     fault: int
@@ -196,7 +197,7 @@ class FaultEnded(Record):
 
 
 class Led(Record):
-    """A node says that it leads: its claim to an epoch is committed, in a term."""
+    """A node logged that it became leader: its claim to `epoch` was committed in `term`."""
 
     kind: Literal["led"] = "led"
     node: str
@@ -205,7 +206,7 @@ class Led(Record):
 
 
 class Voted(Record):
-    """A node gave its vote."""
+    """A node voted for a candidate in a term."""
 
     kind: Literal["voted"] = "voted"
     node: str
@@ -214,7 +215,7 @@ class Voted(Record):
 
 
 class Applied(Record):
-    """A node applied up to an index; `digest` is the rolling hash over all until there."""
+    """A node applied the log up to `index`; `digest` is the rolling hash at that index."""
 
     kind: Literal["applied"] = "applied"
     node: str
@@ -223,7 +224,7 @@ class Applied(Record):
 
 
 class Promised(Record):
-    """A node told a leader that it holds the log up to an index, synced."""
+    """A node acknowledged to a leader that its log is durable up to `index`."""
 
     kind: Literal["promised"] = "promised"
     node: str
@@ -231,7 +232,7 @@ class Promised(Record):
 
 
 class Cut(Record):
-    """A node took the entries from this index on off the end of its log, as a leader told it."""
+    """A node truncated its log from `index` on, as instructed by a leader."""
 
     kind: Literal["cut"] = "cut"
     node: str
@@ -239,7 +240,7 @@ class Cut(Record):
 
 
 class Restarted(Record):
-    """A node came up again, with a log up to this index."""
+    """A node restarted with a log that ends at `index`."""
 
     kind: Literal["restarted"] = "restarted"
     node: str
@@ -247,14 +248,14 @@ class Restarted(Record):
 
 
 class Wiped(Record):
-    """A fault took what a node had on disk: what it said before binds it no more."""
+    """A fault wiped a node's disk, so its earlier votes and acknowledgements are void."""
 
     kind: Literal["wiped"] = "wiped"
     node: str
 
 
 class Word(Record):
-    """What a holder said of its execution, as it stands in the log, and whether it counted."""
+    """A worker command in the log, with its fencing token and whether it was accepted."""
 
     kind: Literal["word"] = "word"
     index: int
@@ -268,7 +269,7 @@ class Word(Record):
 
 
 class Ending(Record):
-    """An execution as a node tells it at the end; of each node that was asked, one."""
+    """The final state of an execution according to one node; one record per queried node."""
 
     kind: Literal["ending"] = "ending"
     node: str
@@ -279,17 +280,17 @@ class Ending(Record):
     idempotency_key: str
     order_key: str = ""
     origin: str
-    """The execution that its effect keys name: itself, or for a retry the first one."""
+    """The execution that the effect keys name: this one, or the original for a retry."""
     schedule: str = ""
     nominal_at_ms: int | None = None
 
 
 class TimelineRow(Value):
-    """One line of a timeline, as `docs/reference/timeline.md` tells it."""
+    """One row of a timeline, as described in `docs/reference/timeline.md`."""
 
     index: int
     at_ms: int = 0
-    """Time of the cluster: that of the voters' clocks, as `wall_ms` is that of the writer's."""
+    """Cluster time, from the voters' clocks. In contrast, `wall_ms` is from the writer's clock."""
     kind: str
     node: str = ""
     token: int = 0
@@ -299,12 +300,12 @@ class TimelineRow(Value):
     @model_validator(mode="after")
     def _an_end_tells_its_state(self) -> Self:
         if self.kind == "ended" and self.facts.get("state") not in TERMINAL:
-            raise ValueError("the line of an end tells no terminal state")
+            raise ValueError("an `ended` row must have a terminal state")
         return self
 
 
 class Timeline(Record):
-    """The whole story of an execution as a node tells it, in the order of the log."""
+    """The complete timeline of an execution according to one node, in log order."""
 
     kind: Literal["timeline"] = "timeline"
     node: str
@@ -313,7 +314,7 @@ class Timeline(Record):
 
 
 class Books(Record):
-    """The two sides of the conservation law as a node counts them."""
+    """A node's conservation counters: `accepted` must equal the sum of the others."""
 
     kind: Literal["books"] = "books"
     node: str
@@ -326,7 +327,7 @@ class Books(Record):
 
 
 class Probed(Record):
-    """A node was asked how it is. `backlog`: executions that are active; parked ones are not."""
+    """A health probe of a node. `backlog` counts active executions, not parked ones."""
 
     kind: Literal["probed"] = "probed"
     node: str
@@ -335,12 +336,12 @@ class Probed(Record):
 
 
 class Measured(Record):
-    """What one process of a node uses: `base` again and again while it is young, `end` at last."""
+    """Resource usage of a process: `base` repeatedly during warm-up, `end` at the end."""
 
     kind: Literal["measured"] = "measured"
     node: str
     life: str
-    """Which process, beyond doubt: the next one in its place has another."""
+    """A unique ID of the process. Its replacement has a different ID."""
     moment: Literal["base", "end"]
     memory_bytes: int
     descriptors: int
@@ -348,7 +349,7 @@ class Measured(Record):
 
 
 class Stored(Record):
-    """What lies on the disk of a node; `base` before the faults, `end` after the backlog."""
+    """Disk usage of a node: `base` before the faults, `end` after the backlog drained."""
 
     kind: Literal["stored"] = "stored"
     node: str
@@ -357,7 +358,7 @@ class Stored(Record):
 
 
 class Searched(Record):
-    """An artefact of the run was searched for the canary secret; places where it was found."""
+    """An artefact was searched for the canary secret; `found` lists the matching files."""
 
     kind: Literal["searched"] = "searched"
     artefact: str
@@ -395,4 +396,4 @@ AnyRecord = Annotated[
 ]
 
 RECORD: Final[TypeAdapter[Any]] = TypeAdapter(AnyRecord)
-"""Reads a record of any kind from the JSON of its line."""
+"""Parses a record of any type from its JSON line."""

@@ -1,14 +1,14 @@
-"""Faults against the product, outside of its tests.
+"""Run fault-injection tests against Molecule, outside the regular test suite.
 
-    ./dev chaos crashpoints     every write, sync and rename, each as the last one before a crash
-    ./dev chaos simulate        seeds of the simulator; the same as ./dev simulate
-    ./dev chaos smoke           real processes, all workloads, the short kinds, up to 10 minutes
-    ./dev chaos run             the same with all kinds of faults, as long as asked for
-    ./dev chaos rare            only the kinds that take long, on three and on five voters
-    ./dev chaos report FOLDER   judge the history of a run again, and draw it
-    ./dev chaos record          keep the figures of full runs for docs/reliability.md
+    ./dev chaos crashpoints     simulate a crash after every write, sync and rename
+    ./dev chaos simulate        run simulator seeds; the same as ./dev simulate
+    ./dev chaos smoke           real processes, all workloads, quick faults, up to 10 minutes
+    ./dev chaos run             the same with all fault kinds, for a chosen duration
+    ./dev chaos rare            only the slow fault kinds, on three and on five voters
+    ./dev chaos report FOLDER   check the history of a run again and render its report
+    ./dev chaos record          store the results of full runs for docs/reliability.md
 
-Each command tells more with --help.
+Run a command with --help for details.
 """
 
 import subprocess
@@ -40,12 +40,12 @@ COMMANDS: Final[Mapping[str, Callable[[Sequence[str]], int]]] = {
 
 
 def main(argv: Sequence[str]) -> int:
-    """Run one command; its exit code, and 2 for one that does not exist."""
+    """Run one command and return its exit code, or 2 for an unknown command."""
     if argv and argv[0] in COMMANDS:
         return COMMANDS[argv[0]](argv[1:])
     wants_help = bool(argv) and argv[0] in ("-h", "--help")
     if argv and not wants_help:
-        print(f"chaos: there is no command {argv[0]}", file=sys.stderr)
+        print(f"chaos: unknown command {argv[0]}", file=sys.stderr)
     print(__doc__, file=sys.stdout if wants_help else sys.stderr)
     return 0 if wants_help else 2
 

@@ -1,8 +1,9 @@
-"""The verdict on a run: what broke, and what the run does not prove.
+"""Check a history against all invariants, and report violations and coverage gaps.
 
-Every check is asked and none is left out when another one fails. A run in which too little happened
-fails like one in which something broke, because it would pass whatever the product did. What must
-stay true: the verdict depends on the history and nothing else, so anybody can repeat it.
+Every checker runs, even if another one finds a violation. A run with too little activity fails too,
+because it would pass whatever the product did.
+
+Invariant: the result depends only on the history, so it is reproducible.
 """
 
 from bisect import bisect_right
@@ -60,7 +61,7 @@ CHECKS: Final[dict[str, Callable[[History], tuple[Violation, ...]]]] = {
 
 @dataclass(frozen=True, slots=True)
 class Lack:
-    """Something without which a run proves nothing, and that is not in its history."""
+    """Missing evidence in a history that makes the run inconclusive."""
 
     rule: str
     detail: str
@@ -68,28 +69,28 @@ class Lack:
 
     def __str__(self) -> str:
         where = f" [lines {', '.join(str(line) for line in self.lines)}]" if self.lines else ""
-        return f"proves nothing: {self.rule}: {self.detail}{where}"
+        return f"inconclusive: {self.rule}: {self.detail}{where}"
 
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """What is known of a run. It has passed when nothing broke and nothing lacks."""
+    """The result of checking a run: its violations, coverage gaps and measurements."""
 
     violations: tuple[Violation, ...]
     lacks: tuple[Lack, ...]
     recoveries: tuple[Recovery, ...]
     counts: dict[str, int]
     trouble: tuple[str, ...] = ()
-    """What whoever ran it saw go wrong."""
+    """Problems that the runner itself observed."""
 
     @property
     def has_passed(self) -> bool:
-        """Nothing broke, in a run that could have shown it."""
+        """Whether the run had no violations, no coverage gaps and no runner problems."""
         return not self.violations and not self.lacks and not self.trouble
 
 
 def judge(history: History) -> Verdict:
-    """The verdict of all checks."""
+    """Run all checkers on a history."""
     return Verdict(
         tuple(chain.from_iterable(check(history) for check in CHECKS.values())),
         lacks(history),
@@ -100,7 +101,7 @@ def judge(history: History) -> Verdict:
 
 
 def counts(history: History) -> dict[str, int]:
-    """How much happened, under the names of the demands."""
+    """Count the events of a run, keyed by the field names of `Demands`."""
     executions = {
         operation.answered.execution for _, operation in history.submissions if operation.is_ok
     }
@@ -137,13 +138,13 @@ def counts(history: History) -> dict[str, int]:
 
 
 def without_turn(history: History) -> list[str]:
-    """The kinds of faults that were to strike and never did."""
+    """Return the planned fault kinds that were never injected."""
     struck = {fault.began.fault_kind for fault in history.faults}
     return sorted({*history.header.kinds, *history.header.kinds_demanded} - struck)
 
 
 def lacks(history: History) -> tuple[Lack, ...]:
-    """Everything for which the run proves nothing."""
+    """Return all coverage gaps of a run."""
     return tuple(
         chain(
             _too_little(history),
@@ -156,24 +157,24 @@ def lacks(history: History) -> tuple[Lack, ...]:
 
 
 _MISSED_MAX: Final = 0.25
-"""Such a part of all faults may go unseen, as long as each kind was seen."""
+"""The share of faults that may be unconfirmed, provided that each kind was confirmed once."""
 _UNHEARD_MIN: Final = 3
-"""One or two may have had nothing left to say."""
+"""With fewer such faults, the victims may simply have had no command left to send."""
 _WORDS: Final = {
     "submissions": "too few submissions were acknowledged",
     "completed": "too few executions completed",
     "effects": "the target was called too rarely",
-    "faults": "too few faults took effect while there was work",
-    "unknown_answers": "too few answers were unknown",
+    "faults": "too few faults took effect under load",
+    "unknown_answers": "too few requests had an unknown outcome",
     "moved_executions": "too few executions moved to another node",
-    "late_words": "too few late words were refused",
-    "register_reads": "too few reads of registers",
-    "register_writes": "too few changes of registers",
+    "late_words": "too few stale worker commands were rejected",
+    "register_reads": "too few register reads",
+    "register_writes": "too few register writes",
     "ordered_executions": "too few executions shared a concurrency key",
     "cancelled": "too few executions were cancelled",
-    "firings": "too few nominal times fell due",
-    "messages": "too few messages were given to a broker",
-    "held": "real servers hold too few effects",
+    "firings": "too few scheduled firings were due",
+    "messages": "too few messages were published to a broker",
+    "held": "too few effects are stored on real servers",
     "deployments": "too few deployments were accepted",
 }
 
@@ -182,7 +183,7 @@ def _too_little(history: History) -> Iterator[Lack]:
     demanded = history.header.demands.model_dump()
     for name, number in counts(history).items():
         if number < demanded[name]:
-            yield Lack(_WORDS[name], f"{number}, and {demanded[name]} are demanded")
+            yield Lack(_WORDS[name], f"{number}, but {demanded[name]} are required")
     declared = history.header.processes
     asked = {submit.process for submit, _ in history.submissions}
     completed = {
@@ -208,13 +209,13 @@ def _moved(history: History, execution: str) -> bool:
 
 
 def _effective(history: History) -> int:
-    """Faults that were seen to work while a request was under way or an effect arrived."""
+    """Count the confirmed faults that overlapped with a request or an effect."""
     spans = sorted(
         [(one.invoked.at_us, one.answered.at_us) for _, one in history.submissions]
         + [(effect.at_us, effect.at_us) for effect in history.each(EffectSeen)]
     )
     begins = [began for began, _ in spans]
-    # Of all work that began up to each place, the last end.
+    # The running maximum of the end times, in order of start time.
     lasts = list(accumulate((ended for _, ended in spans), max))
     count = 0
     for fault in history.faults:
@@ -228,30 +229,30 @@ def _faults(history: History) -> Iterator[Lack]:
     calm = history.phase(Phase.CALM)
     for kind in without_turn(history):
         if kind in history.header.kinds_demanded:
-            yield Lack("a kind of fault that was asked for never had a turn", kind)
+            yield Lack("a requested fault kind was never injected", kind)
     seen = {fault.began.fault_kind for fault in history.faults if fault.confirmed is not None}
     missed = [fault.began for fault in history.faults if fault.confirmed is None]
     for kind in sorted({began.fault_kind for began in missed} - seen):
         lines = tuple(began.line for began in missed if began.fault_kind == kind)
-        yield Lack("a kind of fault was never seen to work", kind, lines)
+        yield Lack("a fault kind was never confirmed", kind, lines)
     if len(missed) > _MISSED_MAX * len(history.faults):
         detail = f"{len(missed)} of {len(history.faults)}"
-        yield Lack("too many faults were not seen to work", detail)
+        yield Lack("too many faults were not confirmed", detail)
     for fault in history.faults:
         began = fault.began
         name = f"fault {began.fault} ({began.fault_kind})"
         if fault.ended is None:
             yield Lack("a fault never ended", name, (began.line,))
         elif calm is not None and fault.ended.line > calm.line:
-            yield Lack("a fault outlasts the calm", name, (calm.line, fault.ended.line))
+            yield Lack("a fault lasted into the calm phase", name, (calm.line, fault.ended.line))
         if began.unseats and fault.confirmed is not None and successor(history, began) is None:
-            yield Lack("the leader was the target and stayed", name, (began.line,))
+            yield Lack("the targeted leader kept its leadership", name, (began.line,))
 
 
 def successor(history: History, began: FaultBegan) -> Led | None:
-    """Who led after a fault that its victims could not lead through; None: nobody because of it.
+    """Return the first new leader after a fault that is not one of its victims, or None.
 
-    What happened behind the beginning of the next fault, whatever its kind, is that one's.
+    Elections after the next fault starts, of whatever kind, are attributed to that fault.
     """
     next_us = min(
         (fault.began.at_us for fault in history.faults if fault.began.at_us > began.at_us),
@@ -268,15 +269,17 @@ def successor(history: History, began: FaultBegan) -> Led | None:
 
 
 def _late_words(history: History) -> Iterator[Lack]:
-    """Of all who worked on unheard and lost it meanwhile, somebody said something too late."""
+    """Require a rejected stale command if several unreachable owners lost their work."""
     unheard = [
         fault.began
         for fault, moves in zip(history.faults, moved(history), strict=True)
         if fault.began.delays_words and fault.confirmed is not None and moves.executions
     ]
     if len(unheard) >= _UNHEARD_MIN and not counts(history)["late_words"]:
-        detail = f"{len(unheard)} faults held back what those said who lost work"
-        yield Lack("no late word came", detail, tuple(began.line for began in unheard))
+        detail = f"{len(unheard)} faults delayed the commands of workers that lost their executions"
+        yield Lack(
+            "no stale worker command arrived", detail, tuple(began.line for began in unheard)
+        )
 
 
 def _phases(history: History) -> Iterator[Lack]:
@@ -288,11 +291,15 @@ def _phases(history: History) -> Iterator[Lack]:
         return
     early = [ending.line for ending in history.each(Ending) if ending.line < final.line]
     if early:
-        yield Lack("states were read before the end", f"{len(early)} of them", tuple(early[:3]))
+        yield Lack(
+            "final states were read before the final phase",
+            f"{len(early)} of them",
+            tuple(early[:3]),
+        )
 
 
 def _observations(history: History) -> Iterator[Lack]:
-    """What every check lives on was looked at."""
+    """Require that the evidence on which each checker depends was recorded."""
     nodes = set(history.header.nodes)
     without = sorted(set(history.endings) - set(history.timelines))
     if without:
@@ -301,24 +308,29 @@ def _observations(history: History) -> Iterator[Lack]:
     for index, _ in {(one.index, one.node) for one in history.each(Applied)}:
         applied[index] += 1
     if len(nodes) > 1 and max(applied.values(), default=0) < len(nodes):
-        yield Lack("the nodes were never compared", "no entry was told as applied by all of them")
+        yield Lack(
+            "the nodes were never compared", "no log entry was reported as applied by all nodes"
+        )
     if not history.each(Led):
-        yield Lack("nobody told who led", "no line of any node says so")
+        yield Lack("no leader was recorded", "no node logged that it became leader")
     effects = history.each(EffectSeen)
     unnamed = sum(not effect.node for effect in effects)
     if history.header.names_senders and unnamed * 2 > len(effects):
-        yield Lack("most effects name no sender", f"{unnamed} of {len(effects)}")
-    # Only that measuring works: whether a life lasts long enough to be compared is the seed's.
+        yield Lack("most effects have no identified sender", f"{unnamed} of {len(effects)}")
+    # Require only that measuring works. Whether a process lives long enough to be compared depends
+    # on the seed.
     lives = i9_leaks.lives(history)
     missing = sorted(nodes - {base.node for base, _ in lives})
     if missing:
-        yield Lack("nodes were not measured", f"no process twice: {', '.join(missing)}")
+        yield Lack(
+            "nodes were not measured", f"no process was measured twice on {', '.join(missing)}"
+        )
     for name in i7_registers.undecided(history):
-        yield Lack("nothing could be decided about a register", name)
+        yield Lack("the linearizability of a register is undecided", name)
     waited_for = [name for name, one in history.header.processes.items() if one.gives_back]
     if waited_for and not any(one.answered.digest for _, one in history.submissions):
-        yield Lack("no caller was given a result", ", ".join(waited_for))
+        yield Lack("no caller received a result", ", ".join(waited_for))
     for name in i7_registers.unread(history):
-        yield Lack("nobody read a register behind its last change", name)
+        yield Lack("a register was not read after its last change", name)
     if not history.each(Searched):
-        yield Lack("nothing was searched for the canary secret", "no artefact is named")
+        yield Lack("nothing was searched for the canary secret", "no artefact was recorded")

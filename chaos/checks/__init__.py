@@ -1,5 +1,5 @@
-"""One file for each invariant I1 to I10: `violations(history)`, pure, with the evidence.
+"""Checkers for invariants I1 to I10, each a pure function `violations(history)`.
 
-A check reads the history and nothing else. An answer `unknown` is never evidence for or against
-anything, so a check may miss what happened behind one, and never accuses because of one.
+A checker reads only the history. An `unknown` outcome is never evidence for or against anything, so
+it can hide a violation but never causes a false one.
 """

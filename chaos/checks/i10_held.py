@@ -1,8 +1,9 @@
-"""I10: a real server holds the effect of each execution once, in the order of its key.
+"""I10: a real server stores each execution's effect exactly once, in key order.
 
-Read from the server itself when all is over, not from what it was sent: a database or a broker that
-was killed, was slow or lost its answers holds neither more nor less than one that was left alone.
-What must stay true: an execution that did not complete may have had its effect, but never twice.
+The effects are read from the server at the end of the run. A database or broker that was killed,
+was slow or lost responses must store the same effects as an undisturbed one.
+
+Invariant: an execution that did not complete may have had its effect, but never twice.
 """
 
 from collections import defaultdict
@@ -20,18 +21,18 @@ from molecule.model.execution import ExecutionState
 
 @dataclass(frozen=True, slots=True)
 class _Place:
-    """What a server holds at one place, in its order, and the executions that write there."""
+    """A table or stream: its effects in stored order, and the executions that write to it."""
 
     name: str
     held: tuple[Held, ...]
     endings: dict[str, Ending]
-    """By idempotency key, as the first node told them."""
+    """Final states by idempotency key, as reported by the first node."""
     lanes: tuple[list[Turn], ...]
-    """Those of each concurrency key, in order of acceptance; none where no order is declared."""
+    """The executions of each concurrency key in acceptance order; empty for unordered processes."""
 
 
 def violations(history: History) -> tuple[Violation, ...]:
-    """Everything that breaks I10."""
+    """Return all violations of I10."""
     found = [*_messages(history)]
     for place in _places(history):
         found += chain(_missing(place), _repeated(place), _strange(place), _order(place))
@@ -57,7 +58,7 @@ def _violation(rule: str, detail: str, *, key: str, lines: set[int]) -> Violatio
 
 
 def _messages(history: History) -> Iterator[Violation]:
-    """What a broker has acknowledged becomes an execution; I1 sees to it that it is only one."""
+    """Check that each acknowledged message became an execution; I1 checks for duplicates."""
     there = {told[0].idempotency_key for told in history.endings.values()}
     lines: dict[str, set[int]] = defaultdict(set)
     for ask, operation in history.messages:
@@ -71,7 +72,7 @@ def _missing(place: _Place) -> Iterator[Violation]:
     there = {one.idempotency_key for one in place.held}
     for key, ending in place.endings.items():
         if ending.state is ExecutionState.COMPLETED and key not in there:
-            detail = f"{place.name} has nothing of {ending.execution}"
+            detail = f"{place.name} has no effect of {ending.execution}"
             yield _violation("completed without its effect", detail, key=key, lines={ending.line})
 
 
@@ -81,27 +82,27 @@ def _repeated(place: _Place) -> Iterator[Violation]:
         lines[one.idempotency_key].add(one.line)
     for key, found in lines.items():
         if len(found) > 1:
-            detail = f"{place.name} has {len(found)} of {key}"
+            detail = f"{place.name} has {len(found)} effects of {key}"
             yield _violation("an effect is there twice", detail, key=key, lines=found)
 
 
 def _strange(place: _Place) -> Iterator[Violation]:
     for one in place.held:
         if one.idempotency_key not in place.endings:
-            detail = f"{place.name} has one of {one.idempotency_key}"
+            detail = f"{place.name} has an effect of the unknown key {one.idempotency_key}"
             yield _violation(
                 "an effect of nobody", detail, key=one.idempotency_key, lines={one.line}
             )
 
 
 def _order(place: _Place) -> Iterator[Violation]:
-    """What completes has had its effect when the next one of its key begins.
+    """Check that a completed execution's effect precedes those of later ones with its key.
 
-    In the order of acceptance, as the timelines tell it, whatever clients were told.
+    The acceptance order comes from the timelines, not from the responses to clients.
     """
     where = {one.idempotency_key: one for one in reversed(place.held)}
     for turns in place.lanes:
-        # Of all that were accepted later than the one at hand, whose effect stands first.
+        # The earliest stored effect among the executions accepted after the current one.
         first: tuple[Turn, Held] | None = None
         for turn in reversed(turns):
             one = where.get(turn.idempotency_key)
@@ -112,8 +113,8 @@ def _order(place: _Place) -> Iterator[Violation]:
             elif turn.is_completed and turn.accepted < first[0].accepted:
                 yield _violation(
                     "effects stand in another order",
-                    f"{place.name}: {one.idempotency_key} behind {first[1].idempotency_key}, "
-                    "which was accepted later",
+                    f"{place.name}: {one.idempotency_key} is stored after "
+                    f"{first[1].idempotency_key}, which was accepted later",
                     key=one.idempotency_key,
                     lines={one.line, first[1].line},
                 )

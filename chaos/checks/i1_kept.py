@@ -1,10 +1,11 @@
-"""I1: what was acknowledged ends in exactly one terminal state, and nothing else is there.
+"""I1: all acknowledged work reaches exactly one terminal state, and no other work exists.
 
-Also: each end has a reason, a key has one answer, the books balance. Submissions of clients and
-nominal times of schedules are judged alike. Whether the steps were done is left to I2. What must
-stay true: a submission that was answered `unknown` may be there or not, and only one that was
-refused must not be; within a run no
-key is forgotten.
+In addition, every unsuccessful execution has a reason, an idempotency key always maps to the same
+execution, and the conservation counters add up. Client submissions and scheduled firings are
+checked alike. I2 checks whether the steps ran.
+
+Invariant: a submission with an `unknown` outcome may or may not exist; only a rejected one must not
+exist. No idempotency key expires during a run.
 """
 
 from collections import Counter, defaultdict
@@ -19,11 +20,11 @@ from molecule.model.errors import KeyConflict
 from molecule.model.execution import ACTIVE, PARKED, TERMINAL, ExecutionState
 
 _MOVES = frozenset({"assigned", "pending", "waiting", "in_doubt", "quarantined", "held", "ended"})
-"""Lines of a timeline that cannot stand behind its end."""
+"""Timeline row kinds that must not appear after the execution has ended."""
 
 
 def violations(history: History) -> tuple[Violation, ...]:
-    """Everything that breaks I1."""
+    """Return all violations of I1."""
     return tuple(
         chain(
             _lost(history),
@@ -45,7 +46,7 @@ def _violation(rule: str, detail: str, *, ids: tuple[str, ...], lines: set[int])
 
 
 def acknowledged(history: History) -> dict[str, tuple[str, set[int]]]:
-    """Each execution that a client was told of: its key, and the lines that say so."""
+    """Return the key and the history lines of each execution acknowledged to a client."""
     found: dict[str, tuple[str, set[int]]] = {}
     for submit, operation in history.submissions:
         if operation.is_ok:
@@ -55,9 +56,9 @@ def acknowledged(history: History) -> dict[str, tuple[str, set[int]]]:
 
 
 def _lost(history: History) -> Iterator[Violation]:
-    """Every node that told what it has, has everything that was acknowledged.
+    """Check that every node that was read at the end knows every acknowledged execution.
 
-    One that tells its books told what it has, and be it nothing.
+    A node that reported its counters counts as read, even if it listed no executions.
     """
     nodes = {ending.node for told in history.endings.values() for ending in told}
     nodes |= _last_books(history).keys()
@@ -74,7 +75,7 @@ def _lost(history: History) -> Iterator[Violation]:
 
 
 def _changed(history: History) -> Iterator[Violation]:
-    """What is there is what was asked for: other checks take process and key from the cluster."""
+    """Check that each execution matches its request, since other checks rely on its fields."""
     by_key: dict[str, list[Ending]] = defaultdict(list)
     for endings in history.endings.values():
         by_key[endings[0].idempotency_key] += endings
@@ -82,7 +83,7 @@ def _changed(history: History) -> Iterator[Violation]:
         if not operation.is_ok:
             continue
         execution = operation.answered.execution
-        # Who gives a message to a broker is told of no execution.
+        # A client that publishes a message to a broker receives no execution ID.
         there = history.endings.get(execution, ()) if execution else by_key[submit.idempotency_key]
         for ending in there:
             asked = (submit.process, submit.order_key, submit.idempotency_key)
@@ -90,15 +91,15 @@ def _changed(history: History) -> Iterator[Violation]:
             if told != asked:
                 yield _violation(
                     "another execution than was asked for",
-                    f"{ending.execution} is {', '.join(map(repr, told))} on {ending.node}; "
-                    f"{', '.join(map(repr, asked))} was asked for",
+                    f"{ending.execution} is {', '.join(map(repr, told))} on "
+                    f"{ending.node}, but {', '.join(map(repr, asked))} was requested",
                     ids=(ending.execution, submit.idempotency_key),
                     lines={ending.line, *operation.lines},
                 )
 
 
 def _results(history: History) -> Iterator[Violation]:
-    """Who waits for a result is given that of his own submission."""
+    """Check that a waiting caller receives the result of its own submission."""
     for submit, operation in history.submissions:
         process = history.header.processes.get(submit.process)
         given = operation.answered.digest
@@ -113,7 +114,7 @@ def _results(history: History) -> Iterator[Violation]:
 
 
 def _unasked(history: History) -> Iterator[Violation]:
-    """What is in the cluster was asked for by somebody who was not told that it is not."""
+    """Check that every execution and effect comes from a request that was not rejected."""
     asked: dict[str, bool] = {}
     lines: dict[str, set[int]] = defaultdict(set)
     for submit, operation in history.asked_for:
@@ -135,14 +136,14 @@ def _unasked(history: History) -> Iterator[Violation]:
     for origin, found in strange.items():
         yield _violation(
             "an effect of an execution that is not there",
-            f"the target heard of {origin}",
+            f"the target received an effect of {origin}",
             ids=(origin,),
             lines=found,
         )
 
 
 def _cancelled(history: History) -> Iterator[Violation]:
-    """What was cancelled, somebody may have cancelled; and an acknowledged cancel counts."""
+    """Check that each cancellation was requested, and that acknowledged ones took effect."""
     asked: set[str] = set()
     for operation in history.operations:
         if not isinstance(operation.ask, Cancel) or not operation.may_have_happened:
@@ -170,7 +171,7 @@ def _cancelled(history: History) -> Iterator[Violation]:
 
 
 def _failed(history: History) -> Iterator[Violation]:
-    """No fault that is made here is a reason to give up accepted work."""
+    """Check that no execution failed: no injected fault justifies dropping accepted work."""
     for execution, told in history.endings.items():
         process = history.header.processes.get(told[0].process)
         lines = {one.line for one in told if one.state is ExecutionState.FAILED}
@@ -184,7 +185,7 @@ def _failed(history: History) -> Iterator[Violation]:
 
 
 def _answers(history: History) -> Iterator[Violation]:
-    """A key has one body and one execution, whoever asks and however often."""
+    """Check that each idempotency key maps to one request body and one execution."""
     executions: dict[str, dict[str, set[int]]] = defaultdict(lambda: defaultdict(set))
     bodies: dict[str, dict[str, set[int]]] = defaultdict(lambda: defaultdict(set))
     for submit, operation in history.submissions:
@@ -204,7 +205,7 @@ def _answers(history: History) -> Iterator[Violation]:
 
 
 def _conflicts(history: History) -> Iterator[Violation]:
-    """Whoever says the same again under a key is never told that it was something else."""
+    """Check that resending the same body with the same key is never a key conflict."""
     said: dict[str, set[str]] = defaultdict(set)
     for submit, _ in history.submissions:
         said[submit.idempotency_key].add(submit.digest)
@@ -228,7 +229,7 @@ def _more_than_one(rule: str, found: dict[str, dict[str, set[int]]]) -> Iterator
 
 
 def _ends(history: History) -> Iterator[Violation]:
-    """One terminal state, told by whoever is asked; then nothing moves the execution again."""
+    """Check that all reports agree on one terminal state and that nothing follows it."""
     told: dict[str, dict[ExecutionState, set[int]]] = defaultdict(lambda: defaultdict(set))
     for execution, state, operation in history.ends_told:
         told[execution][state].update(operation.lines)
@@ -262,14 +263,14 @@ def _ends(history: History) -> Iterator[Violation]:
 
 
 def _untold(history: History, timeline: Timeline) -> Iterator[Violation]:
-    """Its beginning and its end stand in every timeline; other checks go by them."""
+    """Check that a timeline has its `accepted` and `ended` rows, which other checks need."""
     told = history.endings.get(timeline.execution)
     kinds = {row.kind for row in timeline.rows}
     wanted = {"accepted", "ended"} if told and told[0].state in TERMINAL else {"accepted"}
     if missing := sorted(wanted - kinds):
         yield _violation(
             "its timeline is not whole",
-            f"{timeline.execution}: nothing tells that it {' and '.join(missing)}",
+            f"{timeline.execution}: missing rows: {' and '.join(missing)}",
             ids=(timeline.execution,),
             lines={timeline.line},
         )
@@ -298,7 +299,10 @@ def _first(rows: tuple[TimelineRow, ...], kind: str) -> int | None:
 
 
 def _schedules(history: History) -> Iterator[Violation]:
-    """Each nominal time that fell due fired once, and no other time did but those at the edge."""
+    """Check that each due time fired exactly once, and that no other time fired.
+
+    Times close to when the schedule was enabled or disabled may or may not fire.
+    """
     fired: dict[tuple[str, int], dict[str, set[int]]] = defaultdict(lambda: defaultdict(set))
     for execution, told in history.endings.items():
         for ending in told:
@@ -331,13 +335,13 @@ def _schedules(history: History) -> Iterator[Violation]:
 
 
 def _books(history: History) -> Iterator[Violation]:
-    """The conservation law, on each node at each look; at the end also against what is there."""
+    """Check that the conservation counters add up, and match the executions at the end."""
     for books in history.each(Books):
         known = books.completed + books.failed + books.cancelled + books.active + books.parked
         if books.accepted != known:
             yield _violation(
                 "the books do not balance",
-                f"{books.node}: {books.accepted} accepted, {known} known",
+                f"{books.node}: {books.accepted} accepted, {known} accounted for",
                 ids=(books.node,),
                 lines={books.line},
             )
@@ -369,7 +373,7 @@ def _books(history: History) -> Iterator[Violation]:
 
 
 def _last_books(history: History) -> dict[str, Books]:
-    """What each node told of its books when all was over."""
+    """Return the counters that each node reported in the final phase."""
     final = history.phase(Phase.FINAL)
     return {
         books.node: books

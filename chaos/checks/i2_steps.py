@@ -1,8 +1,9 @@
-"""I2: no acknowledged step is lost, completed means all steps, and they come in their order.
+"""I2: no committed step is lost, and a completed execution ran all its steps in order.
 
-The steps that a process always does are declared in the header; what each did is read from the
-target and from the timeline. How often the target was called is left to I3. What must stay true: a
-timeline that was cut is never taken for a missing step.
+The header declares the steps that each process always runs. Their effects are read from the
+recording target and from the timeline. I3 checks how often the target was called.
+
+Invariant: a truncated timeline is never treated as a missing step.
 """
 
 from collections import defaultdict
@@ -17,7 +18,7 @@ from molecule.model.execution import ExecutionState
 
 
 def violations(history: History) -> tuple[Violation, ...]:
-    """Everything that breaks I2."""
+    """Return all violations of I2."""
     heard: dict[tuple[str, str], set[int]] = defaultdict(set)
     first: dict[tuple[str, str], EffectSeen] = {}
     for effect in history.each(EffectSeen):
@@ -41,13 +42,13 @@ def violations(history: History) -> tuple[Violation, ...]:
 
 
 def _committed(timeline: Timeline | None) -> dict[str, int]:
-    """How often the timeline tells each step as done."""
+    """Count how often the timeline records each step as done."""
     counts: dict[str, int] = defaultdict(int)
     for row in timeline.rows if timeline is not None else ():
-        # A step that was retried with success still tells the error of its last failed try.
+        # A step that succeeded on a retry still carries the error of its last failed attempt.
         failed = row.facts.get("error_code") and not row.facts.get("documents_out")
         if row.kind == "step" and not failed:
-            # Steps inside of others are told with the way to them.
+            # Nested steps are recorded with their full path.
             counts[str(row.facts.get("step", "")).rpartition("/")[2]] += 1
     return counts
 
@@ -59,7 +60,7 @@ def _completed(
     heard: dict[tuple[str, str], set[int]],
     timeline: Timeline | None,
 ) -> Iterator[Violation]:
-    """A completed execution has done every declared step, and its timeline tells so."""
+    """Check that a completed execution ran every declared step and recorded it."""
     ending = completed[0]
     lines = {one.line for one in completed}
     for step in declared.steps:
@@ -67,7 +68,7 @@ def _completed(
             yield Violation(
                 "I2",
                 "completed without a step",
-                f"{ending.execution}: the target never heard of {step.step}",
+                f"{ending.execution}: the target never received {step.step}",
                 (ending.execution, step.step),
                 sorted_lines(lines),
             )
@@ -88,7 +89,7 @@ def _completed(
 def _turns(
     ending: Ending, declared: DeclaredProcess, *, first: dict[tuple[str, str], EffectSeen]
 ) -> Iterator[Violation]:
-    """No step was begun before the target had heard of the one before it."""
+    """Check that the steps first reached the target in their declared order."""
     names = [step.step for step in declared.steps]
     heard = [first[ending.origin, name] for name in names if (ending.origin, name) in first]
     for earlier, later in pairwise(heard):
@@ -110,7 +111,7 @@ def _told(
     heard: dict[tuple[str, str], set[int]],
     timeline: Timeline | None,
 ) -> Iterator[Violation]:
-    """What the timeline tells as done was done, and was not done again after that."""
+    """Check that each committed step had its effect and did not run again."""
     if timeline is None:
         return
     for step in declared.steps:
@@ -128,7 +129,7 @@ def _told(
             yield Violation(
                 "I2",
                 "a committed step was done again",
-                f"{ending.execution}: {step.step} is told {times} times",
+                f"{ending.execution}: {step.step} is recorded {times} times",
                 (ending.execution, step.step),
                 sorted_lines(effects | {timeline.line}),
             )

@@ -1,9 +1,11 @@
-"""I3: `once` never happens twice, and one key has one effect at a target that takes it.
+"""I3: a `once` effect never repeats, and an idempotent target applies each key once.
 
-Also: a repeat brings the same key and the same bytes, and has a reason. Judged from what arrived at
-the recording target. Effects of nobody are left to I1, those that come too late to I4. What must
-stay true: a person's retry is another execution of the same origin and may repeat, so as many
-arrivals are allowed as there are executions.
+In addition, a repeated request has the same key and bytes, and a cause. The evidence is what
+arrived at the recording target. I1 checks for effects of unknown executions, and I4 for late
+effects.
+
+Invariant: an operator's retry is a new execution with the same origin and may repeat effects, so
+one arrival per execution is allowed.
 """
 
 from collections import Counter, defaultdict
@@ -18,7 +20,7 @@ from molecule.model.effect import Effect
 
 
 def violations(history: History) -> tuple[Violation, ...]:
-    """Everything that breaks I3."""
+    """Return all violations of I3."""
     executions = Counter(told[0].origin for told in history.endings.values())
     process_of = {told[0].origin: told[0].process for told in history.endings.values()}
     for submit, operation in history.submissions:
@@ -52,7 +54,7 @@ def violations(history: History) -> tuple[Violation, ...]:
 
 
 def _shared(history: History) -> Iterator[Violation]:
-    """A target that takes keys would leave the second of two effects of one key out."""
+    """Check that no two steps share an effect key; the target would drop the second."""
     arrived: dict[str, list[EffectSeen]] = defaultdict(list)
     for effect in history.each(EffectSeen):
         arrived[effect.effect_key].append(effect)
@@ -65,7 +67,7 @@ def _shared(history: History) -> Iterator[Violation]:
 
 
 def _mixed(history: History) -> Iterator[Violation]:
-    """Each execution works on the document that it was submitted with."""
+    """Check that each execution processes the document that it was submitted with."""
     by_key: dict[str, str] = {}
     by_execution: dict[str, str] = {}
     for ask, operation in history.submissions:
@@ -75,19 +77,19 @@ def _mixed(history: History) -> Iterator[Violation]:
                 by_execution[operation.answered.execution] = ask.about
     for effect in history.each(EffectSeen):
         endings = history.endings.get(effect.origin)
-        # Where the two differ, keys were exchanged, which is for I1 to say.
+        # If the two differ, the keys were mixed up, which I1 reports.
         asked = {by_execution.get(effect.origin, "")}
         asked.add(by_key.get(endings[0].idempotency_key, "") if endings else "")
         if any(asked) and effect.about not in {"", *asked}:
             yield _violation(
                 "an effect with the document of another",
-                f"{effect.effect_key}: {effect.about}, and {max(asked)} was submitted",
+                f"{effect.effect_key}: {effect.about}, but {max(asked)} was submitted",
                 arrived=[effect],
             )
 
 
 def _owners(history: History) -> dict[str, int]:
-    """How often the executions of each origin were assigned; none whose timeline was cut."""
+    """Count the assignments of each origin, omitting those without a complete timeline."""
     counts: dict[str, int] = defaultdict(int)
     cut: set[str] = set()
     for execution, told in history.endings.items():
@@ -100,7 +102,7 @@ def _owners(history: History) -> dict[str, int]:
 
 
 def _repeats(history: History, arrived: list[EffectSeen], *, owners: int) -> Iterator[Violation]:
-    """Whoever owns it sends it once, but for a fault between the first time and the next."""
+    """Check that each owner sends a request once, unless a fault or timeout intervened."""
     times = sorted(effect.at_us for effect in arrived)
     timed_out_ms = history.header.bounds.timed_out_ms
     patience_us = float("inf") if timed_out_ms is None else timed_out_ms * 1000
@@ -111,7 +113,8 @@ def _repeats(history: History, arrived: list[EffectSeen], *, owners: int) -> Ite
     if alone >= max(1, owners):
         yield _violation(
             "repeated without a reason",
-            f"{arrived[0].effect_key}: {alone} times again without a fault, {owners} owners",
+            f"{arrived[0].effect_key}: repeated {alone} times without a fault, with "
+            f"{owners} owners",
             arrived=arrived,
         )
 
@@ -139,7 +142,7 @@ def _of_step(
 
 
 def _bytes(origin: str, arrived: list[EffectSeen]) -> Iterator[Violation]:
-    """A repeat sends what was sent first."""
+    """Check that every repeat of a request has the same bytes."""
     digests: dict[str, set[str]] = defaultdict(set)
     for effect in arrived:
         digests[effect.effect_key].add(effect.digest)

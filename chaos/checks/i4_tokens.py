@@ -1,8 +1,10 @@
-"""I4: only the current token commits, and who lost an execution stops touching the world.
+"""I4: only the current fencing token commits, and a former owner causes no more effects.
 
-Tokens are read from timelines and from the words in the log, late effects from the target. That a
-late word was refused at all is a demand of the verdict. What must stay true: an entry of the log
-may hold a word and the end of its token, so a token counts up to and with the entry that ends it.
+Tokens are read from timelines and from the worker commands in the log. Late effects are read from
+the recording target. The coverage checks require that some stale command was actually rejected.
+
+Invariant: one log entry can contain both a command and the revocation of its token, so a token is
+valid up to and including the entry that revokes it.
 """
 
 from collections import Counter, defaultdict
@@ -17,12 +19,12 @@ from chaos.records import EffectSeen, Timeline, Word
 _ENDS_TOKEN = frozenset({"pending", "waiting", "in_doubt", "quarantined", "held", "ended"})
 _OF_THE_HOLDER = frozenset({"step", "checkpoint", "intent", "answered"})
 _SAME_TIME_US = 500_000
-"""Two requests that the target took up so near each other may have come the other way round."""
+"""Two requests that the target handled within this interval may have arrived in either order."""
 
 
 @dataclass(frozen=True, slots=True)
 class _Held:
-    """An assignment, from the entry that made it to the one that ended it."""
+    """An assignment's fencing token and the first and last log index at which it is valid."""
 
     token: int
     first: int
@@ -30,7 +32,7 @@ class _Held:
 
 
 def violations(history: History) -> tuple[Violation, ...]:
-    """Everything that breaks I4."""
+    """Return all violations of I4."""
     return tuple(
         chain(
             *(_timeline(timeline) for timeline in history.timelines.values()),
@@ -53,7 +55,10 @@ def _held(timeline: Timeline) -> list[_Held]:
 
 
 def _timeline(timeline: Timeline) -> Iterator[Violation]:
-    """One holder at a time: tokens grow, attempts count, and what it says carries its token."""
+    """Check that an execution has one owner at a time, whose rows carry its token.
+
+    Tokens must increase, and attempts must be numbered consecutively.
+    """
     token = attempt = 0
     is_held = False
     for row in timeline.rows:
@@ -91,7 +96,7 @@ def _violation(rule: str, timeline: Timeline, detail: str) -> Violation:
 
 
 def _shared(history: History) -> Iterator[Violation]:
-    """A token is of one assignment in the whole cluster."""
+    """Check that each fencing token belongs to one assignment in the whole cluster."""
     owners: dict[int, Timeline] = {}
     for timeline in history.timelines.values():
         for held in _held(timeline):
@@ -107,7 +112,7 @@ def _shared(history: History) -> Iterator[Violation]:
 
 
 def _words(history: History) -> Iterator[Violation]:
-    """A word that counted was said by who held the execution at that entry."""
+    """Check that each accepted worker command carried the token current at its log entry."""
     held = {
         execution: _held(timeline)
         for execution, timeline in history.timelines.items()
@@ -130,7 +135,7 @@ def _words(history: History) -> Iterator[Violation]:
 
 
 def _late_effects(history: History) -> Iterator[Violation]:
-    """Nothing arrives for an execution long after a client was told that it is over."""
+    """Check that no effect arrives long after a client saw its execution finish."""
     over: dict[str, tuple[int, int]] = {}
     for execution, _, operation in history.ends_told:
         told = (operation.answered.at_us, operation.answered.line)
@@ -146,14 +151,15 @@ def _late_effects(history: History) -> Iterator[Violation]:
             yield Violation(
                 "I4",
                 "an effect after the end",
-                f"{effect.origin}: {effect.step} arrived {late_ms} ms after its end was told",
+                f"{effect.origin}: {effect.step} arrived {late_ms} ms after the execution "
+                "was reported as finished",
                 (effect.origin, effect.effect_key),
                 sorted_lines((known[1], effect.line)),
             )
 
 
 def _heard(history: History) -> Iterator[tuple[Timeline, list[EffectSeen]]]:
-    """What arrived of each execution whose owners are known, in its order."""
+    """Yield each complete timeline with the execution's effects in order of arrival."""
     executions = Counter(told[0].origin for told in history.endings.values())
     arrived: dict[str, list[EffectSeen]] = defaultdict(list)
     for effect in history.each(EffectSeen):
@@ -166,7 +172,7 @@ def _heard(history: History) -> Iterator[tuple[Timeline, list[EffectSeen]]]:
 
 
 def _former_owners(timeline: Timeline, arrived: list[EffectSeen]) -> Iterator[Violation]:
-    """Whoever lost an execution is not heard once the target has heard the next owner."""
+    """Check that a former owner sends no effect after the target has seen the next owner."""
     owners = [row.node for row in timeline.rows if row.kind == "assigned"]
     first = {node: place for place, node in reversed(list(enumerate(owners)))}
     last = {node: place for place, node in enumerate(owners)}
@@ -185,8 +191,8 @@ def _heard_late(rule: str, timeline: Timeline, before: EffectSeen, effect: Effec
     return Violation(
         "I4",
         rule,
-        f"{timeline.execution}: {effect.step} came from {effect.node}, and {before.step} from "
-        f"{before.node} {(effect.at_us - before.at_us) // 1000} ms before",
+        f"{timeline.execution}: {effect.step} came from {effect.node}, but {before.step} "
+        f"came from {before.node} {(effect.at_us - before.at_us) // 1000} ms earlier",
         (timeline.execution, effect.effect_key),
         sorted_lines((timeline.line, before.line, effect.line)),
     )

@@ -1,8 +1,10 @@
-"""I5: executions with one concurrency key run one after the other, in the order of acceptance.
+"""I5: executions with the same concurrency key run serially, in order of acceptance.
 
-Acceptance, first assignment and end are read from the timelines by the index of their entry, the
-order at the target from what arrived there first. Only processes that are declared as ordered are
-judged. What must stay true: two acceptances in one entry have no order between them.
+The log indexes of acceptance, first assignment and completion come from the timelines. The order at
+the target comes from the first arrival of each effect. Only processes declared as ordered are
+checked.
+
+Invariant: two executions accepted in the same log entry have no defined order.
 """
 
 from collections import defaultdict
@@ -19,10 +21,10 @@ from molecule.model.execution import ExecutionState
 
 @dataclass(frozen=True, slots=True)
 class Turn:
-    """One execution of a key: the entries of its acceptance, its first assignment and its end.
+    """The log indexes at which an execution was accepted, first assigned and finished.
 
-    Without an assignment or an end yet, these are infinite. One that others ended while somebody
-    was at work for it is over when its key is free.
+    An index is infinite if the event has not happened. An execution that was terminated while a
+    worker was running it counts as finished when its concurrency key is released.
     """
 
     execution: str
@@ -35,7 +37,7 @@ class Turn:
 
 
 def violations(history: History) -> tuple[Violation, ...]:
-    """Everything that breaks I5."""
+    """Return all violations of I5."""
     first_effects = _first_effects(history)
     known = asked_and_told(history)
     found: list[Violation] = []
@@ -50,7 +52,7 @@ def violations(history: History) -> tuple[Violation, ...]:
 
 
 def lanes(history: History) -> dict[str, list[Turn]]:
-    """The executions of each concurrency key of ordered processes, in order of acceptance."""
+    """Group the executions of ordered processes by concurrency key, in acceptance order."""
     found: dict[str, list[Turn]] = defaultdict(list)
     for execution, told in history.endings.items():
         ending = told[0]
@@ -81,15 +83,15 @@ def _index(timeline: Timeline, kind: str) -> int | None:
 
 
 def _overlaps(key: str, turns: list[Turn]) -> Iterator[Violation]:
-    """Who starts finds everybody that was accepted before it at an end."""
+    """Check that an execution starts only after all earlier ones have finished."""
     last: Turn | None = None
     for turn in turns:
         if last is not None and turn.started < last.ended:
             overtook = turn.started < last.started and last.accepted < turn.accepted
             yield _violation(
                 "a later one overtook" if overtook else "two ran at the same time",
-                f"{key}: {turn.execution} started at {turn.started}, {last.execution} at "
-                f"{last.started} and ended at {last.ended}",
+                f"{key}: {turn.execution} started at {turn.started}, but {last.execution} "
+                f"ran from {last.started} to {last.ended}",
                 pair=(last, turn),
             )
         if last is None or turn.ended > last.ended:
@@ -97,7 +99,7 @@ def _overlaps(key: str, turns: list[Turn]) -> Iterator[Violation]:
 
 
 def _first_effects(history: History) -> dict[str, dict[str, EffectSeen]]:
-    """Of each execution and step, the first arrival: repeats prove no order."""
+    """Return the first arrival of each execution's steps; repeats say nothing about order."""
     found: dict[str, dict[str, EffectSeen]] = defaultdict(dict)
     for effect in history.each(EffectSeen):
         known = found[effect.origin].get(effect.step)
@@ -109,9 +111,9 @@ def _first_effects(history: History) -> dict[str, dict[str, EffectSeen]]:
 def _arrivals(
     key: str, turns: list[Turn], *, first_effects: dict[str, dict[str, EffectSeen]]
 ) -> Iterator[Violation]:
-    """The target hears everything of one that completes before anything of the next.
+    """Check that all effects of a completed execution arrive before those of the next.
 
-    Those of which it never heard had no turn there.
+    Executions that never reached the target are skipped.
     """
     for earlier, later in pairwise(turn for turn in turns if first_effects.get(turn.execution)):
         before = first_effects[earlier.execution].values()
@@ -137,11 +139,10 @@ def _beside(
     turns: list[Turn],
     first_effects: dict[str, dict[str, EffectSeen]],
 ) -> Iterator[Violation]:
-    """One that was cancelled or failed is over at the target before anything comes of the next.
+    """Check that a cancelled or failed execution is done at the target before the next.
 
-    Where its owner was lost, by a fault or because the machine had no time for it, a request may
-    still be carried out that nobody waits for. Of one that completed repeats are left to I4, for
-    they do nothing new.
+    If the owner was lost, through a fault or CPU starvation, the target may still be processing an
+    abandoned request. Repeats from a completed execution change nothing and are left to I4.
     """
     last_effects = {effect.origin: effect for effect in history.each(EffectSeen)}
     ends = {over.arrival: over.at_us for over in history.each(EffectOver)}
@@ -160,16 +161,16 @@ def _beside(
         if end_us > first.at_us and earlier.accepted < next_one.accepted:
             yield _violation(
                 "it went on beside the next one",
-                f"{key}: {last.step} of {earlier.execution} was over "
+                f"{key}: {last.step} of {earlier.execution} finished "
                 f"{(end_us - first.at_us) // 1000} ms after {first.step} of "
-                f"{next_one.execution} had come",
+                f"{next_one.execution} had arrived",
                 pair=(earlier, next_one),
                 lines=(first.line, last.line),
             )
 
 
 def _lost_its_owner(timeline: Timeline) -> bool:
-    """Whether its key became free without a last word that nothing is under way any more."""
+    """Return whether the key was released without the worker confirming that it stopped."""
     return any(
         row.kind == "key_free" and row.facts.get("reason") != reasons.STOPPED
         for row in timeline.rows
@@ -177,7 +178,7 @@ def _lost_its_owner(timeline: Timeline) -> bool:
 
 
 def _is_struck(history: History, node: str, *, first_us: int, last_us: int) -> bool:
-    """Whether a fault was at this node between two instants; of nobody it is not known."""
+    """Return whether a fault affected `node` in an interval; True if the node is unknown."""
     return not node or any(
         node in fault.began.nodes
         and fault.began.at_us <= last_us
@@ -188,9 +189,9 @@ def _is_struck(history: History, node: str, *, first_us: int, last_us: int) -> b
 
 @dataclass(frozen=True, slots=True)
 class Known:
-    """When keys were first asked for and first acknowledged, each with its line.
+    """The time and history line at which each key was first requested and acknowledged.
 
-    What was refused has not happened, so it was not asked for then.
+    A rejected request had no effect and does not count as a request.
     """
 
     asked: dict[str, tuple[int, int]]
@@ -198,7 +199,7 @@ class Known:
 
 
 def asked_and_told(history: History) -> Known:
-    """Of every submission and message, by its key."""
+    """Return the request and acknowledgement times of all submissions and messages."""
     known = Known({}, {})
     for submit, operation in history.asked_for:
         name = submit.idempotency_key
@@ -212,7 +213,7 @@ def asked_and_told(history: History) -> Known:
 
 
 def _acceptance(key: str, turns: list[Turn], *, known: Known) -> Iterator[Violation]:
-    """What was acknowledged before another one was asked for was accepted before it."""
+    """Check that acceptance order respects the real-time order that clients observed."""
     latest: tuple[int, int, Turn] | None = None
     for _, entry in groupby(turns, key=lambda turn: turn.accepted):
         together = list(entry)
@@ -221,8 +222,8 @@ def _acceptance(key: str, turns: list[Turn], *, known: Known) -> Iterator[Violat
             if latest is not None and told is not None and told[0] < latest[0]:
                 yield _violation(
                     "accepted in another order than acknowledged",
-                    f"{key}: {turn.execution} was acknowledged before {latest[2].execution} was "
-                    "asked for",
+                    f"{key}: {turn.execution} was acknowledged before "
+                    f"{latest[2].execution} was requested",
                     pair=(latest[2], turn),
                     lines=(told[1], latest[1]),
                 )

@@ -1,8 +1,10 @@
-"""I6: one leader per term, one vote, equal applied prefixes, a disk that holds what was promised.
+"""I6: Raft safety. One leader and one vote per term, equal prefixes, durable entries.
 
-Read from what nodes wrote into their logs; a line of each node is in the order in which it wrote,
-and between nodes no order counts. What must stay true: after a fault took a disk on purpose,
-nothing that its node promised or voted before is held against it.
+The evidence comes from the nodes' logs and journals. Records of one node are ordered; records of
+different nodes are not.
+
+Invariant: after a fault has deliberately wiped a node's disk, its earlier acknowledgements and
+votes no longer bind it.
 """
 
 from collections import defaultdict
@@ -16,7 +18,7 @@ from chaos.records import Applied, Cut, Led, Promised, Restarted, Timeline, Vote
 
 
 def violations(history: History) -> tuple[Violation, ...]:
-    """Everything that breaks I6."""
+    """Return all violations of I6."""
     return tuple(
         chain(
             _leaders(history),
@@ -83,7 +85,7 @@ def _votes(history: History) -> Iterator[Violation]:
 
 
 def _prefixes(history: History) -> Iterator[Violation]:
-    """Whoever applied an index has applied the same before it, for its hash covers all of it."""
+    """Check that all nodes that applied an index have the same rolling hash at it."""
     digests: dict[int, Applied] = {}
     for applied in history.each(Applied):
         first = digests.setdefault(applied.index, applied)
@@ -98,14 +100,14 @@ def _prefixes(history: History) -> Iterator[Violation]:
 
 
 def _timelines(history: History) -> Iterator[Violation]:
-    """Every node tells the same story of an execution when all is quiet."""
+    """Check that all nodes report the same timeline for an execution at the end."""
     for timeline in history.each(Timeline):
         first = history.timelines[timeline.execution]
         if first.rows != timeline.rows:
             yield Violation(
                 "I6",
                 "timelines differ",
-                f"{first.node} and {timeline.node} tell of {timeline.execution}",
+                f"{first.node} and {timeline.node} disagree about {timeline.execution}",
                 (timeline.execution, first.node, timeline.node),
                 sorted_lines((first.line, timeline.line)),
             )
@@ -113,9 +115,9 @@ def _timelines(history: History) -> Iterator[Violation]:
 
 @dataclass(slots=True)
 class _Disk:
-    """What a node has said of its log: the furthest index that it promised and that it applied.
+    """The highest log indexes that a node has acknowledged and applied.
 
-    Changed by `_promises` alone, which goes through the lines of the node.
+    Only `_check_durability` updates it, while scanning the node's records.
     """
 
     promised: int = 0
@@ -123,12 +125,12 @@ class _Disk:
     line: int = 0
 
     def holds(self) -> int:
-        """The index up to which its log has to reach."""
+        """Return the index that the node's log must reach."""
         return max(self.promised, self.applied)
 
 
 def _promises(history: History) -> Iterator[Violation]:
-    """What a node said to hold is there when it comes up again, unless a leader took it away."""
+    """Check that acknowledged entries survive a restart unless a leader truncated them."""
     disks: dict[str, _Disk] = defaultdict(_Disk)
     for record in history.records:
         match record:
@@ -148,12 +150,12 @@ def _promises(history: History) -> Iterator[Violation]:
                 disk = disks[node]
                 disk.promised = min(disk.promised, index - 1)
                 if index <= disk.applied:
-                    detail = f"{node} cut {index} and had applied {disk.applied}"
+                    detail = f"{node} truncated its log from {index} but had applied {disk.applied}"
                     yield _on_disk("an applied entry was cut", node, detail, disk, record.line)
             case Restarted(node=node, index=index):
                 disk = disks[node]
                 if index < disk.holds():
-                    detail = f"{node} told of {disk.holds()} and came up with {index}"
+                    detail = f"{node} had acknowledged {disk.holds()} but restarted with {index}"
                     yield _on_disk("durable is less than promised", node, detail, disk, record.line)
             case _:
                 pass

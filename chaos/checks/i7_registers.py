@@ -1,8 +1,9 @@
-"""I7: registers of the control plane are linearizable, each by itself.
+"""I7: each control-plane register is linearizable.
 
-The search is left to `chaos/linearizable.py`. Rows of key tables, versions that are active and
-triggers that are on are all registers here, by name. What must stay true: what was refused has not
-happened, and what is unknown may have.
+`chaos/linearizability.py` performs the search. Key table rows, active versions and trigger switches
+are all modelled as named registers.
+
+Invariant: a rejected operation had no effect, and an unknown one may have had an effect.
 """
 
 import json
@@ -20,7 +21,7 @@ Called = list[tuple[Operation, Call]]
 
 
 def violations(history: History) -> tuple[Violation, ...]:
-    """Everything that breaks I7."""
+    """Return all violations of I7."""
     found: list[Violation] = []
     for name, called, finding in _judged(history):
         if finding.judgement is not Judgement.NOT_LINEARIZABLE:
@@ -30,8 +31,9 @@ def violations(history: History) -> tuple[Violation, ...]:
             Violation(
                 "I7",
                 f"a register is {finding.judgement}",
-                f"{name}: {len(called)} operations; the longest explanation ends before "
-                f"operation {', '.join(str(one.invoked.operation) for one in stuck[:5])}",
+                f"{name}: {len(called)} operations; the longest valid linearization ends "
+                "before operation "
+                f"{', '.join(str(one.invoked.operation) for one in stuck[:5])}",
                 (name,),
                 sorted_lines(line for one in stuck for line in one.lines),
             )
@@ -40,14 +42,14 @@ def violations(history: History) -> tuple[Violation, ...]:
 
 
 def undecided(history: History) -> tuple[str, ...]:
-    """Registers about which the search found out nothing: so many answers were unknown."""
+    """Return the registers for which the search gave up due to too many unknown outcomes."""
     return tuple(
         name for name, _, finding in _judged(history) if finding.judgement is Judgement.UNDECIDED
     )
 
 
 def unread(history: History) -> tuple[str, ...]:
-    """Registers that nobody read behind their last change: who lost that change is not seen."""
+    """Return the registers not read after their last change, whose loss would go unseen."""
     changed: dict[str, int] = {}
     read: dict[str, int] = {}
     for operation in history.operations:
@@ -64,7 +66,7 @@ def unread(history: History) -> tuple[str, ...]:
 
 @lru_cache(maxsize=1)
 def _judged(history: History) -> tuple[tuple[str, Called, Finding], ...]:
-    """Each register with its operations; kept, for a search takes seconds."""
+    """Check each register. The result is cached because a search takes seconds."""
     registers: dict[str, Called] = defaultdict(list)
     for operation in history.operations:
         call = call_of(operation)
@@ -76,7 +78,7 @@ def _judged(history: History) -> tuple[tuple[str, Called, Finding], ...]:
 
 
 def call_of(operation: Operation) -> Call | None:
-    """An operation as the search sees it; None for one that tells nothing and changed nothing."""
+    """Convert an operation for the search; None if it observed and changed nothing."""
     if not operation.may_have_happened:
         return None
     began = operation.invoked.at_us

@@ -1,8 +1,9 @@
-"""I8: no node is called lost unless a fault was there that explains it.
+"""I8: the leader declares a node lost only if an injected fault explains it.
 
-A verdict of death is a lease that the leader let expire; a process that ended is no verdict. What
-must stay true: no clock of the cluster is believed, for faults move it. When an entry was written
-is known from the submissions that stand before and behind it in the log.
+Only an expired lease counts as such a declaration; a reported process exit does not.
+
+Invariant: cluster clocks are not trusted, because faults skew them. The time of a log entry is
+bounded by the submissions before and after it in the log.
 """
 
 from bisect import bisect_left, bisect_right
@@ -19,7 +20,9 @@ from chaos.outside import Lost
 _SILENCE: Final = "lease_expired"
 _TAKEN: Final = frozenset(("pending", "waiting", "in_doubt", "held", "ended"))
 _BEHIND_US: Final = 6_000_000
-"""So long behind its end a fault explains a verdict: an election, then lease and margin, twice."""
+"""How long after its end a fault can explain a loss: an election, plus twice the lease and
+margin.
+"""
 _CONFINED: Final = frozenset(
     (
         *("kill", "stop", "kill_node_process", "kill_worker", "kill_gateway"),
@@ -27,24 +30,25 @@ _CONFINED: Final = frozenset(
         *("isolate", "mute", "deaf", "leave_and_join"),
     )
 )
-"""At one node they leave all others a majority and a leader, whom they reach. Any other kind that
-strikes nodes is taken to explain the loss of every node."""
+"""Fault kinds that, on a single node, leave the others with a quorum and a reachable leader. Any
+other node fault is assumed to explain the loss of any node.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class Death:
-    """The leader called a node lost at an entry of the log; `line` tells of it."""
+    """The leader declared `node` lost at log entry `index`, as recorded in history `line`."""
 
     node: str
     index: int
     line: int
 
     def __str__(self) -> str:
-        return f"{self.node} was called lost at entry {self.index}, and no fault explains it"
+        return f"{self.node} was declared lost at entry {self.index}, but no fault explains it"
 
 
 def violations(history: History) -> Iterator[Violation]:
-    """Only where the machine has room for all nodes: elsewhere one may starve for a lease."""
+    """Yield false losses, unless the machine is so small that a node could starve."""
     if history.header.bounds.goals_times is not None:
         for death in false(history):
             yield Violation(
@@ -53,7 +57,7 @@ def violations(history: History) -> Iterator[Violation]:
 
 
 def verdicts(history: History) -> list[Death]:
-    """Each once, in the order of the log: those that nodes remember, and those that took work."""
+    """Return each declared loss once, in log order, from saved state and from timelines."""
     found = {
         (row.index, row.node): timeline.line
         for timeline in history.timelines.values()
@@ -67,7 +71,7 @@ def verdicts(history: History) -> list[Death]:
 
 
 def false(history: History) -> list[Death]:
-    """The verdicts that no fault explains."""
+    """Return the declared losses that no fault explains."""
     log = _Log(history)
     return [
         death
@@ -77,7 +81,7 @@ def false(history: History) -> list[Death]:
 
 
 def _near(history: History, first_us: float, last_us: float) -> list[Fault]:
-    """Faults of nodes that were there between two instants, or just over."""
+    """Return the node faults that were active in an interval or ended shortly before it."""
     return [
         fault
         for fault in history.faults
@@ -92,7 +96,7 @@ def _is_explained(node: str, near: list[Fault]) -> bool:
         node in fault.began.nodes
         or fault.began.fault_kind not in _CONFINED
         or len(fault.began.nodes) > 1
-        # Two at once may take the majority away.
+        # Two overlapping faults can cost the cluster its quorum.
         or any(fault.began.at_us <= other.began.at_us <= _end_us(fault) for other in near[place:])
         for place, fault in enumerate(near, start=1)
     )
@@ -103,13 +107,13 @@ def _end_us(fault: Fault) -> float:
 
 
 class _Log:
-    """When entries were written, by the clock of the history."""
+    """Bounds the time at which each log entry was written, on the history's clock."""
 
     def __init__(self, history: History) -> None:
         sent: dict[str, int] = {}
         accepted: list[tuple[int, int, int]] = []
         for ask, operation in history.submissions:
-            # Of the requests with one key the first may have made the execution.
+            # The first request with a given key may be the one that created the execution.
             sent_us = sent.setdefault(ask.idempotency_key, operation.invoked.at_us)
             timeline = history.timelines.get(operation.answered.execution)
             if operation.is_ok and timeline is not None and timeline.rows:
@@ -121,7 +125,11 @@ class _Log:
         self._first_told = list(accumulate(told, min))[::-1]
 
     def written_us(self, index: int) -> tuple[float, float]:
-        """Not before what stands before it was sent, nor after what stands behind was answered."""
+        """Return the earliest and latest time at which an entry can have been written.
+
+        It was written after all earlier entries were requested, and before any later entry was
+        acknowledged.
+        """
         return (
             self._last_sent[bisect_right(self._indexes, index)],
             self._first_told[bisect_left(self._indexes, index)],

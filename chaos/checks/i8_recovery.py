@@ -1,7 +1,8 @@
-"""I8: after the last fault every node answers, the backlog drains, and work is taken again.
+"""I8: after the last fault, every node responds, the backlog drains and work is accepted.
 
-How long that took is recorded for each fault. Executions that are stuck by name are left to I1.
-What must stay true: only submissions that were sent after a fault had ended count as its recovery.
+The recovery time is measured for each fault. I1 reports individual stuck executions.
+
+Invariant: only submissions sent after a fault ended count towards its recovery.
 """
 
 from bisect import bisect_left
@@ -19,9 +20,9 @@ from chaos.records import Phase, Probed
 
 @dataclass(frozen=True, slots=True)
 class Recovery:
-    """From the end of a fault to the answer to the first accepted submission sent after it.
+    """The time from a fault's end until a submission sent after it was acknowledged.
 
-    None when there was none any more.
+    `after_ms` is None if no such submission was acknowledged.
     """
 
     fault: int
@@ -31,20 +32,20 @@ class Recovery:
 
 
 def violations(history: History) -> tuple[Violation, ...]:
-    """Everything that breaks I8."""
+    """Return all violations of I8."""
     deaths = i8_deaths.violations(history)
     return tuple(chain(_nodes(history), _recovered(history), _outages(history), deaths))
 
 
 def recoveries(history: History) -> tuple[Recovery, ...]:
-    """One for each fault that ended, in the order of their beginnings."""
+    """Return the recovery time of each fault that ended, in order of injection."""
     accepted = sorted(
         (operation.invoked.at_us, operation.answered.at_us)
         for _, operation in history.submissions
         if operation.is_ok
     )
     sent = [one for one, _ in accepted]
-    # Of all that were sent from each place on, the first that was answered.
+    # For each position, the earliest acknowledgement among the submissions from there on.
     first_told = list(accumulate(reversed([told for _, told in accepted]), min))[::-1]
     found = []
     for fault in history.faults:
@@ -65,7 +66,7 @@ def recoveries(history: History) -> tuple[Recovery, ...]:
 
 
 def _nodes(history: History) -> Iterator[Violation]:
-    """The last look at each node behind the last fault: it answers, and nothing waits."""
+    """Check that each node responds and has no backlog in its last probe after the faults."""
     healed = max((fault.ended.line for fault in history.faults if fault.ended), default=0)
     calm = history.phase(Phase.CALM)
     after = max(healed, calm.line if calm is not None else 0)
@@ -80,7 +81,8 @@ def _nodes(history: History) -> Iterator[Violation]:
             yield Violation(
                 "I8",
                 "a node does not answer",
-                f"{node} was {'not asked' if probed is None else 'silent'} after the last fault",
+                f"{node} was {'not probed' if probed is None else 'unresponsive'} after "
+                "the last fault",
                 (node,),
                 sorted_lines(line for line in lines if line),
             )
@@ -88,7 +90,7 @@ def _nodes(history: History) -> Iterator[Violation]:
             yield Violation(
                 "I8",
                 "the backlog has not drained",
-                f"{node} still has {probed.backlog} executions to do",
+                f"{node} still has {probed.backlog} active executions",
                 (node,),
                 (probed.line,),
             )
@@ -112,7 +114,7 @@ def _recovered(history: History) -> Iterator[Violation]:
 
 
 def missed(history: History, times: int) -> Iterator[tuple[Fault, str]]:
-    """Faults that struck alone, with an outage of more than so many times the goal; in words."""
+    """Yield each isolated fault whose outage exceeded `times` its goal, with a message."""
     outages, on_its_own = outages_ms(history), alone(history)
     for fault in history.faults:
         if fault.confirmed is None or fault.began.fault not in outages.keys() & on_its_own:
@@ -124,7 +126,7 @@ def missed(history: History, times: int) -> Iterator[tuple[Fault, str]]:
             what = f"fault {fault.began.fault} ({fault.began.fault_kind} of {aim})"
             yield (
                 fault,
-                f"{what}: {outage_ms} ms, and {times} times {goal.longest_ms} ms are allowed",
+                f"{what}: {outage_ms} ms; the limit is {times} times {goal.longest_ms} ms",
             )
 
 

@@ -1,8 +1,10 @@
-"""I9: what a process and a disk hold comes back; the canary secret is in no artefact.
+"""I9: processes and disks do not leak resources, and no artefact has the canary secret.
 
-How much growth is none is written in the header. Whether anything was measured or searched at all
-is a demand of the verdict. What must stay true: a place where the secret stood is named, the secret
-never; a process counts as compared only when work was accepted between its two looks.
+The header sets the allowed growth. The coverage checks require that measurements and searches took
+place.
+
+Invariant: a violation names where the secret was found, never the secret itself. A process counts
+as compared only if work was accepted between its two measurements.
 """
 
 from collections.abc import Iterator
@@ -15,37 +17,37 @@ from chaos.records import Measured, Searched, Stored
 
 @dataclass(frozen=True, slots=True)
 class Compared:
-    """What a run can say of leaks. Where kills are frequent that is little, and it is no lack."""
+    """How much a run could check for leaks. Frequent kills reduce it, which is not a gap."""
 
     measured: int
-    """Processes that were looked at; most of them end before the run does."""
+    """The number of measured processes. Most of them exit before the run ends."""
     submissions: tuple[int, ...]
-    """For each process that was compared: so many were accepted between its looks."""
+    """For each compared process, the number of submissions accepted between its measurements."""
     nodes_not_judged: tuple[str, ...]
 
     def __str__(self) -> str:
         if not self.submissions:
             return (
-                f"leaks of processes were not judged: of {self.measured} none had work behind"
-                " its start and lived to the end"
+                f"process leaks were not checked: none of {self.measured} processes "
+                "handled work after its warm-up and survived to the end"
             )
         told = (
             f"leaks: {len(self.submissions)} of {self.measured} processes were compared, over"
             f" {min(self.submissions):,} to {max(self.submissions):,} submissions"
         )
         without = ", ".join(self.nodes_not_judged)
-        return f"{told}; not judged on {without}" if without else told
+        return f"{told}; not checked on {without}" if without else told
 
 
 def violations(history: History) -> tuple[Violation, ...]:
-    """Everything that breaks I9."""
+    """Return all violations of I9."""
     return (*_growth(history), *_canary(history))
 
 
 def lives(history: History) -> tuple[tuple[Measured, Measured], ...]:
-    """Of each process the look when it had loaded all that it needs, and the last one.
+    """Return the baseline (after warm-up) and final measurement of each process.
 
-    The two may be of one instant: `compared` tells which of them say anything.
+    Both may be from the same instant. `leak_coverage` counts the meaningful pairs.
     """
     base: dict[tuple[str, str], Measured] = {}
     end: dict[tuple[str, str], Measured] = {}
@@ -58,7 +60,7 @@ def lives(history: History) -> tuple[tuple[Measured, Measured], ...]:
 
 
 def compared(history: History) -> Compared:
-    """The lives that could have shown a leak: one that is young at the end meets only itself."""
+    """Return which processes handled work between their measurements and could show a leak."""
     accepted = [one for _, one in history.submissions if one.is_ok]
     loads: list[tuple[str, int]] = []
     for base, end in lives(history):
@@ -83,7 +85,9 @@ def _growth(history: History) -> Iterator[Violation]:
             ("tasks", first.tasks, last.tasks, bounds.tasks_growth_max),
         ):
             if after - before > allowed:
-                told = f"{last.life}: from {before} to {after}, by at most {allowed} is allowed"
+                told = (
+                    f"{last.life}: grew from {before} to {after}; the allowed growth is {allowed}"
+                )
                 yield _grown(what, last.node, told, lines=(first.line, last.line))
     stored = history.each(Stored)
     base = {one.node: one for one in reversed(stored) if one.moment == "base"}
@@ -91,7 +95,9 @@ def _growth(history: History) -> Iterator[Violation]:
     for one in stored:
         known = base.get(one.node, one)
         if one.moment == "end" and one.disk_bytes - known.disk_bytes > allowed:
-            told = f"from {known.disk_bytes} to {one.disk_bytes}, by at most {allowed} is allowed"
+            told = (
+                f"grew from {known.disk_bytes} to {one.disk_bytes}; the allowed growth is {allowed}"
+            )
             yield _grown("disk", one.node, told, lines=(known.line, one.line))
 
 

@@ -1,15 +1,15 @@
-"""A broken invariant, as every check returns it: what, of whom, and where the evidence stands."""
+"""Define the violation that every checker returns, with its evidence in the history."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
 
 LINES_MAX = 20
-"""More lines help nobody; the text says how many there are."""
+"""The maximum number of line numbers shown. The message counts the rest."""
 
 
 @dataclass(frozen=True, slots=True)
 class Violation:
-    """One broken rule of an invariant. `ids` are of executions, keys, nodes or faults."""
+    """A violated rule of an invariant. `ids` name executions, keys, nodes or faults."""
 
     invariant: str
     rule: str
@@ -24,5 +24,5 @@ class Violation:
 
 
 def sorted_lines(lines: Iterable[int]) -> tuple[int, ...]:
-    """Lines in the order of the file, each once."""
+    """Return the line numbers sorted and without duplicates."""
     return tuple(sorted(set(lines)))

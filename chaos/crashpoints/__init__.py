@@ -1,7 +1,7 @@
-"""Crash points: what every write, sync and rename of the product leaves behind when it is the last.
+"""Crash-point testing: simulate a crash after every write, sync and rename.
 
-A script of operations runs with the real storage classes on real files while `strace` writes down
-each system call that changes the disk (`syscalls.py`). From that record alone every state is built
-in which a kill or a power loss could have left the files (`disk.py`), and from each of them the
-product has to recover (`scripts/`). All points are taken, none is drawn by lot.
+A script runs the real storage classes on real files while `strace` records each system call that
+changes the disk (`strace_parser.py`). From that trace, `disk_model.py` builds the states that a
+kill or a power loss could leave. The product must recover from each state (`scripts/`). Every crash
+point is tested; none is sampled.
 """

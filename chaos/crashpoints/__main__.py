@@ -1,4 +1,4 @@
-"""The command line: `python -m chaos.crashpoints --help`."""
+"""Entry point for `python -m chaos.crashpoints`."""
 
 import sys
 

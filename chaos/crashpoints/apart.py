@@ -1,4 +1,4 @@
-"""Judges one script and prints its result as JSON: `python -m chaos.crashpoints.apart SCRIPT`."""
+"""Check one script and print the result as JSON: `python -m chaos.crashpoints.apart SCRIPT`."""
 
 import json
 import sys

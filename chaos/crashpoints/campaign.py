@@ -1,7 +1,7 @@
-"""Records a script once and judges every state that a crash could have left it in.
+"""Trace a script once and check every state that a crash could have left.
 
-What must stay true: each operation of the record is a point, and none is left out; states that
-cannot be told apart, with the same steps begun and done, are judged once.
+Invariant: every traced operation is a crash point. Identical states with the same script progress
+are checked only once.
 """
 
 import contextlib
@@ -28,7 +28,7 @@ _MEMORY_BYTES_MIN = 1 << 28
 
 @dataclass(frozen=True, slots=True)
 class Case:
-    """One state after a crash: what it is a state of, and how it came to be."""
+    """One disk state after a crash, with its crash point and the script's progress."""
 
     script: str
     point: int
@@ -38,25 +38,25 @@ class Case:
 
     @property
     def name(self) -> str:
-        """What replays it, and which of the states of its point it is."""
+        """The command-line options that replay this crash point, and the kind of state."""
         what = f"{self.image.kind}, {self.image.detail}" if self.image.detail else self.image.kind
         return f"--script {self.script} --point {self.point} ({what})"
 
 
 @dataclass(slots=True)
 class Result:
-    """What became of a script's points."""
+    """The outcome of checking the crash points of one script."""
 
     script: str
     points: int = 0
     kinds: Counter[str] = field(default_factory=Counter)
-    """States by kind; those that could not be told apart from earlier ones count, too."""
+    """The number of states by kind, including duplicates."""
     judged: int = 0
-    """States that could be told apart."""
+    """The number of distinct states that were checked."""
     violations: list[str] = field(default_factory=list)
 
     def as_values(self) -> dict[str, Any]:
-        """As JSON takes it."""
+        """Return the result as JSON-serializable values."""
         return {
             "script": self.script,
             "points": self.points,
@@ -67,7 +67,10 @@ class Result:
 
 
 def recorded(script: str) -> tuple[str, list[Operation]]:
-    """The folder in which it ran, and all that it did there. Raises OSError without strace."""
+    """Run a script under strace and return its directory and its file operations.
+
+    Raises OSError if strace is missing.
+    """
     with tempfile.TemporaryDirectory(prefix="molecule-crash-") as base:
         folder, record = Path(base).resolve() / "files", Path(base) / "record"
         folder.mkdir()
@@ -76,13 +79,13 @@ def recorded(script: str) -> tuple[str, list[Operation]]:
         command += [sys.executable, "-m", "chaos.crashpoints.child", script, str(folder)]
         ran = subprocess.run(command, capture_output=True, text=True, check=False)
         if ran.returncode != 0:
-            raise RuntimeError(f"the script {script} did not end well:\n{ran.stderr[-2000:]}")
+            raise RuntimeError(f"the script {script} failed:\n{ran.stderr[-2000:]}")
         with record.open(encoding="ascii") as lines:
             return str(folder), syscalls.operations(lines, within=str(folder))
 
 
 def cases(script: str, folder: str, made: list[Operation]) -> Iterator[Case]:
-    """Every state of every point, from the first operation to the last."""
+    """Yield every crash state of every crash point, in order."""
     disk = Disk(folder)
     said: list[str] = []
     for point, operation in enumerate(made):
@@ -95,10 +98,10 @@ def cases(script: str, folder: str, made: list[Operation]) -> Iterator[Case]:
 
 
 def _quick_folder() -> str | None:
-    """Where states are laid out: in memory, if there is room.
+    """Return a memory-backed directory for crash states, or None if it lacks space.
 
-    Recovery syncs again and again, and thousands of states wait for a disk most of the time. What a
-    loss of power leaves was decided before: the disk beneath proves nothing more.
+    Recovery syncs often, so thousands of states would mostly wait for a real disk. The disk model
+    has already decided what a power loss leaves, so a real disk adds no coverage.
     """
     if not os.access(_MEMORY, os.W_OK) or shutil.disk_usage(_MEMORY).free < _MEMORY_BYTES_MIN:
         return None
@@ -106,7 +109,7 @@ def _quick_folder() -> str | None:
 
 
 def judge(case: Case) -> str:
-    """Why the state breaks a promise; empty when it does not."""
+    """Recover from a crash state and return the violation, or an empty string."""
     with tempfile.TemporaryDirectory(prefix="molecule-crash-", dir=_quick_folder()) as base:
         folder = Path(base)
         for name in sorted(case.image.folders):
@@ -117,13 +120,14 @@ def judge(case: Case) -> str:
             SCRIPTS[case.script].check(folder, case.begun, case.done)
         except Violation as broken:
             return f"{case.name}: {broken}"
-        except Exception as error:  # noqa: BLE001  # whatever recovery raises is what is looked for
+        # any exception during recovery is a violation
+        except Exception as error:  # noqa: BLE001
             return f"{case.name}: {type(error).__name__}: {error}"
     return ""
 
 
 def run(script: str, *, point: int | None = None) -> Result:
-    """All points of a script, or one. What the product logs meanwhile goes to standard error."""
+    """Check all crash points of a script, or only `point`; product logs go to stderr."""
     with contextlib.redirect_stdout(sys.stderr):
         return _run(script, point)
 

@@ -1,4 +1,4 @@
-"""Runs one script, to be watched: `python -m chaos.crashpoints.child SCRIPT FOLDER`."""
+"""Run one script for tracing: `python -m chaos.crashpoints.child SCRIPT FOLDER`."""
 
 import sys
 from pathlib import Path

@@ -1,9 +1,11 @@
-"""What a disk may hold after a crash, worked out from recorded operations.
+"""Model the contents of a disk after a crash, from a trace of file operations.
 
-A process that is killed leaves all that it wrote. A machine that loses its power leaves what was
-synced, and of the rest whatever the kernel happened to have written back: contents without names,
-names without contents, a later write without an earlier one. What must stay true: only a sync of a
-file keeps its bytes, only a sync of its folder keeps its name; nothing else is taken for durable.
+A killed process leaves everything that it wrote. A power loss leaves the synced data plus whatever
+the kernel happened to write back: contents without directory entries, entries without contents, or
+a later write without an earlier one.
+
+Invariant: file contents are durable only after the file is synced, and a name is durable only after
+its directory is synced.
 """
 
 import posixpath
@@ -27,26 +29,26 @@ KILLED: Final = "killed"
 POWER_LOST: Final = "power lost"
 Change = Write | Truncate
 IGNORED_SUFFIXES: Final = ("-shm",)
-"""Shared memory of SQLite: made anew by the first who opens the database after a crash."""
+"""SQLite's shared-memory file, which is recreated when the database is opened after a crash."""
 
 
 @dataclass(slots=True)
 class _File:
-    """One file, whatever its name: as processes see it, and as it was synced last."""
+    """An inode: its contents as processes see them, and as of the last sync."""
 
     seen: bytes = b""
     synced: bytes = b""
     changes: list[Change] = field(default_factory=list)
-    """Since the last sync, the oldest first."""
+    """The changes since the last sync, oldest first."""
 
 
 Entry = _File | None
-"""What a name stands for: a file, or None for a folder."""
+"""The target of a directory entry: a file, or None for a directory."""
 
 
 @dataclass(frozen=True, slots=True)
 class Image:
-    """Files and folders as a crash left them."""
+    """The files and directories that a crash left."""
 
     kind: str
     detail: str
@@ -55,12 +57,12 @@ class Image:
 
     @property
     def key(self) -> tuple[frozenset[tuple[str, bytes]], frozenset[str]]:
-        """The same for images that cannot be told apart."""
+        """A value that is equal for images with identical contents."""
         return frozenset(self.files.items()), self.folders
 
 
 class Disk:
-    """The folder of a script, fed with one operation after the other."""
+    """A model of a script's directory, updated by one traced operation at a time."""
 
     def __init__(self, folder: str) -> None:
         self._folder = folder
@@ -68,7 +70,7 @@ class Disk:
         self._synced: dict[str, Entry] = {}
 
     def do(self, operation: Operation) -> bool:
-        """Carry it out; True when it changed what a crash could leave."""
+        """Apply an operation and return whether it changed what a crash could leave."""
         match operation:
             case Said():
                 return False
@@ -83,7 +85,7 @@ class Disk:
             case Sync(path):
                 return self._sync(path)
             case Rename(source, target):
-                # What lies in a folder would have to move with it, durably or not.
+                # Directory renames are not modelled, because their contents would have to move too.
                 if self._seen[source] is None:
                     raise IsADirectoryError(source)
                 self._seen[target] = self._seen.pop(source)
@@ -94,9 +96,9 @@ class Disk:
         return True
 
     def images(self, last: Operation) -> Iterator[Image]:
-        """Everything that a crash right behind `last`, which was just done, could leave.
+        """Yield the images that a crash right after the operation `last` could leave.
 
-        For a write also what a crash in the middle of it could leave.
+        For a write, this includes a crash in the middle of the write.
         """
         yield self._image(KILLED, self._seen, lambda file: file.seen)
         yield self._image(POWER_LOST, self._synced, lambda file: file.synced)
@@ -135,7 +137,7 @@ class Disk:
         other: Mapping[int, bytes] | None = None,
         detail: str = "",
     ) -> Image:
-        """`other`: what stands in some files instead, by their identity."""
+        """Build an image. `other` overrides the contents of some files, keyed by `id`."""
         instead = other or {}
         reached = {
             self._relative(name): entry

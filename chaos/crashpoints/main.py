@@ -1,10 +1,10 @@
-"""Crash points: every write, sync and rename of the storage classes, each as the last one.
+"""Simulate a crash after every write, sync and rename of the storage classes.
 
     ./dev chaos crashpoints
     ./dev chaos crashpoints --script journal --point 31
 
-What must stay true: the exit code is 1 when a promise broke or when there was too little to judge,
-and 2 when nothing could be judged here.
+The exit code is 1 if there is a violation or too few crash points, and 2 if the test cannot run on
+this machine.
 """
 
 import argparse
@@ -29,15 +29,17 @@ POINTS_MIN: Final[Mapping[str, int]] = {
     "state": 180,
     "voter": 300,
 }
-"""Fewer points prove nothing: then the record misses calls, or the script lost steps."""
+"""The minimum number of crash points per script. Fewer mean that the trace missed calls or that the
+script lost steps.
+"""
 
 
 def main(argv: Sequence[str]) -> int:
-    """Run it; see the module."""
+    """Run the crash-point tests and return the exit code."""
     parser = _parser()
     given = parser.parse_args(argv)
     if given.point is not None and len(given.script or ()) != 1:
-        parser.error("--point is a point of one script: name that with --script")
+        parser.error("--point requires exactly one --script")
     refusal = why_not()
     if refusal:
         print(f"crash points: {refusal}", file=sys.stderr)
@@ -46,7 +48,7 @@ def main(argv: Sequence[str]) -> int:
     if len(scripts) == 1:
         results = [campaign.run(scripts[0], point=given.point).as_values()]
     else:
-        # The longest first, or the others would be over before it and one processor idle.
+        # Start the longest script first, so that no CPU is idle at the end.
         longest_first = sorted(scripts, key=POINTS_MIN.__getitem__, reverse=True)
         with ThreadPoolExecutor(given.processes) as pool:
             results = list(pool.map(_apart, longest_first))
@@ -68,7 +70,7 @@ def main(argv: Sequence[str]) -> int:
 
 
 def why_not() -> str:
-    """Why nothing can be judged here; empty: it can."""
+    """Return why crash-point tests cannot run here, or an empty string if they can."""
     if shutil.which("strace") is None:
         return "strace is missing; install it (Debian: apt-get install strace)"
     tried = subprocess.run(
@@ -78,7 +80,7 @@ def why_not() -> str:
         check=False,
     )
     if tried.returncode != 0:
-        return f"strace cannot watch a process here: {tried.stderr.strip()[-200:]}"
+        return f"strace cannot trace a process here: {tried.stderr.strip()[-200:]}"
     return ""
 
 
@@ -88,16 +90,18 @@ def _faults(result: Mapping[str, Any], *, is_whole: bool) -> list[str]:
     if is_whole and result["points"] < least:
         faults.append(f"{result['script']}: {result['points']} points, at least {least} expected")
     if not result["judged"]:
-        faults.append(f"{result['script']}: no state was judged: it has no such point")
+        faults.append(
+            f"{result['script']}: no state was checked: the script has no such crash point"
+        )
     return faults
 
 
 def _apart(script: str) -> dict[str, Any]:
-    """The result of a script in a process of its own, so that two processors are used."""
+    """Check a script in a subprocess, so that scripts can run in parallel."""
     command = [sys.executable, "-m", "chaos.crashpoints.apart", script]
     ran = subprocess.run(command, capture_output=True, text=True, check=False)
     if ran.returncode != 0:
-        raise RuntimeError(f"judging {script} did not end well: {ran.stderr[-2000:]}")
+        raise RuntimeError(f"checking {script} failed: {ran.stderr[-2000:]}")
     found: dict[str, Any] = json.loads(ran.stdout)
     return found
 
@@ -108,8 +112,12 @@ def _parser() -> argparse.ArgumentParser:
         description=__doc__,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
-    parser.add_argument("--script", action="append", choices=list(SCRIPTS), help="only this one")
-    parser.add_argument("--point", type=int, help="only this point of one script")
+    parser.add_argument(
+        "--script", action="append", choices=list(SCRIPTS), help="run only this script (repeatable)"
+    )
+    parser.add_argument(
+        "--point", type=int, help="check only this crash point; requires one --script"
+    )
     parser.add_argument("--processes", type=int, default=2)
-    parser.add_argument("--json", type=Path, help="write the result to a file, too")
+    parser.add_argument("--json", type=Path, help="also write the result to this JSON file")
     return parser

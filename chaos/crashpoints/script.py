@@ -1,7 +1,7 @@
-"""The form of a script, and what it may say about itself while it runs.
+"""Define the interface of a crash-point script and its progress markers.
 
-A script is deterministic: the one who judges a crash works out for himself what had been done. It
-says `begin N` before it does its step N and `done N` when the product told that it is durable.
+A script is deterministic, so its check can recompute what each step did. The script prints `begin
+N` before step N, and `done N` once the product has acknowledged the step as durable.
 """
 
 import os
@@ -11,35 +11,35 @@ from typing import Protocol
 
 
 class Violation(Exception):
-    """What the product made of the files after a crash breaks a promise."""
+    """The state recovered after a crash violates a guarantee."""
 
 
 class Script(Protocol):
-    """Steps on real storage classes, and the judgement of what a crash left of them."""
+    """A sequence of steps on the real storage classes, with a check for crash recovery."""
 
     def run(self, folder: Path) -> None:
-        """Do all steps in an empty folder."""
+        """Run all steps in an empty directory."""
 
     def check(self, folder: Path, begun: int, done: int) -> None:
-        """Recover from a copy of what a crash left, and go on; raises `Violation`.
+        """Recover from a crash state, verify it and continue working; raise `Violation`.
 
-        Steps up to `done` were told to be durable, steps above `begun` were not begun; 0: none.
-        Any other error is a violation too.
+        Steps up to `done` were acknowledged as durable, and steps after `started` never started. A
+        value of 0 means no step. Any other exception also counts as a violation.
         """
 
 
 def begin(step: int) -> None:
-    """Say that a step begins."""
+    """Mark the start of a step."""
     _say(f"begin {step}")
 
 
 def done(step: int) -> None:
-    """Say that a step was told to be durable."""
+    """Mark a step as acknowledged and durable."""
     _say(f"done {step}")
 
 
 def progress(said: Sequence[str]) -> tuple[int, int]:
-    """The last step that was begun and the last that was done."""
+    """Return the last started step and the last finished step."""
     last = {"begin": 0, "done": 0}
     for text in said:
         word, _, number = text.partition(" ")
@@ -48,11 +48,11 @@ def progress(said: Sequence[str]) -> tuple[int, int]:
 
 
 def demand(holds: object, message: str) -> None:
-    """Raise `Violation` unless it is true."""
+    """Raise `Violation` with `message` unless `holds` is true."""
     if not holds:
         raise Violation(message)
 
 
 def _say(text: str) -> None:
-    # One call, so that it has one place among all others.
+    # Use a single system call, so that the marker has one position in the trace.
     os.write(1, f"{text}\n".encode())

@@ -1,7 +1,9 @@
-"""Reads what `strace -f -y -xx` wrote, as operations on files.
+"""Parse the output of `strace -f -y -xx` into file operations.
 
-Only calls that changed something are kept, in the order in which they returned. What must stay
-true: a call that is asked for by `CALLS` and not understood here is an error, never left out.
+Only calls that changed something are kept, in the order in which they returned.
+
+Invariant: a call that is listed in `CALLS` but not supported here raises an error and is never
+skipped.
 """
 
 import os
@@ -29,12 +31,12 @@ _RESUMED: Final = re.compile(r"^<\.\.\. \w+ resumed>(?P<rest>.*)$")
 
 
 class Misread(ValueError):
-    """The record holds a call that this file does not understand."""
+    """The trace contains a line or a system call that the parser does not support."""
 
 
 @dataclass(frozen=True, slots=True)
 class Write:
-    """Bytes put into a file."""
+    """Bytes were written to a file."""
 
     path: str
     offset: int
@@ -43,7 +45,7 @@ class Write:
 
 @dataclass(frozen=True, slots=True)
 class Truncate:
-    """A file cut or lengthened to a size."""
+    """A file was truncated or extended to `size`."""
 
     path: str
     size: int
@@ -51,7 +53,7 @@ class Truncate:
 
 @dataclass(frozen=True, slots=True)
 class Create:
-    """A file opened with leave to make it; `empties`: what it held is gone."""
+    """A file was opened with O_CREAT or O_TRUNC; `empties` means that it was truncated."""
 
     path: str
     empties: bool
@@ -59,14 +61,14 @@ class Create:
 
 @dataclass(frozen=True, slots=True)
 class Sync:
-    """Return of a sync of a file or a folder."""
+    """A sync of a file or directory returned."""
 
     path: str
 
 
 @dataclass(frozen=True, slots=True)
 class Rename:
-    """A name that replaced another, or moved."""
+    """A file was renamed, possibly replacing another."""
 
     source: str
     target: str
@@ -74,21 +76,21 @@ class Rename:
 
 @dataclass(frozen=True, slots=True)
 class Remove:
-    """A name taken away, of a file or an empty folder."""
+    """A file or an empty directory was removed."""
 
     path: str
 
 
 @dataclass(frozen=True, slots=True)
 class MakeFolder:
-    """A new folder."""
+    """A directory was created."""
 
     path: str
 
 
 @dataclass(frozen=True, slots=True)
 class Said:
-    """What the script told about itself at this moment."""
+    """A progress marker that the script printed."""
 
     text: str
 
@@ -99,13 +101,13 @@ Operation = Write | Truncate | Create | Sync | Rename | Remove | MakeFolder | Sa
 @dataclass(slots=True)
 class _Reader:
     places: dict[tuple[str, str], int] = field(default_factory=dict)
-    """Where the next plain write goes, by descriptor and path."""
+    """The current file offset, by descriptor and path."""
     halves: dict[str, str] = field(default_factory=dict)
 
     def line(self, text: str) -> Iterator[Operation]:
         found = _LINE.match(text)
         if found is None:
-            raise Misread(f"no line of strace: {text[:200]}")
+            raise Misread(f"not a line of strace output: {text[:200]}")
         thread, rest = found["thread"], found["rest"]
         if rest.startswith(("+++", "---")):
             return
@@ -117,7 +119,7 @@ class _Reader:
             rest = self.halves.pop(thread) + resumed["rest"].lstrip()
         call = _CALL.match(rest)
         if call is None:
-            raise Misread(f"no call: {rest[:200]}")
+            raise Misread(f"not a system call: {rest[:200]}")
         if call["result"].startswith("-") or call["result"] == "?":
             return
         arguments = _arguments(call["arguments"])
@@ -152,14 +154,14 @@ class _Reader:
             case "mkdir":
                 yield MakeFolder(_text(given[0]))
             case _:
-                raise Misread(f"{name} is not understood: {given} = {result}{more}")
+                raise Misread(f"unsupported system call {name}: {given} = {result}{more}")
 
     def opened(self, path: str, flags: str, descriptor: int) -> Iterator[Operation]:
         self.places[str(descriptor), path] = 0
         if "O_CREAT" in flags or "O_TRUNC" in flags:
             yield Create(path, "O_TRUNC" in flags)
         if "O_APPEND" in flags:
-            raise Misread(f"{path} is opened to append")
+            raise Misread(f"{path} is opened with O_APPEND, which is not supported")
 
     def written(self, descriptor: str, data: bytes) -> Iterator[Operation]:
         number, path = _key(descriptor)
@@ -175,7 +177,7 @@ class _Reader:
 
 
 def operations(lines: Iterable[str], *, within: str) -> list[Operation]:
-    """All of them that touch files below the folder `within`, and what the script said."""
+    """Return the operations on files under `within`, and the script's progress markers."""
     reader = _Reader()
     found = (operation for line in lines for operation in reader.line(line.rstrip("\n")))
     return [operation for operation in found if _is_within(operation, within)]
@@ -188,21 +190,21 @@ def _is_within(operation: Operation, folder: str) -> bool:
         case Rename(source, target):
             inside = [path.startswith(f"{folder}/") for path in (source, target)]
             if inside[0] != inside[1]:
-                raise Misread(f"{source} moved to {target}, across the border of {folder}")
+                raise Misread(f"{source} was renamed to {target}, across the boundary of {folder}")
             return inside[0]
         case _:
             return operation.path == folder or operation.path.startswith(f"{folder}/")
 
 
 def _arguments(text: str) -> list[str]:
-    """Split at commas outside of strings; strings are hexadecimal and hold none."""
+    """Split arguments at commas. Strings are hex-encoded, so they contain none."""
     return [part.strip() for part in text.split(",")]
 
 
 def _bytes(text: str) -> bytes:
     found = _STRING.fullmatch(text)
     if found is None:
-        raise Misread(f"a string that is cut or not hexadecimal: {text[:80]}")
+        raise Misread(f"truncated or non-hexadecimal string: {text[:80]}")
     return bytes.fromhex(found[1].replace("\\x", ""))
 
 
@@ -213,12 +215,12 @@ def _text(text: str) -> str:
 def _key(descriptor: str) -> tuple[str, str]:
     found = _DESCRIPTOR.match(descriptor)
     if found is None:
-        raise Misread(f"no descriptor: {descriptor[:200]}")
+        raise Misread(f"not a file descriptor: {descriptor[:200]}")
     return found["number"], _unhex(found["path"])
 
 
 def _path(descriptor: str) -> str | None:
-    """The file of a descriptor; None when its name is gone: nobody finds it after a crash."""
+    """Return a descriptor's path, or None if the file is unlinked and so lost in a crash."""
     found = _DESCRIPTOR.match(descriptor)
     return None if found is not None and found["gone"] else _key(descriptor)[1]
 

@@ -1,1 +1,1 @@
-"""Faults with real means: each begins, is seen to work, and is healed."""
+"""Fault injectors for real processes. Each fault is injected, confirmed and healed."""

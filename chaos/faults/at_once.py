@@ -1,7 +1,9 @@
-"""A worker is frozen inside of a `once` step: the effect has happened, and it has not heard so.
+"""Freeze a worker in a `once` step, after the effect but before it sees the response.
 
-The target shows each call before it answers, and the kernel tells whose it is. What must stay true:
-the answer leaves only when the worker is seen as stopped, or the fault does not count.
+The target passes each request to this fault before responding, and the kernel identifies the
+sender.
+
+Invariant: the fault counts only if the worker was seen stopped before the response was sent.
 """
 
 import asyncio
@@ -28,7 +30,7 @@ _ONCE: Final = "/plain/"
 
 @dataclass(slots=True)
 class FreezeInOnce(Freeze):
-    """SIGSTOP of the first worker of a node whose `once` request arrives; SIGCONT after a while."""
+    """Sends SIGSTOP to the first worker of a node whose `once` request reaches the target."""
 
     role: str = "worker"
     kind: str = "freeze_in_once"
@@ -36,7 +38,7 @@ class FreezeInOnce(Freeze):
     _inside: dict[str, Any] = field(default_factory=dict)
 
     async def begin(self, site: Site) -> None:
-        """Returns when one is stopped, or none has called for long."""
+        """Wait until a worker has been stopped, or until `hits_within_s` has passed."""
         (node,) = self.nodes
         workers = Senders(lambda: {one.pid: str(one.pid) for one in site.members(node, self.role)})
         is_over = asyncio.Event()
@@ -62,9 +64,9 @@ class FreezeInOnce(Freeze):
             site.target.holders.remove(hold)
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """It was stopped while its call waited for the answer, and stays so."""
+        """Confirm that the worker was stopped while awaiting its response and stays stopped."""
         if not self._inside:
-            raise NotConfirmed(f"no worker of {self.nodes[0]} was stopped inside of a `once` step")
+            raise NotConfirmed(f"no worker of {self.nodes[0]} was stopped during a `once` step")
         return {**await Freeze.confirm(self, site), **self._inside}
 
     async def _stops(self, site: Site) -> bool:
@@ -72,13 +74,19 @@ class FreezeInOnce(Freeze):
             return self._states(site) == ["T"] or None
 
         try:
-            return await until(look, what="its stop", within_s=_STOPS_WITHIN_S, pause_s=0.01)
+            return await until(
+                look, what="the worker to stop", within_s=_STOPS_WITHIN_S, pause_s=0.01
+            )
         except NotInTime:
             return False
 
 
 def _why_not() -> str:
-    return "" if senders.can_tell() else "this kernel does not tell whose a connection is"
+    return (
+        ""
+        if senders.can_tell()
+        else "this kernel cannot identify the process that owns a connection"
+    )
 
 
 def _in_once(rng: random.Random, nodes: tuple[str, ...], _aim: Aim) -> Fault:

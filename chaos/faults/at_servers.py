@@ -1,7 +1,7 @@
-"""Real servers that processes use die and come back, are slow, or lose answers.
+"""Kill or slow down the real database and broker, or drop their responses.
 
-A lost answer breaks every connection to the server at the moment at which it says something: often
-in the middle of a transaction, and now and then just after it has committed one.
+To drop a response, the proxy breaks every connection at the moment the server sends data. That
+often happens in the middle of a transaction, and sometimes just after a commit.
 """
 
 import asyncio
@@ -19,14 +19,14 @@ from chaos.runner.site import Need, Site
 _SECONDS: Final = (2.0, 8.0)
 _DELAYS_S: Final = (0.1, 0.5)
 _BETWEEN_S: Final = (0.02, 0.4)
-"""Between two lost answers, so that some calls come as far as to their end."""
+"""The pause between two dropped responses, which lets some calls finish."""
 _HIT_WITHIN_S: Final = 20.0
 _NAMES: Final = {Aim.DATABASE: servers.DATABASE, Aim.BROKER: servers.BROKER}
 
 
 @dataclass(slots=True)
 class AtServer:
-    """What faults of servers share; the other one is meant where a run has only that."""
+    """Base class of faults that target an external server."""
 
     aim: Aim
     seconds: float
@@ -35,22 +35,22 @@ class AtServer:
     hits_within_s: float = _HIT_WITHIN_S
 
     def server(self, site: Site) -> Server:
-        """At whom it is aimed."""
+        """Return the targeted server, or the other one if the run has only that."""
         return site.servers.get(_NAMES[self.aim]) or next(iter(site.servers.values()))
 
 
 @dataclass(slots=True)
 class Killed(AtServer):
-    """It dies without a word, and starts again from what it had on disk."""
+    """Kills the server, which later restarts from its data on disk."""
 
     kind: str = "server_killed"
 
     async def begin(self, site: Site) -> None:
-        """As a power cut would."""
+        """Kill the server without a clean shutdown."""
         await self.server(site).program.kill()
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """Nobody listens any more."""
+        """Confirm that the server's port refuses connections."""
         server = self.server(site)
         try:
             _, writer = await asyncio.open_connection("127.0.0.1", server.program.port)
@@ -58,57 +58,57 @@ class Killed(AtServer):
             await asyncio.sleep(self.seconds)
             return {"server": server.name, "refused": type(error).__name__}
         writer.close()
-        raise NotConfirmed(f"the {server.name} still listens")
+        raise NotConfirmed(f"the {server.name} is still listening")
 
     async def end(self, site: Site) -> None:
-        """It answers again."""
+        """Restart the server and wait until it responds."""
         await self.server(site).program.start()
 
 
 @dataclass(slots=True)
 class Slow(AtServer):
-    """Everything that it says comes late."""
+    """Delays every response of the server."""
 
     delay_s: float = _DELAYS_S[0]
     kind: str = "server_is_slow"
     _before: int = 0
 
     async def begin(self, site: Site) -> None:
-        """From the next answer on."""
+        """Start delaying responses."""
         line = self.server(site).line
         self._before, line.delay_s = line.harmed, self.delay_s
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """At least one answer was late."""
+        """Confirm that at least one response was delayed."""
         server = self.server(site)
         end_s = time.monotonic() + self.hits_within_s
         await asyncio.sleep(self.seconds)
         while server.line.harmed == self._before:
             if time.monotonic() > end_s:
-                raise NotConfirmed(f"the {server.name} was asked nothing")
+                raise NotConfirmed(f"the {server.name} received no request")
             await asyncio.sleep(_BETWEEN_S[0])
         return {"server": server.name, "answers_late": server.line.harmed - self._before}
 
     async def end(self, site: Site) -> None:
-        """As it was."""
+        """Stop delaying responses."""
         self.server(site).line.delay_s = 0.0
 
 
 @dataclass(slots=True)
 class LosesAnswers(AtServer):
-    """Again and again the connections break when it answers, whatever it has done by then."""
+    """Repeatedly breaks the connections when the server responds, after it did the work."""
 
     rng: random.Random = field(default_factory=random.Random)
     kind: str = "server_loses_answers"
 
     async def begin(self, site: Site) -> None:
-        """The first one is lost as soon as there is one."""
+        """Arm the proxy to drop the next response."""
         line = self.server(site).line
         line.lost.clear()
         line.cuts_answers = True
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """At least one was lost."""
+        """Keep dropping responses for the duration, and confirm that at least one was lost."""
         server, lost = self.server(site), 0
         line, end_s = server.line, time.monotonic() + self.seconds
         try:
@@ -122,11 +122,13 @@ class LosesAnswers(AtServer):
                 line.cuts_answers = True
         except TimeoutError:
             if not lost:
-                raise NotConfirmed(f"the {server.name} had nothing to answer") from None
+                raise NotConfirmed(
+                    f"the {server.name} sent no response that could be dropped"
+                ) from None
         return {"server": server.name, "answers_lost": lost}
 
     async def end(self, site: Site) -> None:
-        """As it was."""
+        """Stop dropping responses."""
         self.server(site).line.cuts_answers = False
 
 

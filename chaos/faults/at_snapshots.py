@@ -1,7 +1,7 @@
-"""Another fault strikes just as a node saves or installs a snapshot, or compacts.
+"""Inject a fault exactly while a node saves or installs a snapshot, or compacts its log.
 
-strace holds the node process in a call that belongs to that, until the other fault has begun. What
-confirms the instant is its record: the call was made, and had not returned.
+strace holds the node process in a system call of that operation until the fault has been injected.
+The trace confirms the timing: the call had started but not returned.
 """
 
 import asyncio
@@ -29,20 +29,20 @@ _CALL: Final = re.compile(r"^\d+ +(\w+\(.*)", re.MULTILINE)
 _ENDED: Final = re.compile(r"\) += -?\d+")
 _DOWN_S: Final = (0.2, 2.0)
 _CUT_S: Final = 4.0
-"""So long that a leader cannot stay it."""
+"""Long enough for an isolated leader to lose its leadership."""
 _SENDERS: Final = 0.4
 
 
 @dataclass(frozen=True, slots=True)
 class Moment:
-    """An instant, by the call that is made then on a file."""
+    """A point in an operation, identified by a system call on a particular file."""
 
     name: str
     calls: str
     file: Callable[[Path], Path]
-    """By the data folder, as it is before."""
+    """Returns the file, given the data directory before the operation starts."""
     nth: int = 1
-    """The first of those calls that is held."""
+    """The number of the first matching call to hold."""
 
 
 def _log_of_state(data: Path) -> Path:
@@ -63,7 +63,7 @@ def _segments(data: Path) -> list[Path]:
 
 
 def _next_segment(data: Path) -> Path:
-    """While it is made: that is when the spare one comes into use."""
+    """Return the temporary path of the segment that is created when the spare is used."""
     spare = _segments(data)[-1]
     return spare.with_name(segment_name(int(spare.stem) + 1) + ".new")
 
@@ -89,7 +89,7 @@ _COMPACTING: Final = (
 
 @dataclass(slots=True)
 class AtMoment:
-    """A fault that waits for an instant of the first of its nodes."""
+    """Injects another fault when the first victim reaches an injection point."""
 
     kind: str
     nodes: tuple[str, ...]
@@ -99,10 +99,10 @@ class AtMoment:
     occasion: Occasion
     _held_in: str = ""
     _missed: str = ""
-    """What did not come in time."""
+    """The timeout message, if the injection point was not reached."""
 
     async def begin(self, site: Site) -> None:
-        """Returns when it has struck, or the instant has not come for long."""
+        """Wait for the injection point and inject the fault, or give up after a timeout."""
         try:
             await self.occasion.prepare(site)
             await self._wait_and_strike(site)
@@ -124,7 +124,7 @@ class AtMoment:
             async with asyncio.TaskGroup() as group:
                 bringing = group.create_task(self.occasion.bring_about(site))
                 try:
-                    what = f"the instant in which {moment.name}"
+                    what = f"the moment when {moment.name}"
                     self._held_in = await until(look, what=what, within_s=self.occasion.within_s)
                 except NotInTime as error:
                     self._missed = str(error)
@@ -135,14 +135,14 @@ class AtMoment:
             await tracer.let_go()
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """The node was held in that call, and the other fault shows what it always does."""
+        """Confirm that the node was held in the system call, and confirm the inner fault."""
         if not self._held_in:
             raise NotConfirmed(self._missed)
         evidence = await self.strike.confirm(site)
         return {**evidence, "moment": self.moment.name, "held_in": self._held_in}
 
     async def end(self, site: Site) -> None:
-        """As the other fault is healed."""
+        """Heal the inner fault and undo the setup."""
         try:
             if self._held_in:
                 await self.strike.end(site)
@@ -152,7 +152,7 @@ class AtMoment:
 
 @dataclass(slots=True)
 class OfLeader:
-    """A fault of whoever leads when it begins."""
+    """Injects a fault into whichever node is the leader at injection time."""
 
     make: Callable[[str], Fault]
     kind: str = ""
@@ -161,26 +161,26 @@ class OfLeader:
     _made: Fault | None = None
 
     async def begin(self, site: Site) -> None:
-        """Raises `NotInTime` when nobody leads."""
+        """Inject the fault into the leader. Raises `NotInTime` if there is no leader."""
         self._made = self.make(await site.leader())
         await self._made.begin(site)
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """As that fault is."""
+        """Confirm the inner fault."""
         if self._made is None:
-            raise NotConfirmed("nobody led")
+            raise NotConfirmed("there was no leader")
         return {**await self._made.confirm(site), "leader": self._made.nodes[0]}
 
     async def end(self, site: Site) -> None:
-        """The same."""
+        """Heal the inner fault."""
         if self._made is not None:
             await self._made.end(site)
 
 
 def held_in(record: str, *, nth: int) -> str | None:
-    """The call that strace holds, if its record shows the `nth` as begun and not returned."""
+    """Return the call that strace is holding, from the `nth` call on, or None."""
     calls = _CALL.findall(record)
-    # strace counts for each thread by itself: calls of others have returned, and are passed over.
+    # strace counts calls per thread, so skip the calls of other threads that have returned.
     held = [call for call in calls[nth - 1 :] if not _ENDED.search(call)]
     return held[-1] if held and _RETURNED not in record else None
 
@@ -203,12 +203,15 @@ def _saving(name: str, strike: _Make, rng: random.Random, nodes: _Nodes, aim: Ai
 
 
 def _compacting(name: str, strike: _Make, rng: random.Random, nodes: _Nodes, aim: Aim) -> Fault:
-    """Who led when the filling began may not lead at its end: nobody is called unseated."""
+    """Build a fault during compaction.
+
+    Leadership may change while the journal fills, so the fault never expects an election.
+    """
     return AtMoment(name, nodes, False, rng.choice(_COMPACTING), strike(rng, nodes, aim), Filled())
 
 
 def _installing(name: str, strike: _Make, rng: random.Random, nodes: _Nodes, aim: Aim) -> Fault:
-    """All nodes feel it. The receiver is struck; or the sender, before it has sent all."""
+    """Build a fault on the receiver of a snapshot, or on its sender in mid-transfer."""
     behind, *others = rng.sample(nodes, len(nodes))
     moment, struck = rng.choice(_INSTALLING), strike(rng, (behind,), aim)
     if rng.random() < _SENDERS:

@@ -1,4 +1,4 @@
-"""The target fails, answers late, or has its effect and loses the answer; it counts its victims."""
+"""Make the recording target fail, respond late, or apply an effect and drop the response."""
 
 import asyncio
 import random
@@ -21,7 +21,7 @@ _TOO_LATE_FOR_S: Final = (1.0, 3.0)
 
 @dataclass(slots=True)
 class Moody:
-    """The target behaves in a way for a while."""
+    """Changes the behaviour of the target for a while."""
 
     kind: str
     mood: Mood
@@ -32,51 +32,53 @@ class Moody:
     _before: int = 0
 
     async def begin(self, site: Site) -> None:
-        """From the next call on."""
+        """Apply the behaviour to all further calls."""
         self._before = site.target.hits
         site.target.mood = self.mood
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """At least one call was harmed."""
+        """Confirm that at least one call was affected."""
 
         async def look() -> int | None:
             return site.target.hits - self._before or None
 
         try:
-            await until(look, what="a call that was harmed", within_s=self.hits_within_s)
+            await until(look, what="an affected call", within_s=self.hits_within_s)
         except NotInTime as error:
             raise NotConfirmed(str(error)) from None
         await asyncio.sleep(self.seconds)
         return {"calls_harmed": site.target.hits - self._before}
 
     async def end(self, site: Site) -> None:
-        """As it was."""
+        """Restore normal behaviour."""
         site.target.mood = Mood()
 
 
 @dataclass(slots=True)
 class TooLate:
-    """For a while calls have their effect at once, and an answer behind their time-out."""
+    """Applies effects immediately but withholds the responses until the callers time out."""
 
     seconds: float
-    """From the first call on."""
+    """The duration of the fault, counted from the first call."""
     kind: str = "target_answers_too_late"
     nodes: tuple[str, ...] = ()
     unseats: bool = False
     hits_within_s: float = _HIT_WITHIN_S
     held_s_max: float = EFFECT_TIMEOUT_MAX_S + 1.0
     timed_out_s: float = STEP_TIMEOUT_S / 2
-    """Who leaves earlier has another reason. Half of it: a busy target notes an arrival late."""
+    """A caller that disconnects sooner did not time out. This is half the step timeout, because a
+    busy target notices arrivals late.
+    """
     _held: int = 0
     _over: int = 0
     _given_up: list[tuple[str, float]] = field(default_factory=list)
 
     async def begin(self, site: Site) -> None:
-        """From the next call on."""
+        """Start withholding responses."""
         site.target.holders.append(self._hold)
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """At least one caller waited long, and hung up before it was answered."""
+        """Confirm that at least one caller timed out and disconnected before its response."""
 
         async def has_met() -> int | None:
             return self._held or None
@@ -88,11 +90,13 @@ class TooLate:
             await until(has_met, what="a call with an effect", within_s=self.hits_within_s)
             await asyncio.sleep(self.seconds)
             await self.end(site)
-            await until(is_over, what="the last answer", within_s=self.held_s_max + _HIT_WITHIN_S)
+            await until(
+                is_over, what="the last held response", within_s=self.held_s_max + _HIT_WITHIN_S
+            )
         except NotInTime as error:
             raise NotConfirmed(str(error)) from None
         if not self._given_up:
-            raise NotConfirmed(f"none of {self._held} callers ran into its time-out")
+            raise NotConfirmed(f"none of {self._held} callers timed out")
         return {
             "calls_held": self._held,
             "calls_given_up": len(self._given_up),
@@ -101,7 +105,7 @@ class TooLate:
         }
 
     async def end(self, site: Site) -> None:
-        """Whoever calls from now on is answered in time."""
+        """Stop withholding responses."""
         if self._hold in site.target.holders:
             site.target.holders.remove(self._hold)
 
@@ -109,7 +113,8 @@ class TooLate:
         self._held += 1
         clock = asyncio.get_running_loop().time
         began_s = clock()
-        while request.transport is not None and clock() - began_s < self.held_s_max:  # noqa: ASYNC110  # nothing tells a handler
+        # a handler is not notified of a disconnect
+        while request.transport is not None and clock() - began_s < self.held_s_max:  # noqa: ASYNC110
             await asyncio.sleep(_LOOK_S)
         waited_s = clock() - began_s
         if request.transport is None and waited_s >= self.timed_out_s:
@@ -137,6 +142,6 @@ KINDS: Final = (
         (Aim.TARGET,),
         lambda rng, _, __: TooLate(rng.choice(_TOO_LATE_FOR_S)),
         is_long=True,
-        is_alone=True,  # a caller that is killed hangs up, too
+        is_alone=True,  # a killed caller also disconnects
     ),
 )

@@ -1,7 +1,8 @@
-"""Certificates are renewed or expire, and the authority is changed, while the nodes work.
+"""Renew or expire certificates, and rotate the CA, while the nodes are working.
 
-What confirms it is what ports show in a handshake, and whom they refuse. A connection that is open
-outlives its certificate, so each fault breaks those of its victims: all have to shake hands anew.
+TLS handshakes confirm each fault: which certificate a port presents, and which clients it rejects.
+An open connection outlives its certificate, so each fault also resets the victims' connections to
+force new handshakes.
 """
 
 import asyncio
@@ -25,21 +26,21 @@ from molecule.rpc.renewal import Leaf
 
 EXPIRES: Final = "certificate_expired"
 _OLD_LASTS: Final = timedelta(days=20)
-"""Less than a third of its life: it is due."""
+"""Less than a third of the certificate's lifetime, so renewal is due."""
 _EXPIRING_LASTS: Final = timedelta(seconds=6)
-"""A node looks at its files every two seconds, and takes nothing that has expired."""
+"""A node checks its files every two seconds and does not load an expired certificate."""
 _RENEWED_WITHIN_S: Final = 120.0
-"""A node whose renewal fails, as beside another fault, tries again only after a minute."""
+"""A failed renewal, for example during another fault, is retried only after a minute."""
 _SEEN_WITHIN_S: Final = 30.0
 _PAUSE_S: Final = 0.3
 _PRINT: Final = 12
-"""So much of a fingerprint is told."""
+"""The number of fingerprint characters shown in the evidence."""
 _T = TypeVar("_T")
 
 
 @dataclass(slots=True)
 class Renewed(OnLinks):
-    """A node finds new keys in its files, with certificates so old that it asks for the next."""
+    """Gives a node new keys with certificates so close to expiry that it renews them."""
 
     nodes: tuple[str, ...]
     unseats: bool = False
@@ -47,14 +48,14 @@ class Renewed(OnLinks):
     _known: set[str] = field(default_factory=set)
 
     async def begin(self, site: Site) -> None:
-        """Of the node and of its gateway."""
+        """Replace the certificates of the node and of its gateway."""
         (node,) = self.nodes
         before = await _seen(partial(_leaves, site, node), f"the certificates of {node}")
         old = await asyncio.to_thread(_give, site, node, key=_key(site), lasts=_OLD_LASTS)
         self._known = {leaf.fingerprint for leaf in before} | old
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """Both ports show one that they did not show before, and that was not given to them."""
+        """Confirm that both ports present a certificate that is neither old nor injected."""
         (node,) = self.nodes
         internal, front = await _seen(
             partial(_leaves, site, node, lambda leaf: leaf.fingerprint not in self._known),
@@ -68,13 +69,13 @@ class Renewed(OnLinks):
         }
 
     async def end(self, site: Site) -> None:
-        """It has mended it itself; if not, those that it was given are good for weeks."""
+        """Wait for the node. It renews by itself, and the injected certificates last weeks."""
         await site.ready(*self.nodes)
 
 
 @dataclass(slots=True)
 class Expired:
-    """The certificates of a node end while it runs, and no node has the key of the authority."""
+    """Lets a running node's certificates expire while no node has the CA key."""
 
     nodes: tuple[str, ...]
     unseats: bool
@@ -82,14 +83,14 @@ class Expired:
     _given: set[str] = field(default_factory=set)
 
     async def begin(self, site: Site) -> None:
-        """The key is put away, and the node is given certificates that last for seconds."""
+        """Hide the CA key and give the node certificates that expire within seconds."""
         (node,) = self.nodes
         site.down.add(node)
         away = _key(site).rename(_away(site))
         self._given = await asyncio.to_thread(_give, site, node, key=away, lasts=_EXPIRING_LASTS)
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """Its ports show them, callers and all other nodes refuse them, and it is called lost."""
+        """Confirm that clients and peers reject the expired certificates and lose the node."""
         (node,) = self.nodes
         place = site.local.node(node)
         others = [other for other in site.nodes if other != node]
@@ -105,14 +106,14 @@ class Expired:
             return any(one["id"] == node and not one["up"] for one in told) or None
 
         await _seen(partial(_leaves, site, node, is_over), f"expired certificates of {node}")
-        objection = await _seen(objects, f"a caller who refuses {node}")
+        objection = await _seen(objects, f"a client to reject {node}")
         await _refuse(site, others, handshakes.holder(place.folder))
         broken = _break_links(site, self.nodes)
-        await _seen(is_lost, f"{node} to be lost")
+        await _seen(is_lost, f"{node} to be declared lost")
         return {"callers_say": objection, "refused_by": others, "connections_broken": broken}
 
     async def end(self, site: Site) -> None:
-        """`molecule ca issue --offline`, as its log advises; nothing is started again."""
+        """Run `molecule ca issue --offline`, as the node's log advises, without a restart."""
         (node,) = self.nodes
         place, away = site.local.node(node), _away(site)
         try:
@@ -122,14 +123,14 @@ class Expired:
         if refusal:
             raise RuntimeError(refusal)
         is_new = partial(_leaves, site, node, lambda leaf: leaf.fingerprint not in self._given)
-        await until(is_new, what=f"good certificates of {node}", within_s=READY_WITHIN_S)
+        await until(is_new, what=f"valid certificates of {node}", within_s=READY_WITHIN_S)
         await site.ready(node)
         site.down.discard(node)
 
 
 @dataclass(slots=True)
 class AuthorityChanged:
-    """`molecule ca rotate` three times: a new authority is trusted, signs, and is the only one."""
+    """Runs `molecule ca rotate` three times: trust a new CA, sign with it, drop the old one."""
 
     nodes: tuple[str, ...]
     unseats: bool = False
@@ -138,7 +139,7 @@ class AuthorityChanged:
     _signer: str = ""
 
     async def begin(self, site: Site) -> None:
-        """The first two steps; between them clients learn of the new one."""
+        """Run the first two rotation steps, adding the new CA to the clients in between."""
         self._former = handshakes.holder(site.local.node(self.nodes[0]).folder)
         self._signer = _signers(site)[0]
         await _seen(partial(_answer, site, self.nodes, self._former, lets_in=True), "open ports")
@@ -147,13 +148,13 @@ class AuthorityChanged:
         await _rotate(site)
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """Every port shows its signature; after the last step none takes what it took before."""
+        """Confirm that all ports use the new CA, and reject the old one after the last step."""
         assert self._former is not None
         signer = _signers(site)[0]
         for node in self.nodes:
             await _seen(
                 partial(_leaves, site, node, lambda leaf: leaf.signer == signer != self._signer),
-                f"certificates of the new authority at {node}",
+                f"certificates from the new CA on {node}",
                 within_s=_RENEWED_WITHIN_S,
             )
         await _rotate(site)
@@ -166,7 +167,7 @@ class AuthorityChanged:
         }
 
     async def end(self, site: Site) -> None:
-        """A change that came half way is carried through."""
+        """Finish a rotation that stopped halfway."""
         site.trust.load_verify_locations(site.local.place.ca)
         while len(_signers(site)) > 1:
             await _rotate(site)
@@ -178,18 +179,18 @@ def _key(site: Site) -> Path:
 
 
 def _away(site: Site) -> Path:
-    """Where no node looks for the key."""
+    """Return a path at which no node looks for the CA key."""
     return site.local.place.folder / "away.key"
 
 
 def _signers(site: Site) -> list[str]:
-    """Fingerprints of the authorities that are trusted; the first one signs."""
+    """Return the fingerprints of the trusted CAs. The first one signs."""
     trusted = authorities.parse(site.local.place.ca.read_bytes())
     return [authorities.fingerprint(authorities.pem([one])) for one in trusted]
 
 
 def _give(site: Site, node: str, *, key: Path, lasts: timedelta) -> set[str]:
-    """New keys in the files of a node, with certificates that end so soon; their fingerprints."""
+    """Write new keys and certificates that expire after `lasts`; return the fingerprints."""
     authority = ca_files.authority(site.local.place.ca, key)
     folder = site.local.node(node).folder
     held = renewal.read((folder / "node.pem").read_bytes(), authority.certificate_pem)
@@ -210,7 +211,7 @@ def _give(site: Site, node: str, *, key: Path, lasts: timedelta) -> set[str]:
 async def _leaves(
     site: Site, node: str, is_wanted: Callable[[Leaf], bool] = bool
 ) -> list[Leaf] | None:
-    """What the internal port of a node and its gateway show; None unless both are as wanted."""
+    """Return the certificates of the internal and gateway ports if both satisfy `is_wanted`."""
     place, trusted = site.local.node(node), site.local.place.ca.read_bytes()
     shown = [await handshakes.shown(address) for address in (place.rpc, place.http)]
     leaves = [renewal.read(one, trusted) for one in shown if one is not None]
@@ -220,18 +221,18 @@ async def _leaves(
 async def _answer(
     site: Site, nodes: Sequence[str], caller: ssl.SSLContext, *, lets_in: bool
 ) -> bool | None:
-    """True when the internal ports of all these nodes answer this caller so."""
+    """Return True if every node's internal port treats `caller` as `lets_in` expects."""
     told = [await handshakes.lets_in(site.local.node(node).rpc, caller) for node in nodes]
     return all(one is lets_in for one in told) or None
 
 
 async def _refuse(site: Site, nodes: Sequence[str], caller: ssl.SSLContext) -> None:
     look = partial(_answer, site, nodes, caller, lets_in=False)
-    await _seen(look, f"a refusal of the certificate by {', '.join(nodes)}")
+    await _seen(look, f"{', '.join(nodes)} to reject the certificate")
 
 
 def _break_links(site: Site, nodes: tuple[str, ...]) -> int:
-    """Every connection between one of these nodes and another node; how many there were."""
+    """Reset every connection between these nodes and their peers; return the count."""
     broken = 0
     for pair in itertools.combinations(site.nodes, 2):
         if set(pair) & set(nodes):
@@ -239,12 +240,12 @@ def _break_links(site: Site, nodes: tuple[str, ...]) -> int:
             site.links.reset(*pair)
             broken += site.links.resets(*pair) - before
     if not broken:
-        raise NotConfirmed(f"{', '.join(nodes)} had no connection that would have to be made anew")
+        raise NotConfirmed(f"{', '.join(nodes)} had no connection to reset")
     return broken
 
 
 async def _rotate(site: Site) -> None:
-    """The next step, as soon as the command finds that it locks nobody out."""
+    """Run the next rotation step, retrying until it would lock out no node."""
     context = site.local.place.folder / local_files.CONTEXT_FILE
     refusal = ""
 
@@ -254,13 +255,13 @@ async def _rotate(site: Site) -> None:
         return None if refusal else True
 
     try:
-        await _seen(look, "a step of the change of authority", within_s=_RENEWED_WITHIN_S)
+        await _seen(look, "a CA rotation step", within_s=_RENEWED_WITHIN_S)
     except NotConfirmed as error:
         raise NotConfirmed(f"{error}: {refusal}") from None
 
 
 async def _ca(*arguments: str | Path) -> str:
-    """`molecule ca`, as an operator runs it; empty, or the words with which it failed."""
+    """Run `molecule ca` and return its error message, or an empty string on success."""
     process = await asyncio.create_subprocess_exec(
         *(sys.executable, "-m", "molecule", "ca", *arguments),
         stdin=asyncio.subprocess.DEVNULL,
@@ -274,7 +275,7 @@ async def _ca(*arguments: str | Path) -> str:
             process.kill()
             await process.wait()
     told = " ".join(words.decode(errors="replace").split())
-    return f"molecule ca ended with {process.returncode}: {told}" if process.returncode else ""
+    return f"molecule ca exited with {process.returncode}: {told}" if process.returncode else ""
 
 
 async def _seen(
@@ -289,7 +290,8 @@ async def _seen(
 _AIMS: Final = (Aim.LEADER, Aim.BUSY, Aim.IDLE)
 KINDS: Final = (
     FaultKind("certificate_renewed", _AIMS, lambda _, nodes, __: Renewed(nodes), is_long=True),
-    # Alone: the key is away for all nodes, and one whose clock is behind would take what expired.
+    # Never combined: the CA key is hidden from all nodes, and a node with a slow clock would accept
+    # expired certificates.
     FaultKind(
         EXPIRES,
         _AIMS,

@@ -1,6 +1,6 @@
-"""The wall clock of a node jumps, or runs too fast, while it works; later it is right again.
+"""Make the wall clock of a running node jump or drift, and later correct it.
 
-What confirms it is how often the node's processes read it meanwhile, and what they were told.
+The evidence is how often the node's processes read the skewed clock, and the offset they saw.
 """
 
 import asyncio
@@ -23,33 +23,33 @@ _MOVES: Final = ((-_HOUR_NS, 0), (_DAY_NS, 0), (0, _TENTH_PPM), (0, -_TENTH_PPM)
 
 @dataclass(slots=True)
 class Moved:
-    """What time it is at a node is nobody else's opinion."""
+    """Skews the wall clock of one node."""
 
     nodes: tuple[str, ...]
     offset_ns: int
     drift_ppm: int
     seconds: float
     unseats: bool = False
-    """A leader whose clock is off hands over when the others have told it theirs; it need not."""
+    """A leader with a skewed clock may hand over leadership, but is not required to."""
     kind: str = "clock"
     seen_within_s: float = _SEEN_WITHIN_S
     _before: int = 0
 
     async def begin(self, site: Site) -> None:
-        """Between two readings."""
+        """Apply the offset and the drift."""
         clock = site.clocks[self.nodes[0]]
         self._before = clock.reads()
         clock.move(offset_ns=self.offset_ns, drift_ppm=self.drift_ppm)
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """It was read, and told another time."""
+        """Confirm that the node read the skewed clock."""
         clock = site.clocks[self.nodes[0]]
 
         async def look() -> int | None:
             return clock.reads() - self._before or None
 
         try:
-            await until(look, what="somebody who reads the clock", within_s=self.seen_within_s)
+            await until(look, what="a process to read the clock", within_s=self.seen_within_s)
         except NotInTime as error:
             raise NotConfirmed(str(error)) from None
         await asyncio.sleep(self.seconds)
@@ -59,7 +59,7 @@ class Moved:
         }
 
     async def end(self, site: Site) -> None:
-        """It jumps back."""
+        """Reset the clock to the correct time."""
         site.clocks[self.nodes[0]].right()
         await site.ready(*self.nodes)
 

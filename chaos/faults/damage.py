@@ -1,8 +1,8 @@
-"""A node is killed and its disk damaged while it is down: it mends that itself, or does not start.
+"""Kill a node and corrupt its disk: it must repair the damage or refuse to start.
 
-What confirms it is what the node says then: a refusal in its log, or a doubt in its journal; of an
-older copy the others tell it. What was refused is healed as the message advises, by a copy of the
-same moment or by letting the node join again with an empty folder.
+The evidence is a startup refusal in the node's log, or a doubt record in its journal. An older copy
+of a disk is detected by the peers. A refusal is healed as its message advises: by restoring a copy
+taken at the same moment, or by rejoining with an empty data directory.
 """
 
 import asyncio
@@ -29,21 +29,21 @@ _KEPT: Final = "data.kept"
 _RESERVE: Final = "reserve"
 _OLDER_S: Final = (1.0, 4.0)
 JOINS_AGAIN: Final = "damage_and_rejoin"
-"""The kind that changes the members of the cluster."""
+"""The fault kind in this module that changes the cluster membership."""
 
 
 @dataclass(slots=True)
 class Damage(OnData):
-    """One file of one node is not what it was when the node comes back."""
+    """Corrupts one file of a node while the node is down."""
 
     kind: str
     nodes: tuple[str, ...]
     unseats: bool
     what: str
-    """A name in `MENDED` or `REFUSED`."""
+    """A key of `REPAIRABLE` or `FATAL`."""
     rng: random.Random
     joins_again: bool = False
-    """What was refused is emptied and let in anew; otherwise it gets its files back."""
+    """After a refusal, wipe the node and rejoin it instead of restoring its files."""
     seen_within_s: float = _SEEN_WITHIN_S
     _is_refused: bool = False
     _done: str = ""
@@ -52,7 +52,7 @@ class Damage(OnData):
     _log_bytes: int = field(default=0)
 
     async def begin(self, site: Site) -> None:
-        """Kill it, keep a copy, damage the original."""
+        """Kill the node, back up its data and corrupt the original."""
         (node,) = self.nodes
         site.down.add(node)
         site.signal(node, signal.SIGKILL)
@@ -60,7 +60,7 @@ class Damage(OnData):
         place = site.local.node(node)
         await asyncio.to_thread(copied, place.data, place.folder / _KEPT)
         try:
-            # Clients share this loop: while it stands nobody asks, which reads as an outage.
+            # Use threads: blocking this loop would stall the clients and look like an outage.
             self._doubts = await asyncio.to_thread(wounds.doubts, place.data)
             self._done = await asyncio.to_thread(self._wound, self.rng, place.data)
             await asyncio.to_thread(make_durable, place.data)
@@ -69,7 +69,7 @@ class Damage(OnData):
         self._log_bytes = place.log.stat().st_size
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """The node starts and says what it found."""
+        """Start the node and confirm that it reports the damage."""
         (node,) = self.nodes
         if not self._done:
             raise NotConfirmed(f"nothing was damaged: {self._why_not}")
@@ -80,7 +80,11 @@ class Damage(OnData):
             return await asyncio.to_thread(look, site)
 
         try:
-            told = await until(found, what=f"a word of {self.what}", within_s=self.seen_within_s)
+            told = await until(
+                found,
+                what=f"the node to report the damage ({self.what})",
+                within_s=self.seen_within_s,
+            )
         except NotInTime as error:
             raise NotConfirmed(f"{error}: {self._done}") from None
         if self._is_refused:
@@ -88,7 +92,7 @@ class Damage(OnData):
         return {"damage": self._done, "told": told, "joined_again": self.joins_again}
 
     async def end(self, site: Site) -> None:
-        """Nothing but what an operator is told to do."""
+        """Recover the node using only the steps that an operator is advised to take."""
         (node,) = self.nodes
         place = site.local.node(node)
         kept = place.folder / _KEPT
@@ -96,14 +100,15 @@ class Damage(OnData):
             try:
                 await site.ready(node)
             except LocalError:
-                # It cut its tail, and then saw that the saved state includes what it cut.
+                # The node truncated its journal, then found that its saved state includes the lost
+                # entries.
                 if self._refused(site) is None:
                     raise
         if self._is_refused and self.joins_again:
             await members.leaves_dead(site, node)
             await members.joins(site, node)
         elif self._is_refused or not self._done:
-            # A copy half made is only there when nothing was damaged yet.
+            # The backup can be incomplete only if nothing was damaged yet.
             if self._done:
                 await asyncio.to_thread(put_back, kept, place.data)
             await site.start(node)
@@ -124,13 +129,13 @@ class Damage(OnData):
         try:
             found = wounds.doubts(site.local.node(self.nodes[0]).data)
         except OSError:
-            return None  # a segment was let go of meanwhile
-        return f"a doubt at position {found}" if found > self._doubts else None
+            return None  # a segment was deleted during the scan
+        return f"a doubt record at position {found}" if found > self._doubts else None
 
 
 @dataclass(slots=True)
 class OlderCopy:
-    """The disk of a node is put back to what it was a while ago, as from a copy of the machine."""
+    """Rolls a node's disk back to an earlier copy, as restoring a VM snapshot would."""
 
     nodes: tuple[str, ...]
     unseats: bool
@@ -140,7 +145,7 @@ class OlderCopy:
     _is_half_put_back: bool = False
 
     async def begin(self, site: Site) -> None:
-        """A copy, some more work, and the copy in place of what the work left."""
+        """Copy the data, let the node work for a while, then restore the copy."""
         (node,) = self.nodes
         place = site.local.node(node)
         await self._end(site)
@@ -153,7 +158,7 @@ class OlderCopy:
         self._is_half_put_back = False
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """Somebody told it that it had acknowledged more, and it says so in its log."""
+        """Confirm that the node logs a peer's report that it had acknowledged more entries."""
         (node,) = self.nodes
         log = site.local.node(node).log
         before = log.stat().st_size
@@ -165,7 +170,7 @@ class OlderCopy:
 
         try:
             told = await until(
-                look, what="a node that knows of its age", within_s=self.seen_within_s
+                look, what="the node to detect its outdated disk", within_s=self.seen_within_s
             )
         except NotInTime as error:
             raise NotConfirmed(str(error)) from None
@@ -173,7 +178,7 @@ class OlderCopy:
         return {"told_by": told["peer"], **entries, "older_by_s": self.seconds}
 
     async def end(self, site: Site) -> None:
-        """The others give it what it lacks."""
+        """Wait until the node is back; its peers send it the missing entries."""
         (node,) = self.nodes
         place = site.local.node(node)
         if self._is_half_put_back:
@@ -189,26 +194,26 @@ class OlderCopy:
 
 
 def refusal(log: Path, offset: int) -> str | None:
-    """Why a node does not start, if its log says so from an offset on."""
+    """Return the startup refusal in a node's log after `offset`, or None."""
     with log.open(encoding="utf-8", errors="replace") as lines:
         lines.seek(offset)
         return next((line.strip() for line in lines if _REFUSAL in line), None)
 
 
 def copied(data: Path, kept: Path) -> None:
-    """All that it holds, but not the room that it keeps free."""
+    """Copy a data directory, except for its disk reserve file."""
     shutil.copytree(data, kept, ignore=shutil.ignore_patterns(_RESERVE))
 
 
 def put_back(kept: Path, data: Path) -> None:
-    """What the folder held, durably."""
+    """Replace the contents of a data directory with a backup, durably."""
     members.empty(data)
     shutil.copytree(kept, data, dirs_exist_ok=True)
     make_durable(data)
 
 
 def make_durable(folder: Path) -> None:
-    """Sync every file and every folder: what loses power later keeps what was done here."""
+    """Sync every file and directory, so that these changes survive a later power loss."""
     for path in (folder, *folder.rglob("*")):
         handle = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
         try:

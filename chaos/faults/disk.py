@@ -1,7 +1,7 @@
-"""Syncs that fail or take long: strace on the living node process changes what its calls return.
+"""Make fsync fail or stall, by attaching strace to a running node process.
 
-What confirms it is strace's own record, which marks each call that it changed. Where syncs fail for
-good, every process that its node starts meanwhile is traced as well.
+The evidence is the strace output, which marks each altered call. If syncs fail permanently, every
+process that the node starts during the fault is traced too.
 """
 
 import asyncio
@@ -32,28 +32,28 @@ _FOR_GOOD_S: Final = (3.0, 8.0)
 
 @dataclass(slots=True)
 class Syncs:
-    """The syncs of one node process are changed for a while."""
+    """Alters the sync calls of one node process for a while."""
 
     kind: str
     nodes: tuple[str, ...]
     unseats: bool
     change: str
-    """What strace makes of each call, in its words."""
+    """The strace `inject` expression to apply to each call."""
     mark: str
-    """How its record marks a call that was changed."""
+    """The text with which strace marks an altered call."""
     seconds: float
     for_good: bool = False
-    """Of every life of the node process until the end; the first one has to end of it."""
+    """Also affect restarted node processes. The first process must exit because of the failure."""
     hits_within_s: float = _HIT_WITHIN_S
     calls: str = _CALLS
     paths: tuple[Path, ...] = ()
-    """Only calls on these files; none: on any."""
+    """Alter only calls on these files, or on all files if empty."""
     _pid: int = 0
     _record: Path | None = None
     _tracer: asyncio.subprocess.Process | None = None
 
     async def begin(self, site: Site) -> None:
-        """Attach to the node process and all of its threads."""
+        """Attach strace to the node process and all of its threads."""
         found = site.members(self.nodes[0], "node")
         if not found:
             return
@@ -65,7 +65,8 @@ class Syncs:
         self._pid = found[0].pid
         arguments += ["-e", f"inject={self.calls}:{self.change}", "-p", str(self._pid)]
         if self.for_good:
-            # The next life is forked by the one or, where there is none, started by the other.
+            # A restarted process comes from the fork server, or from the supervisor if there is
+            # none.
             for role in ("fork server", "supervisor"):
                 for parent in site.members(self.nodes[0], role):
                     arguments += ["-p", str(parent.pid)]
@@ -74,7 +75,7 @@ class Syncs:
         )
 
     async def attached(self) -> None:
-        """Wait until no call of any thread goes unseen. Raises `NotInTime`."""
+        """Wait until every thread is traced. Raises `NotInTime`."""
 
         async def look() -> bool | None:
             return _is_traced(self._pid) or None
@@ -82,7 +83,7 @@ class Syncs:
         await until(look, what="strace", within_s=self.hits_within_s)
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """At least one call was changed; of it the process ended, if syncs fail for good."""
+        """Confirm that a call was altered and, for a permanent failure, the process exited."""
 
         async def look() -> int | None:
             return self._changed() or None
@@ -92,18 +93,19 @@ class Syncs:
             return None if self._pid in [member.pid for member in members] else True
 
         try:
-            await until(look, what="a sync that was changed", within_s=self.hits_within_s)
+            await until(look, what="an altered sync call", within_s=self.hits_within_s)
             if self.for_good:
-                await until(has_ended, what="the end of its process", within_s=self.hits_within_s)
+                await until(has_ended, what="the node process to exit", within_s=self.hits_within_s)
         except NotInTime as error:
             raise NotConfirmed(str(error)) from None
         await asyncio.sleep(self.seconds)
         return {"syncs_changed": self._changed(), "change": self.change}
 
     async def end(self, site: Site) -> None:
-        """Let go of the process; one that ended of it is started again by its supervisor.
+        """Detach strace and wait until the node is ready.
 
-        A node that met the failure while it started has ended as a whole, and a person starts it.
+        The supervisor restarts a node process that exited. If the failure hit during startup, the
+        whole node has exited and is restarted here, as an operator would do.
         """
         await self.let_go()
         if self.for_good:
@@ -112,14 +114,14 @@ class Syncs:
             await site.ready(*self.nodes)
 
     async def let_go(self) -> None:
-        """Syncs are as they were from now on."""
+        """Detach strace, so that syncs behave normally again."""
         if self._tracer is not None:
             await _let_go(self._tracer)
         if self._record is not None:
             self._record.unlink(missing_ok=True)
 
     def recorded(self) -> str:
-        """A line for each call until now; that of a call under way has no result yet."""
+        """Return the trace so far, one line per call. A call in progress has no result yet."""
         if self._record is None:
             return ""
         return self._record.read_text(encoding="utf-8", errors="replace")
@@ -132,12 +134,12 @@ def _is_traced(pid: int) -> bool:
     try:
         told = [one.read_text() for one in Path(f"/proc/{pid}/task").glob("*/status")]
     except OSError:
-        return False  # a thread has ended meanwhile
+        return False  # a thread exited during the scan
     return bool(told) and not any("TracerPid:\t0\n" in one for one in told)
 
 
 async def _let_go(tracer: asyncio.subprocess.Process) -> None:
-    """End it. While its process dies, strace can wait for ever for a thread, the dead with it."""
+    """Stop strace, killing it if needed: it can hang on a thread of a dying process."""
     with contextlib.suppress(ProcessLookupError):
         tracer.send_signal(signal.SIGTERM)
     try:
@@ -150,10 +152,10 @@ async def _let_go(tracer: asyncio.subprocess.Process) -> None:
 
 
 def why_not() -> str:
-    """Why syncs cannot be changed here; empty: they can."""
+    """Return why strace cannot alter syncs here, or an empty string if it can."""
     if shutil.which("strace") is None:
         return "strace is missing; install it (Debian: apt-get install strace)"
-    # Attaching to a process needs more than starting one.
+    # Attaching to a running process needs more privileges than tracing a child.
     victim = subprocess.Popen([sys.executable, "-c", "input()"], stdin=subprocess.PIPE)
     try:
         tried = subprocess.run(

@@ -1,7 +1,7 @@
-"""What a fault is, and at whom it is aimed.
+"""Define the fault interface and how victims are selected.
 
-What must stay true: a fault counts only when its effect was seen, never because a command
-that makes it returned; `end` heals whatever `begin` did, also when `begin` came half way.
+Invariant: a fault counts only if its effect was observed; a successful injection command is not
+enough. `end` undoes everything that `begin` did, even if `begin` stopped halfway.
 """
 
 import enum
@@ -14,11 +14,11 @@ from chaos.runner.site import Need, Site
 
 
 class NotConfirmed(Exception):
-    """The fault was made and nothing shows that it worked."""
+    """The fault was injected, but its effect was not observed."""
 
 
 class Aim(enum.StrEnum):
-    """At whom."""
+    """The role of the nodes or servers that a fault targets."""
 
     LEADER = "leader"
     BUSY = "busy follower"
@@ -33,66 +33,70 @@ class Aim(enum.StrEnum):
 
 
 class Fault(Protocol):
-    """One fault, made for its victims."""
+    """One fault, bound to the nodes that it targets (its victims)."""
 
     kind: str
     nodes: tuple[str, ...]
     unseats: bool
-    """Whoever leads among its victims cannot stay leader."""
+    """Whether a leader among the victims must lose its leadership."""
 
     async def begin(self, site: Site) -> None:
-        """Make it."""
+        """Inject the fault."""
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """What shows that it works; `NotConfirmed` when nothing does in time."""
+        """Return evidence of the fault's effect, or raise `NotConfirmed` after a timeout."""
 
     async def end(self, site: Site) -> None:
-        """Heal it; returns when the victims take work again."""
+        """Heal the fault and wait until the victims accept work again."""
 
 
 class OnLinks:
-    """A fault of links. Two nodes share one, so two of these would heal or confirm each other."""
+    """Marks a network fault. Two of them can share a link and heal or confirm each other."""
 
     __slots__ = ()
 
 
 class OnData:
-    """A fault that takes from a voter what it holds. Two of these can leave no majority, ever."""
+    """Marks a fault that destroys a voter's data. Two at once can lose the quorum for good."""
 
     __slots__ = ()
 
 
 @dataclass(frozen=True, slots=True)
 class FaultKind:
-    """A kind of fault: whom it can be aimed at, and how one is made."""
+    """A kind of fault: its possible victims, its factory and its requirements."""
 
     name: str
     aims: tuple[Aim, ...]
     make: Callable[[random.Random, tuple[str, ...], Aim], Fault]
     why_not: Callable[[], str] = str
-    """Why it cannot be made on this machine; empty: it can."""
+    """Returns why this kind cannot be injected on this machine, or an empty string if it can."""
     is_long: bool = False
-    """It takes so long that a short run has no time for it."""
+    """The fault takes too long for a short run."""
     needs: frozenset[Need] = frozenset()
-    """What its nodes must have beside what every cluster has."""
+    """The optional features that the cluster under test must have."""
     delays_words: bool = False
-    """Its victims work on, and what they say meanwhile is heard only afterwards.
+    """The victims keep working, and their commands are delivered only after the fault.
 
-    Not so of a frozen node: it says nothing, and its workers end with their leases when it wakes.
+    This is false for a frozen node: it sends nothing, and its workers exit on their expired leases
+    when it resumes.
     """
     is_alone: bool = False
-    """Never at the same time as another one: both can take what nobody promised to keep."""
+    """Never overlap with another fault, because together they could exceed the guarantees."""
 
 
 def may_strike_together(one: Fault, other: Fault) -> bool:
-    """Not at the same node, and not by the same means: one would confirm or heal the other."""
+    """Return whether two faults can overlap without confirming or healing each other.
+
+    They must have different victims and use different mechanisms.
+    """
     if set(one.nodes) & set(other.nodes) or type(one) is type(other):
         return False
     return not any(all(isinstance(each, on) for each in (one, other)) for on in (OnLinks, OnData))
 
 
 async def victims(site: Site, aim: Aim, rng: random.Random) -> tuple[str, ...]:
-    """The nodes that an aim means right now."""
+    """Return the nodes that currently have a victim role."""
     leader = await site.leader()
     followers = [node for node in await site.busiest() if node != leader]
     match aim:

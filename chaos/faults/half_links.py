@@ -1,9 +1,9 @@
-"""Of the links of a node only those of consensus are cut, or only those of sessions and calls.
+"""Cut only a node's consensus connections, or only its session and call connections.
 
-Both go to one port and look alike from outside, but they are connections of their own, and who
-dials tells them apart: consensus is dialled by the smaller id, a session by the follower. So the
-victim is the first node as leader or the last one as follower. What a leader asks of a follower,
-to store a large document for one, shares the fate of consensus. The victim's log confirms it.
+Both kinds use the same port, but they differ in which side connects: the smaller node ID opens
+consensus connections, and the follower opens sessions. The victim is therefore the first node as
+leader, or the last node as follower. Requests from the leader to a follower, such as storing a
+large document, are cut together with consensus. The victim's log confirms the fault.
 """
 
 import asyncio
@@ -17,27 +17,27 @@ from chaos.runner import members
 from chaos.runner.site import Site, log_lines
 
 _SECONDS: Final = (4.0, 8.0)
-"""Longer than a lease, and than a link of consensus may be silent."""
+"""Longer than a lease, and longer than the idle timeout of a consensus link."""
 
 
 @dataclass(slots=True)
 class HalfCut(OnLinks):
-    """Between a node and each other one, what the smaller id dials is cut, or what the greater."""
+    """Cuts a node's connections that the smaller ID opens, or those that the larger ID opens."""
 
     kind: str
     nodes: tuple[str, ...]
     cuts_consensus: bool
     seconds: float
     unseats: bool = False
-    """Leadership is handed over before the cut, which would count as a successor."""
+    """False because leadership is transferred before the cut, which would look like an election."""
     _cut: list[tuple[str, str]] = field(default_factory=list)
-    """Who dials, and whom."""
+    """The cut links, as (caller, peer) pairs."""
     _held_before: int = 0
     _passed_before: int = 0
     _log_bytes: int = 0
 
     async def begin(self, site: Site) -> None:
-        """Give the victim its role, then cut."""
+        """Move leadership so that the victim has its required role, then cut the links."""
         (node,) = self.nodes
         first = min(site.nodes)
         if node in (first, await site.leader()):
@@ -51,7 +51,7 @@ class HalfCut(OnLinks):
         self._passed_before = self._passed(site)
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """One half held bytes, the other passed some; consensus lost all its links, or none."""
+        """Confirm that only the cut half blocked traffic, and lost all or no consensus links."""
         await asyncio.sleep(self.seconds)
         lines, _ = log_lines(site.local.node(self.nodes[0]).log, self._log_bytes)
         lost = {line["peer"] for line in lines if line.get("msg") == "link_down"}
@@ -68,7 +68,7 @@ class HalfCut(OnLinks):
         return evidence
 
     async def end(self, site: Site) -> None:
-        """Let everything through that waited."""
+        """Heal the links and release the blocked traffic."""
         for pair in self._cut:
             site.links.heal_link(*pair)
         await site.ready(*site.nodes)
@@ -92,7 +92,7 @@ KINDS: Final = tuple(
         (Aim.FIRST, Aim.LAST),
         partial(_half, kind=name, cuts_consensus=cuts_consensus),
         is_long=True,
-        is_alone=True,  # it moves leadership, by which another one was aimed
+        is_alone=True,  # it moves leadership, on which another fault's victims depend
     )
     for name, cuts_consensus in (("consensus_cut", True), ("sessions_cut", False))
 )

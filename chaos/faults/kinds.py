@@ -1,4 +1,4 @@
-"""All kinds of faults by name."""
+"""Collect all fault kinds by name."""
 
 from typing import Final
 
@@ -56,12 +56,13 @@ WITH_RELEASE: Final = frozenset(
     )
     if kind.name != damage.JOINS_AGAIN
 )
-"""Those that need nothing of a node that the last release lacks.
+"""The fault kinds that also work on nodes running the last release.
 
-It takes no new certificates while it runs, and a newcomer is given today's configuration.
+That release cannot reload certificates, and a joining node receives the current configuration
+format.
 """
 
 
 def why_not(name: str) -> str:
-    """Why a kind cannot be made on this machine; empty: it can."""
+    """Return why a kind cannot be injected on this machine, or an empty string if it can."""
     return KINDS[name].why_not()

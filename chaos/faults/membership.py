@@ -1,7 +1,7 @@
-"""A node leaves the cluster while it works, and joins it again with an empty folder.
+"""Remove a working node from the cluster and rejoin it with an empty data directory.
 
-What confirms it is the list of those who vote. Some kinds strike another node in the midst of the
-change, which two faults that merely begin together seldom do.
+The voter list confirms the fault. Some kinds inject a second fault into another node in the middle
+of the membership change, which two independent faults would rarely achieve.
 """
 
 import asyncio
@@ -29,7 +29,7 @@ _BESIDE: Final = {
 
 @dataclass(slots=True)
 class Leaves(OnData):
-    """Drained, removed, ended; then let in as a newcomer under its name."""
+    """Drains, removes and stops a node, then rejoins it under the same name."""
 
     nodes: tuple[str, ...]
     seconds: float
@@ -37,18 +37,18 @@ class Leaves(OnData):
     kind: str = LEAVES
 
     async def begin(self, site: Site) -> None:
-        """Returns when it has ended."""
+        """Remove the node and wait until it has stopped."""
         await members.leaves(site, self.nodes[0])
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """It votes no more."""
+        """Confirm that the node is no longer a voter."""
         if not await self._has_left(site):
-            raise NotConfirmed(f"{self.nodes[0]} is among those who vote")
+            raise NotConfirmed(f"{self.nodes[0]} is still a voter")
         await asyncio.sleep(self.seconds)
         return {"voters_meanwhile": await members.voters(site)}
 
     async def end(self, site: Site) -> None:
-        """It votes again; where it did not leave, it takes work again."""
+        """Rejoin the node as a voter, or undrain it if it never left."""
         (node,) = self.nodes
         if await self._has_left(site):
             await site.stop(node)
@@ -63,19 +63,21 @@ class Leaves(OnData):
 
 @dataclass(slots=True)
 class LeavesUnder(OnData):
-    """The same, and another node is struck just while the one is removed, or is a learner."""
+    """Injects a second fault while a node is being removed or is rejoining as a learner."""
 
     kind: str
     nodes: tuple[str, ...]
     change: Leaves
     beside: Fault
     after_s: float | None
-    """So long after the removal was asked for; None: when the newcomer is a learner."""
+    """The delay from the removal request to the second fault. None: inject while the node is a
+    learner.
+    """
     unseats: bool = False
     _is_launched: bool = False
 
     async def begin(self, site: Site) -> None:
-        """All that comes before the change that is to be met."""
+        """Run the steps that precede the targeted membership change."""
         (node,) = self.change.nodes
         if self.after_s is not None:
             await members.drain(site, node)
@@ -86,11 +88,11 @@ class LeavesUnder(OnData):
         self._is_launched = True
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """The change was under way when the other fault began, and that one is confirmed."""
+        """Inject and confirm the second fault while the membership change is in progress."""
         (node,) = self.change.nodes
         if self.after_s is None:
             if await self._first_role(site) != "learner":
-                raise NotConfirmed(f"{node} voted before it was seen as a learner")
+                raise NotConfirmed(f"{node} became a voter before it was seen as a learner")
             return {"while": f"{node} was a learner", **await self._strike(site)}
         removal = asyncio.create_task(self._remove(site))
         try:
@@ -98,14 +100,14 @@ class LeavesUnder(OnData):
             if node in site.down:
                 raise NotConfirmed(f"{node} was removed within {self.after_s:.3f} s")
             return {
-                "while": f"the removal of {node} was not answered yet",
+                "while": f"the removal of {node} was still in progress",
                 **await self._strike(site),
             }
         finally:
             await removal
 
     async def end(self, site: Site) -> None:
-        """It votes again."""
+        """Wait until the node is a voter again."""
         if self._is_launched:
             await members.votes(site, self.change.nodes[0])
         else:
@@ -119,10 +121,10 @@ class LeavesUnder(OnData):
         async def look() -> str | None:
             return await members.role(site, self.change.nodes[0]) or None
 
-        return await until(look, what="a newcomer", within_s=READY_WITHIN_S, pause_s=_LOOK_S)
+        return await until(look, what="the joining node", within_s=READY_WITHIN_S, pause_s=_LOOK_S)
 
     async def _strike(self, site: Site) -> dict[str, Any]:
-        """Healed by its own time: the change may have no majority until then."""
+        """Inject, confirm and heal the second fault; the change may lack a quorum until then."""
         try:
             await self.beside.begin(site)
             evidence = await self.beside.confirm(site)
@@ -136,7 +138,7 @@ def _leaves(rng: random.Random, nodes: tuple[str, ...], aim: Aim) -> Fault:
 
 
 def _under(rng: random.Random, nodes: tuple[str, ...], _aim: Aim, *, kind: str) -> Fault:
-    """The leader leaves and a follower is struck, or the other way round."""
+    """Build a fault in which the leader leaves and a follower fails, or the reverse."""
     leaving, struck = rng.sample(nodes, 2)
     name = rng.choice(_BESIDE[kind])
     other = next(one for one in (*processes.KINDS, *network.KINDS) if one.name == name)

@@ -1,6 +1,6 @@
-"""Links between nodes that carry nothing for a while, or nothing in one direction.
+"""Partition the network between nodes, in one direction or in both.
 
-What confirms it is what they held back.
+The evidence is the traffic that the cut links blocked.
 """
 
 import asyncio
@@ -21,7 +21,7 @@ _HIT_WITHIN_S: Final = 10.0
 
 @dataclass(slots=True)
 class Cut(OnLinks):
-    """Some links of the cluster are cut: bytes wait, connections stay open, nobody is told."""
+    """Silently cuts some links: bytes are held back and connections stay open."""
 
     kind: str
     nodes: tuple[str, ...]
@@ -29,18 +29,18 @@ class Cut(OnLinks):
     pairs: tuple[tuple[str, str], ...]
     seconds: float
     flaps: int = 1
-    """How often it is cut and healed within the time."""
+    """The number of times that the links are cut and healed during the fault."""
     hits_within_s: float = _HIT_WITHIN_S
     _before: dict[tuple[str, str], int] = field(default_factory=dict)
 
     async def begin(self, site: Site) -> None:
-        """All at once."""
+        """Cut all affected links."""
         self.pairs = self.pairs or _around(site, self.nodes)
         self._before = {pair: site.links.held(*pair) for pair in self.pairs}
         self._cut(site)
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """Each of the links between nodes that run has held something back."""
+        """Confirm that every cut link between running nodes has blocked traffic."""
 
         async def look() -> bool | None:
             held = {pair: site.links.held(*pair) - self._before[pair] for pair in self.pairs}
@@ -48,7 +48,10 @@ class Cut(OnLinks):
 
         try:
             await until(
-                look, what="something that a cut held", within_s=self.hits_within_s, pause_s=0.05
+                look,
+                what="traffic blocked by the partition",
+                within_s=self.hits_within_s,
+                pause_s=0.05,
             )
         except NotInTime as error:
             raise NotConfirmed(f"{error}: {self._held(site)}") from None
@@ -62,7 +65,7 @@ class Cut(OnLinks):
         return {"bytes_and_callers_held": held, "links": len(self.pairs), "seconds": self.seconds}
 
     async def end(self, site: Site) -> None:
-        """Let everything through that waited."""
+        """Heal the links and release the blocked traffic."""
         self._heal(site)
         await site.ready(*self.nodes)
 
@@ -80,12 +83,12 @@ class Cut(OnLinks):
 
 @dataclass(slots=True)
 class OneWay(OnLinks):
-    """What some nodes say reaches some others no more; what those say arrives."""
+    """Blocks the traffic between some nodes and the others in one direction only."""
 
     nodes: tuple[str, ...]
     unseats: bool
     is_mute: bool
-    """Nobody hears the node; otherwise it hears nobody."""
+    """If true, block the node's outgoing traffic; otherwise block its incoming traffic."""
     seconds: float
     kind: str
     hits_within_s: float = _HIT_WITHIN_S
@@ -94,7 +97,7 @@ class OneWay(OnLinks):
     _passed_before: tuple[int, ...] = ()
 
     async def begin(self, site: Site) -> None:
-        """All ways at once."""
+        """Cut one direction of all affected links."""
         pairs = _around(site, self.nodes)
         self._ways = pairs if self.is_mute else tuple((other, node) for node, other in pairs)
         self._held_before = self._held(site)
@@ -103,14 +106,14 @@ class OneWay(OnLinks):
             site.links.cut_way(*way)
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """Each way has held something back, and the other direction of one carried something."""
+        """Confirm that each cut direction blocked traffic while the reverse carried some."""
 
         async def look() -> bool | None:
             return each_is_hit(site, dict(zip(self._ways, self._news(site), strict=True))) or None
 
         try:
             await until(
-                look, what="something that each way held", within_s=self.hits_within_s, pause_s=0.05
+                look, what="blocked traffic on each link", within_s=self.hits_within_s, pause_s=0.05
             )
         except NotInTime as error:
             raise NotConfirmed(f"{error}: {self._news(site)}") from None
@@ -120,7 +123,7 @@ class OneWay(OnLinks):
             for now, before in zip(self._passed(site), self._passed_before, strict=True)
         ]
         if not any(passed):
-            raise NotConfirmed("nothing came the other way")
+            raise NotConfirmed("no traffic passed in the opposite direction")
         return {
             "bytes_held": sum(self._news(site)),
             "bytes_the_other_way": sum(passed),
@@ -128,7 +131,7 @@ class OneWay(OnLinks):
         }
 
     async def end(self, site: Site) -> None:
-        """Let everything through that waited."""
+        """Heal the links and release the blocked traffic."""
         for way in self._ways:
             site.links.heal_way(*way)
         await site.ready(*self.nodes)
@@ -146,12 +149,12 @@ class OneWay(OnLinks):
 
 
 def each_is_hit(site: Site, hits: Mapping[tuple[str, str], float]) -> bool:
-    """Some link is, and all whose nodes run: nobody need speak to one that died or left."""
+    """Return whether at least one link was affected, including all between running nodes."""
     return any(hits.values()) and all(hit or site.down & {*pair} for pair, hit in hits.items())
 
 
 def _around(site: Site, nodes: tuple[str, ...]) -> tuple[tuple[str, str], ...]:
-    """Every link between these nodes and the others."""
+    """Return every link between these nodes and the other nodes."""
     others = [node for node in site.nodes if node not in nodes]
     return tuple(itertools.product(nodes, others))
 
@@ -162,7 +165,7 @@ def _isolate(rng: random.Random, nodes: tuple[str, ...], aim: Aim) -> Fault:
 
 
 def _one_link(rng: random.Random, nodes: tuple[str, ...], _aim: Aim) -> Fault:
-    """A leader and one follower do not hear each other, and both hear the others."""
+    """Build a partition between only the leader and one follower."""
     one, other = nodes
     return Cut("one_link", nodes, False, ((one, other),), rng.choice(_CUTS_S))
 
@@ -172,7 +175,7 @@ def _flap(rng: random.Random, nodes: tuple[str, ...], _aim: Aim) -> Fault:
 
 
 def _apart(rng: random.Random, nodes: tuple[str, ...], _aim: Aim) -> Fault:
-    """Nobody hears anybody."""
+    """Build a partition that isolates every node from every other."""
     pairs = tuple(itertools.combinations(nodes, 2))
     return Cut("all_apart", nodes, False, pairs, rng.choice(_CUTS_S[:3]))
 
@@ -188,21 +191,21 @@ def _deaf(rng: random.Random, nodes: tuple[str, ...], aim: Aim) -> Fault:
 
 
 def _is_unseated(aim: Aim, seconds: float) -> bool:
-    """A leader that was not heard, or heard nobody, for so long leads no more."""
+    """Return whether a partition of this length must cost the victim its leadership."""
     return aim is Aim.LEADER and seconds >= _UNSEATS_FROM_S
 
 
 @dataclass(slots=True)
 class Halves(Cut):
-    """The cluster falls apart: its victims are in the smaller part, with others beside them.
+    """Splits the cluster in two, with the victims in the minority.
 
-    Who leads is among the others, where it is no victim.
+    The leader is in the majority unless it is a victim.
     """
 
     _smaller: tuple[str, ...] = ()
 
     async def begin(self, site: Site) -> None:
-        """All links between both parts at once."""
+        """Cut all links between the two sides."""
         leader = await site.leader()
         others = [node for node in site.nodes if node not in (*self.nodes, leader)]
         count = max(0, (len(site.nodes) - 1) // 2 - len(self.nodes))
@@ -211,20 +214,20 @@ class Halves(Cut):
         await Cut.begin(self, site)
 
     async def end(self, site: Site) -> None:
-        """Let everything through that waited."""
+        """Heal the links and release the blocked traffic."""
         self._heal(site)
         await site.ready(*(node for node in self._smaller if node not in site.down))
 
 
 @dataclass(slots=True)
 class Bridge(Cut):
-    """Two parts of the cluster see each other no more, and both see the one in the middle.
+    """Splits the cluster into two sides that can both still reach one bridge node.
 
-    That is a follower: a leader in the middle hears everybody, and nobody would notice.
+    The bridge is a follower, because a leader in that position would mask the partition.
     """
 
     async def begin(self, site: Site) -> None:
-        """All links between both parts at once."""
+        """Cut all links between the two sides."""
         others = [node for node in site.nodes if node not in self.nodes]
         half = len(others) // 2
         self.pairs = tuple(itertools.product(others[:half], others[half:]))
@@ -233,10 +236,10 @@ class Bridge(Cut):
 
 @dataclass(slots=True)
 class EachAlone(Cut):
-    """Two nodes hear nobody, not each other either; of five voters a majority is left."""
+    """Isolates two nodes from the rest and from each other; five voters keep a quorum."""
 
     async def begin(self, site: Site) -> None:
-        """All their links at once."""
+        """Cut all links of both nodes."""
         self.pairs = (*_around(site, self.nodes), *itertools.combinations(self.nodes, 2))
         await Cut.begin(self, site)
 

@@ -1,6 +1,8 @@
-"""What makes a node install a snapshot or compact its journal, which it seldom does by itself.
+"""Provoke a snapshot installation or a journal compaction, which are otherwise rare.
 
-For `at_snapshots.py`. What must stay true: `end` heals whatever was done, however far it came.
+`during_snapshots.py` uses these scenarios.
+
+Invariant: `end` undoes everything that the scenario did, however far it got.
 """
 
 import asyncio
@@ -19,39 +21,39 @@ from molecule.cli.waiting import until
 _MISSED_ENTRIES: Final = 20
 _WRITERS: Final = 8
 _BALLAST: Final = "x" * 4_000
-"""About as much as a row takes."""
+"""About the maximum size of a table row."""
 _PAUSE_S: Final = 0.2
 
 
 class Occasion:
-    """None is needed: the node comes to it by itself."""
+    """The base scenario, which does nothing because the node reaches the point by itself."""
 
     __slots__ = ()
     within_s: float = 20.0
 
     async def prepare(self, site: Site) -> None:
-        """What comes before the node is watched."""
+        """Set up the scenario before the node is traced."""
 
     async def bring_about(self, site: Site) -> None:
-        """Cancelled when the instant has come."""
+        """Provoke the operation. The caller cancels this once the injection point is reached."""
 
     async def end(self, site: Site) -> None:
-        """Heal it."""
+        """Undo the scenario."""
 
 
 @dataclass(slots=True)
 class LeftBehind(Occasion):
-    """A node is cut off while the others go on and restart: their logs begin behind its own."""
+    """Isolates a node while the others advance and restart, so that it needs a snapshot."""
 
     node: str
     within_s: float = 90.0
     _cut: Cut | None = None
 
     async def prepare(self, site: Site) -> None:
-        """Returns when the others work again."""
+        """Isolate the node, commit more entries, and restart the other nodes."""
         self._cut = Cut("isolate", (self.node,), False, (), 0.0)
         await self._cut.begin(site)
-        # Nobody is to ask it meanwhile.
+        # Keep requests away from the isolated node.
         site.down.add(self.node)
         await committed(site, at_least=await committed(site, at_least=1) + _MISSED_ENTRIES)
         others = [node for node in site.nodes if node != self.node]
@@ -61,12 +63,12 @@ class LeftBehind(Occasion):
             await site.start(*others)
 
     async def bring_about(self, site: Site) -> None:
-        """Whoever leads finds that it needs a snapshot."""
+        """Heal the partition, so that the leader sends the node a snapshot."""
         self._heal(site)
         site.down.discard(self.node)
 
     async def end(self, site: Site) -> None:
-        """Returns when it has caught up and takes work; that alone it does before, too."""
+        """Wait until the node has caught up; readiness alone does not imply that."""
         self._heal(site)
         await site.back(self.node)
         newest = await committed(site, at_least=1)
@@ -84,16 +86,16 @@ class LeftBehind(Occasion):
 
 
 class Filled(Occasion):
-    """A large change of a row is asked for again and again, until a segment of the journal is full.
+    """Fills a journal segment by repeatedly sending a large conditional row update.
 
-    There is no such row: each is refused by its condition, when it stands in the log.
+    The row does not exist, so each update is logged and then rejected by its condition.
     """
 
     __slots__ = ()
     within_s = 120.0
 
     async def bring_about(self, site: Site) -> None:
-        """At whoever leads now; for ever."""
+        """Send updates to the current leader until cancelled."""
         url = f"{site.url(await site.leader())}/api/v1/tables/{ENVIRONMENT}/ballast/row"
         await asyncio.gather(*(_write(site, url) for _ in range(_WRITERS)))
 

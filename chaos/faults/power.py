@@ -1,7 +1,9 @@
-"""Machines lose their power: their processes end, and their disks forget what was not synced.
+"""Simulate power loss: a node's processes die and its disk loses all unsynced data.
 
-What confirms it is a file that was written just before, never synced, and is not there afterwards.
-What must stay true: the processes end first, for no program sees an error of a disk without power.
+The evidence is a witness file that is written just before, never synced, and missing afterwards.
+
+Invariant: the processes are killed first, because in a real power loss no program sees a disk
+error.
 """
 
 import asyncio
@@ -31,7 +33,7 @@ _NOTICED: Final = ("disk_is_older", "journal_end_lost")
 
 @dataclass(slots=True)
 class PowerLoss(OnData):
-    """Of some nodes in the same instant; their disks are checked, and they are started again."""
+    """Cuts the power of some nodes at once, then checks their disks and restarts them."""
 
     nodes: tuple[str, ...]
     unseats: bool
@@ -41,7 +43,7 @@ class PowerLoss(OnData):
     _dark: set[str] = field(default_factory=set)
 
     async def begin(self, site: Site) -> None:
-        """Without a pause: a sync that is under way may come to nothing."""
+        """Kill the nodes and cut their disks immediately, so that a running sync may be lost."""
         site.down |= set(self.nodes)
         for node in self.nodes:
             self._killed[node] = site.signal(node, signal.SIGKILL)
@@ -50,9 +52,9 @@ class PowerLoss(OnData):
             cut(site.volumes[node])
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """There were processes, and each disk has lost what was written last."""
+        """Confirm that processes were killed and that each disk lost its last write."""
         if missed := [node for node, count in self._killed.items() if not count]:
-            raise NotConfirmed(f"no process was there: {', '.join(missed)}")
+            raise NotConfirmed(f"no process was running on {', '.join(missed)}")
         await asyncio.sleep(self.down_s)
         await self._mend(site)
         return {
@@ -62,7 +64,7 @@ class PowerLoss(OnData):
         }
 
     async def end(self, site: Site) -> None:
-        """Start them with what their disks hold."""
+        """Restart the nodes with whatever their disks retained."""
         await self._mend(site)
         await site.start(*self.nodes)
 
@@ -75,9 +77,10 @@ class PowerLoss(OnData):
 
 @dataclass(slots=True)
 class Lie:
-    """The syncs of one voter return and do nothing; then it loses its power.
+    """Makes one voter's syncs succeed without syncing, and then cuts its power.
 
-    That is outside of the promise, but for this: it is noticed when the voter comes back.
+    Such a disk is outside the durability guarantee, but the voter must detect the loss when it
+    restarts.
     """
 
     nodes: tuple[str, ...]
@@ -86,19 +89,20 @@ class Lie:
     kind: str = "sync_lies"
     _is_dark: bool = False
     _log_bytes: int | None = None
-    """Where its log ended when it was started again."""
+    """The size of the node's log when it was restarted."""
 
     async def begin(self, site: Site) -> None:
-        """From its next sync on."""
+        """Start skipping the node's syncs."""
         await self.syncs.begin(site)
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """Syncs were left out, the disk forgot, and the node says that something is missing."""
+        """Confirm that syncs were skipped, data was lost, and the node reports the loss."""
         (node,) = self.nodes
         place, volume = site.local.node(node), site.volumes[node]
         lies = await self.syncs.confirm(site)
         site.down.add(node)
-        # While it still lies: one true sync would make all of them good.
+        # Kill it while syncs are still skipped: one real sync would make all earlier writes
+        # durable.
         site.signal(node, signal.SIGKILL)
         await self.syncs.let_go()
         await site.gone(node)
@@ -115,13 +119,15 @@ class Lie:
             return _noticed(place.log, offset)
 
         try:
-            told = await until(look, what="a word of what was lost", within_s=_SEEN_WITHIN_S)
+            told = await until(
+                look, what="the node to report the lost data", within_s=_SEEN_WITHIN_S
+            )
         except NotInTime as error:
             raise NotConfirmed(str(error)) from None
         return {"syncs_left_out": lies["syncs_changed"], "unsynced_bytes_lost": lost, "told": told}
 
     async def end(self, site: Site) -> None:
-        """The others give it what it lacks; if it refuses its files, it gets those it wrote."""
+        """Let the node catch up from its peers; restore its files if it refuses to start."""
         (node,) = self.nodes
         place = site.local.node(node)
         await self.syncs.let_go()
@@ -135,30 +141,30 @@ class Lie:
 
 
 def cut(volume: Volume) -> None:
-    """Take the power of a disk, right behind a write that `lost_bytes` looks for."""
+    """Write the witness file that `lost_bytes` inspects, then cut the disk's power."""
     (volume.root / _WITNESS).write_bytes(_WRITTEN)
     volume.lose_power()
 
 
 async def power_on(volume: Volume) -> None:
-    """Check and mount a disk that nobody uses."""
+    """Check and remount a disk that is not in use."""
     await volume.mend()
-    # What filled it for an earlier fault is back, if that it went was not synced yet.
+    # The filler file of an earlier fault reappears if its deletion had not been synced.
     volume.empty()
 
 
 def lost_bytes(volume: Volume) -> int:
-    """How much is gone of what `cut` wrote; `NotConfirmed` when all of it is there."""
+    """Return how much of the witness file was lost; raise `NotConfirmed` if none was."""
     witness = volume.root / _WITNESS
     left = witness.read_bytes().rstrip(b"\0") if witness.exists() else b""
     witness.unlink(missing_ok=True)
     if left == _WRITTEN:
-        raise NotConfirmed(f"{witness} was never synced and is still there")
+        raise NotConfirmed(f"{witness} was never synced but survived the power loss")
     return len(_WRITTEN) - len(left)
 
 
 def why_not_traced() -> str:
-    """Why the power of a node cannot be taken while its calls are changed; empty: it can."""
+    """Return why power loss cannot be combined with strace here, or an empty string."""
     return volumes.why_not() or disk.why_not()
 
 
@@ -169,7 +175,7 @@ def _noticed(log: Path, offset: int) -> str | None:
 
 
 def power_loss(rng: random.Random, nodes: tuple[str, ...], aim: Aim) -> Fault:
-    """Of these nodes, for a while that chance tells."""
+    """Build a power loss of random duration for these nodes."""
     return PowerLoss(nodes, aim is Aim.LEADER, round(rng.uniform(*_DOWN_S), 1))
 
 

@@ -1,4 +1,4 @@
-"""Processes that are killed, stopped or frozen; what confirms it is the table of processes."""
+"""Kill, stop or freeze node processes, confirmed by the process table."""
 
 import asyncio
 import random
@@ -16,15 +16,15 @@ _DOWN_S: Final = (0.2, 4.0)
 _FREEZES_S: Final = (0.2, 1.0, 5.0, 8.0)
 _LONG_FREEZE_S: Final = 40.0
 _FELT_S: Final = 2.0
-"""A process that was stopped for so long was missed, whatever ended it then."""
+"""A freeze of at least this long counts, even if the process is killed afterwards."""
 _UNSEATS_FROM_S: Final = 3.0
-"""Frozen so long, a leader lost its lease of leadership, whatever the machine was busy with."""
+"""A leader that is frozen for this long always loses its leader lease."""
 _NODES: Final = (Aim.LEADER, Aim.BUSY, Aim.IDLE)
 
 
 @dataclass(slots=True)
 class Kill:
-    """`kill -9` of every process of some nodes; they are started again after a while."""
+    """Sends SIGKILL to every process of some nodes, and restarts the nodes after a delay."""
 
     nodes: tuple[str, ...]
     unseats: bool
@@ -33,13 +33,13 @@ class Kill:
     _killed: dict[str, int] = field(default_factory=dict)
 
     async def begin(self, site: Site) -> None:
-        """All at once."""
+        """Kill all processes of the victims."""
         site.down |= set(self.nodes)
         for node in self.nodes:
             self._killed[node] = site.signal(node, signal.SIGKILL)
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """There were processes, and none is left."""
+        """Confirm that processes were running and are now gone, then wait for `down_s`."""
         _check_victims(self._killed)
         for node in self.nodes:
             await site.gone(node)
@@ -47,13 +47,13 @@ class Kill:
         return {"processes_killed": sum(self._killed.values()), "down_s": self.down_s}
 
     async def end(self, site: Site) -> None:
-        """Start them again."""
+        """Restart the victims."""
         await site.start(*self.nodes)
 
 
 @dataclass(slots=True)
 class Stop:
-    """SIGTERM: a node hands over and ends, and is started again: a rolling restart's step."""
+    """Stops a node gracefully with SIGTERM and restarts it, as in a rolling restart."""
 
     nodes: tuple[str, ...]
     unseats: bool
@@ -61,26 +61,26 @@ class Stop:
     _before: dict[str, int] = field(default_factory=dict)
 
     async def begin(self, site: Site) -> None:
-        """Returns when it has ended."""
+        """Stop the victims and wait until they have exited."""
         for node in self.nodes:
             self._before[node] = len(site.members(node))
             await site.stop(node)
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """There were processes, and none is left."""
+        """Confirm that processes were running and are now gone."""
         _check_victims(self._before)
         for node in self.nodes:
             await site.gone(node)
         return {"processes_ended": sum(self._before.values())}
 
     async def end(self, site: Site) -> None:
-        """Start it again."""
+        """Restart the victims."""
         await site.start(*self.nodes)
 
 
 @dataclass(slots=True)
 class KillRole:
-    """`kill -9` of one process of a node: its supervisor starts another, with another number."""
+    """Sends SIGKILL to one process of a node, which the supervisor then replaces."""
 
     nodes: tuple[str, ...]
     unseats: bool
@@ -90,7 +90,7 @@ class KillRole:
     _before: frozenset[int] = frozenset()
 
     async def begin(self, site: Site) -> None:
-        """One process."""
+        """Kill one process with the given role."""
         found = site.members(self.nodes[0], self.role)
         self._before = frozenset(member.pid for member in found)
         if found:
@@ -98,7 +98,7 @@ class KillRole:
             site.signal_one(self.nodes[0], self._pid, signal.SIGKILL)
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """It is gone and another one is there."""
+        """Confirm that the process is gone and that a new one has started."""
 
         async def look() -> int | None:
             pids = {member.pid for member in site.members(self.nodes[0], self.role)}
@@ -106,21 +106,21 @@ class KillRole:
             return min(fresh) if fresh and self._pid not in pids else None
 
         if not self._pid:
-            raise NotConfirmed(f"{self.nodes[0]} had no process {self.role}")
+            raise NotConfirmed(f"{self.nodes[0]} had no {self.role} process")
         try:
-            another = await until(look, what=f"another {self.role}", within_s=30.0)
+            another = await until(look, what=f"a replacement {self.role} process", within_s=30.0)
         except NotInTime as error:
             raise NotConfirmed(str(error)) from None
         return {"killed": self._pid, "started": another}
 
     async def end(self, site: Site) -> None:
-        """The supervisor mends it."""
+        """Wait until the node is ready; its supervisor has replaced the process."""
         await site.ready(*self.nodes)
 
 
 @dataclass(slots=True)
 class Freeze:
-    """SIGSTOP of a whole node, or of the processes of one role; SIGCONT after a while."""
+    """Sends SIGSTOP to a whole node or to one process role, and SIGCONT after a delay."""
 
     nodes: tuple[str, ...]
     unseats: bool
@@ -130,15 +130,16 @@ class Freeze:
     _reached: set[int] = field(default_factory=set)
 
     async def begin(self, site: Site) -> None:
-        """Every process, twice over, as new ones may be starting."""
+        """Stop every process, in two passes to catch processes that are just starting."""
         for _ in range(2):
             self._reached |= self._send(site, signal.SIGSTOP)
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """The kernel tells each of those that the signal reached as stopped.
+        """Confirm that every signalled process stays stopped for the duration.
 
-        Those that ended meanwhile count no more: a worker that is silent for long is killed. When
-        none is left, the last one was stopped for long enough to be missed.
+        Processes that exit in the meantime no longer count, because an unresponsive worker is
+        killed. If none remains, the last one must have been stopped long enough to have had an
+        effect.
         """
 
         async def look() -> int | None:
@@ -161,7 +162,8 @@ class Freeze:
         is_felt = bool(states) or (bool(self.role) and stopped_s >= min(self.seconds, _FELT_S))
         if set(states) - {"T"} or not is_felt:
             raise NotConfirmed(
-                f"not stopped to the end: {stopped} were, {states} after {stopped_s} s"
+                f"processes did not stay stopped: {stopped} were stopped, but the states "
+                f"after {stopped_s} s are {states}"
             )
         return {
             "stopped_processes": stopped,
@@ -170,7 +172,7 @@ class Freeze:
         }
 
     async def end(self, site: Site) -> None:
-        """Let them go on."""
+        """Resume the processes."""
         self._send(site, signal.SIGCONT)
         await site.ready(*self.nodes)
 
@@ -182,7 +184,7 @@ class Freeze:
         reached = set()
         for node in self.nodes:
             for member in site.members(node, self.role):
-                # One that ends by itself meanwhile needs no signal.
+                # A process that has exited in the meantime needs no signal.
                 if site.signal_one(node, member.pid, number):
                     reached.add(member.pid)
         return reached
@@ -190,23 +192,23 @@ class Freeze:
 
 @dataclass(slots=True)
 class RollingRestart:
-    """Node after node is ended by SIGTERM and started again, as an upgrade does it."""
+    """Stops and restarts one node after another with SIGTERM, as an upgrade does."""
 
     nodes: tuple[str, ...]
     unseats: bool = False
-    """Whoever leads hands over, to one of those whose turn comes later."""
+    """False because the leader hands over to a node that is restarted later."""
     kind: str = "rolling_restart"
     _before: dict[str, set[int]] = field(default_factory=dict)
 
     async def begin(self, site: Site) -> None:
-        """Returns when the last one takes work again."""
+        """Restart each node in turn and wait until the last one is ready."""
         for node in self.nodes:
             self._before[node] = {member.pid for member in site.members(node)}
             await site.stop(node)
             await site.start(node)
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """No process is left of those that were there before."""
+        """Confirm that all of the original processes were replaced."""
         left = {
             node: sorted(before & {member.pid for member in site.members(node)})
             for node, before in self._before.items()
@@ -216,16 +218,16 @@ class RollingRestart:
         return {"processes_replaced": sum(len(before) for before in self._before.values())}
 
     async def end(self, site: Site) -> None:
-        """Those run again that were ended."""
+        """Start any node that is still stopped."""
         for node in self.nodes:
             if not site.members(node):
                 await site.start(node)
 
 
 def _check_victims(found: dict[str, int]) -> None:
-    """Whoever had ended already was not ended by a fault."""
+    """Raise `NotConfirmed` if a victim was already down before the fault."""
     if missed := [node for node, count in found.items() if not count]:
-        raise NotConfirmed(f"no process was there: {', '.join(missed)}")
+        raise NotConfirmed(f"no process was running on {', '.join(missed)}")
 
 
 def _leads(aim: Aim) -> bool:

@@ -1,7 +1,8 @@
-"""A node that lacks processor time, a worker without memory, a process without descriptors.
+"""Starve a node of CPU time, a worker of memory, or a process of file descriptors.
 
-Made by signals and by limits of living processes, so no right is needed. What confirms them is
-what the kernel tells of the processes, workers that start in vain, and a door that takes nobody.
+These faults use signals and resource limits on running processes, so they need no privileges. The
+evidence is the kernel's process statistics, workers that fail to start, and a port that accepts no
+connections.
 """
 
 import asyncio
@@ -28,18 +29,18 @@ _STARVED_S: Final = (4.0, 8.0)
 _CYCLE_S: Final = 0.2
 _SHARE: Final = 0.1
 _TOO_LITTLE_BYTES: Final = 48 * 2**20
-"""Of address space: an interpreter starts with it, and cannot load what a worker consists of."""
+"""An address space limit that lets the interpreter start but not load the worker's modules."""
 _STARTED_IN_VAIN: Final = 2
 _LOOK_S: Final = 0.02
 _DOOR_S: Final = 2.0
 
 Limits = tuple[int, int]
-"""What a process may have, and what it may ask for at most."""
+"""The soft and hard values of a resource limit."""
 
 
 @dataclass(slots=True)
 class Starved:
-    """Every process of a node runs for a tenth of the time, in small pieces."""
+    """Lets the processes of a node run only a tenth of the time, in short slices."""
 
     nodes: tuple[str, ...]
     seconds: float
@@ -47,11 +48,11 @@ class Starved:
     kind: str = "starved"
 
     async def begin(self, site: Site) -> None:
-        """The first piece without."""
+        """Stop the processes for the first slice."""
         self._send(site, signal.SIGSTOP)
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """The kernel tells it as stopped again and again, and counts some processor time."""
+        """Run the stop-and-resume cycles; confirm that the node was stopped yet used some CPU."""
         before = _ticks(site.members(self.nodes[0]))
         began_s = time.monotonic()
         cycles = stopped = 0
@@ -73,11 +74,11 @@ class Starved:
             "share_of_a_processor": round(used_s / lasted_s, 3),
         }
         if not used_s or stopped * 2 < cycles:
-            raise NotConfirmed(f"it was not starved: {evidence}")
+            raise NotConfirmed(f"the node was not starved: {evidence}")
         return evidence
 
     async def end(self, site: Site) -> None:
-        """Twice over, as new processes may be starting."""
+        """Resume every process, in two passes to catch processes that are just starting."""
         for _ in range(2):
             self._send(site, signal.SIGCONT)
         await site.ready(*self.nodes)
@@ -89,10 +90,11 @@ class Starved:
 
 @dataclass(slots=True)
 class OutOfMemory:
-    """The workers of a node are killed, as the kernel does it, and new ones get too little to live.
+    """Kills a node's workers like the OOM killer, and starves their replacements of memory.
 
-    Each is limited by itself as soon as it is there. From their supervisor they could inherit too
-    much: one that watches its children by threads has more address space than a worker needs.
+    Each new worker is limited individually as soon as it appears. An inherited limit would be too
+    high, because a supervisor that watches its children with threads needs more address space than
+    a worker.
     """
 
     nodes: tuple[str, ...]
@@ -103,13 +105,13 @@ class OutOfMemory:
     _limited: dict[int, Limits] = field(default_factory=dict)
 
     async def begin(self, site: Site) -> None:
-        """Those that work now."""
+        """Kill the current workers."""
         for member in site.members(self.nodes[0], "worker"):
             self._killed.add(member.pid)
             site.signal_one(self.nodes[0], member.pid, signal.SIGKILL)
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """Several new workers were started and are gone again."""
+        """Confirm that several replacement workers started and exited."""
 
         async def look() -> list[int] | None:
             living = {member.pid for member in site.members(self.nodes[0], "worker")}
@@ -123,7 +125,7 @@ class OutOfMemory:
         try:
             ended = await until(
                 look,
-                what="workers that end for lack of memory",
+                what="workers to exit for lack of memory",
                 within_s=self.seen_within_s,
                 pause_s=_LOOK_S,
             )
@@ -132,7 +134,7 @@ class OutOfMemory:
         return {"killed": sorted(self._killed), "started_in_vain": ended}
 
     async def end(self, site: Site) -> None:
-        """As much as before for those that live."""
+        """Restore the memory limits of the surviving workers."""
         _restore(self._limited, resource.RLIMIT_AS)
         await site.back(self.nodes[0])
 
@@ -141,13 +143,14 @@ class OutOfMemory:
             has_bytes = _address_space(pid)
             self._limited[pid] = _limit(pid, resource.RLIMIT_AS, _TOO_LITTLE_BYTES)
             if has_bytes > _TOO_LITTLE_BYTES:
-                # It was quicker than we: what it has a limit does not take from it.
+                # The worker allocated its memory before the limit applied, and a limit frees
+                # nothing.
                 site.signal_one(self.nodes[0], pid, signal.SIGKILL)
 
 
 @dataclass(slots=True)
 class OutOfDescriptors:
-    """A process of a node can open nothing more: no connection, no file."""
+    """Prevents a process of a node from opening any more connections or files."""
 
     nodes: tuple[str, ...]
     role: str
@@ -156,11 +159,11 @@ class OutOfDescriptors:
     kind: str = "out_of_descriptors"
     seen_within_s: float = _SEEN_WITHIN_S
     door_s: float = _DOOR_S
-    """A caller who waits longer is not served."""
+    """A client that waits longer than this counts as not served."""
     _before: dict[int, Limits] = field(default_factory=dict)
 
     async def begin(self, site: Site) -> None:
-        """The lowest number that is free is the first that it may not have."""
+        """Set the descriptor limit to the lowest free descriptor number."""
         for member in site.members(self.nodes[0], self.role):
             with contextlib.suppress(ProcessLookupError, FileNotFoundError):
                 self._before[member.pid] = _limit(
@@ -168,9 +171,9 @@ class OutOfDescriptors:
                 )
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """Whoever dials it is not served."""
+        """Confirm that a new client of the process is not served."""
         if not self._before:
-            raise NotConfirmed(f"{self.nodes[0]} had no process {self.role}")
+            raise NotConfirmed(f"{self.nodes[0]} had no {self.role} process")
         place = site.local.node(self.nodes[0])
         address = place.http if self.role == "gateway" else place.rpc
 
@@ -179,7 +182,7 @@ class OutOfDescriptors:
 
         try:
             refused = await until(
-                look, what="a caller that is not served", within_s=self.seen_within_s
+                look, what="a client that is not served", within_s=self.seen_within_s
             )
         except NotInTime as error:
             raise NotConfirmed(str(error)) from None
@@ -187,13 +190,13 @@ class OutOfDescriptors:
         return {"refused": refused, "limits": {str(pid): _now(pid) for pid in self._before}}
 
     async def end(self, site: Site) -> None:
-        """As many as before; a node that ended of it is started again."""
+        """Restore the descriptor limits, and restart the node if it exited."""
         _restore(self._before, resource.RLIMIT_NOFILE)
         await site.back(self.nodes[0])
 
 
 def _ticks(members: list[Member]) -> dict[int, int]:
-    """By process: the ticks of processor time that it has used."""
+    """Return the CPU ticks that each process has used, by PID."""
     found = {}
     for member in members:
         with contextlib.suppress(OSError):
@@ -209,7 +212,7 @@ def _address_space(pid: int) -> int:
 
 
 def _limit(pid: int, what: int, soft: int) -> Limits:
-    """Set a soft limit of a living process; what the limits were."""
+    """Set a soft limit of a running process and return its previous limits."""
     before = resource.prlimit(pid, what)
     hard = before[1]
     resource.prlimit(pid, what, (soft if hard < 0 else min(soft, hard), hard))
@@ -234,10 +237,10 @@ def _lowest_free(pid: int) -> int:
 
 
 async def _refusal(address: str, *, within_s: float) -> str | None:
-    """How a new caller fared who wants to speak TLS; None: it was answered in some way."""
+    """Try a TLS connection and return why it failed, or None if the server responded."""
     host, _, port = address.rpartition(":")
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    # Whether anybody answers is asked, not who.
+    # Only a response matters here, not the server's identity.
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
     try:
@@ -247,7 +250,7 @@ async def _refusal(address: str, *, within_s: float) -> str | None:
     except ssl.SSLError:
         return None
     except TimeoutError:
-        return f"no answer within {within_s} s"
+        return f"no response within {within_s} s"
     except OSError as error:
         return f"{type(error).__name__}: {error}"
     return None

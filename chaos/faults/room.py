@@ -1,7 +1,7 @@
-"""Disks of nodes that are full, or that broke and are read-only; each node has one of its own.
+"""Fill a node's dedicated disk, or make it read-only.
 
-What confirms a full one is that nothing is free and the node calls it so; a broken one, that the
-kernel refuses a write and the node says so in its log.
+A full disk is confirmed when the node reports it as full. A read-only disk is confirmed when the
+kernel rejects a write and the node logs the error.
 """
 
 import asyncio
@@ -20,7 +20,7 @@ from molecule.cli.waiting import NotInTime, until
 _SEEN_WITHIN_S: Final = 20.0
 _SECONDS: Final = (1.0, 5.0)
 _GREEDY: Final = 0.5
-"""So often."""
+"""The probability that the fault also takes the space of the released reserve."""
 _GREEDY_EVERY_S: Final = 0.05
 _FULL: Final = "no_submissions"
 _SAYS_READ_ONLY: Final = ("read-only", "readonly")
@@ -28,23 +28,23 @@ _SAYS_READ_ONLY: Final = ("read-only", "readonly")
 
 @dataclass(slots=True)
 class Full:
-    """Another program takes all the room on the disk of a node, and gives it back later."""
+    """Fills the disk of a node as another program would, and frees the space later."""
 
     nodes: tuple[str, ...]
     seconds: float
     is_greedy: bool
-    """It takes what the node lets go of its reserve, too."""
+    """Also take the space that the node releases from its reserve."""
     unseats: bool = False
     kind: str = "disk_full"
     seen_within_s: float = _SEEN_WITHIN_S
 
     async def begin(self, site: Site) -> None:
-        """To the last block."""
+        """Fill the disks to the last block."""
         for node in self.nodes:
             site.volumes[node].fill()
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """Nothing is free, or only what the node let go of its reserve; it calls itself full."""
+        """Confirm that each node reports its disk as full, and record the free space."""
         free = {node: site.volumes[node].free_bytes() for node in self.nodes}
         try:
             await _level_is(site, self.nodes, is_full=True, within_s=self.seen_within_s)
@@ -61,7 +61,7 @@ class Full:
         return {**evidence, "free_bytes": free, "free_bytes_at_the_end": left}
 
     async def end(self, site: Site) -> None:
-        """There is room again; a node that could not start without is started."""
+        """Free the space, and start any node that could not start without it."""
         for node in self.nodes:
             site.volumes[node].empty()
         for node in self.nodes:
@@ -71,7 +71,7 @@ class Full:
 
 @dataclass(slots=True)
 class ReadOnly:
-    """The file system of a node met an error: it refuses every write until it is mounted anew."""
+    """Aborts a node's file system, which then rejects every write until it is remounted."""
 
     nodes: tuple[str, ...]
     unseats: bool
@@ -80,21 +80,21 @@ class ReadOnly:
     _log_bytes: int = 0
 
     async def begin(self, site: Site) -> None:
-        """With every file open as it is."""
+        """Abort the file system while the node's files are open."""
         (node,) = self.nodes
         site.down.add(node)
         self._log_bytes = site.local.node(node).log.stat().st_size
         site.volumes[node].fail()
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """The kernel refuses, and the node says in its log that it was refused."""
+        """Confirm that the kernel rejects a write and that the node logs the error."""
         (node,) = self.nodes
         try:
             (site.volumes[node].root / "probe").touch()
         except OSError as error:
             refused = errno.errorcode[error.errno or 0]
         else:
-            raise NotConfirmed("a file could be made")
+            raise NotConfirmed("a file could still be created")
 
         async def look() -> str | None:
             with site.local.node(node).log.open(encoding="utf-8", errors="replace") as log:
@@ -105,13 +105,15 @@ class ReadOnly:
             return lines[0].strip() if lines else None
 
         try:
-            told = await until(look, what="a word of a read-only disk", within_s=self.seen_within_s)
+            told = await until(
+                look, what="the node to log a read-only error", within_s=self.seen_within_s
+            )
         except NotInTime as error:
             raise NotConfirmed(str(error)) from None
         return {"errno": refused, "told": told[:500]}
 
     async def end(self, site: Site) -> None:
-        """What is left of the node is ended; its disk is checked, mounted again, and it starts."""
+        """Kill the node, check and remount its disk, and restart it."""
         (node,) = self.nodes
         site.signal(node, signal.SIGKILL)
         await site.gone(node)
@@ -127,7 +129,11 @@ async def _level_is(site: Site, nodes: tuple[str, ...], *, is_full: bool, within
                 return None
         return True
 
-    what = "its node to call it full" if is_full else "its node to call it full no more"
+    what = (
+        "the node to report its disk as full"
+        if is_full
+        else "the node to stop reporting its disk as full"
+    )
     await until(look, what=what, within_s=within_s)
 
 

@@ -1,6 +1,6 @@
-"""Links between nodes that are late, narrow, lose packets, or break again and again.
+"""Add latency, bandwidth limits, packet loss or connection resets to a node's links.
 
-What confirms it is how late the links passed things, what stood still, and what they broke.
+The evidence is the delay, the stalls and the resets that the relays counted.
 """
 
 import asyncio
@@ -21,7 +21,7 @@ _FITS_BYTES: Final = 600
 _NARROW_BYTES_S: Final = 8_000.0
 """64 kbit/s."""
 _LATE_S: Final = 0.05
-"""Below this lateness is noise."""
+"""A smaller delay is indistinguishable from noise."""
 _RESETS: Final = (3, 8)
 _RESET_EVERY_S: Final = 0.4
 _HIT_WITHIN_S: Final = 10.0
@@ -29,23 +29,23 @@ _HIT_WITHIN_S: Final = 10.0
 
 @dataclass(slots=True)
 class Slow(OnLinks):
-    """All links of a node pass everything later, or only so much of it."""
+    """Delays or throttles all links of a node."""
 
     kind: str
     nodes: tuple[str, ...]
     delay_s: float
-    """The least; up to twice as much."""
+    """The minimum delay. The actual delay is up to twice as long."""
     bytes_per_s: float
     seconds: float
     unseats: bool = False
-    """Heartbeats may come in time all the same."""
+    """False because heartbeats may still arrive in time."""
     hits_within_s: float = _HIT_WITHIN_S
     jitter_s: float = 0.0
-    """Up to so much more, drawn anew for all that comes."""
+    """The maximum additional delay, drawn at random for each chunk."""
     _before: dict[str, float] = field(default_factory=dict)
 
     async def begin(self, site: Site) -> None:
-        """One link after the other."""
+        """Slow down each link of the node."""
         (node,) = self.nodes
         self._before = {other: site.links.late_s(node, other) for other in _others(site, node)}
         for other in self._before:
@@ -57,7 +57,7 @@ class Slow(OnLinks):
             )
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """Each link has made something wait, for as long as it delays everything."""
+        """Confirm that each link has delayed traffic by at least the configured delay."""
 
         async def look() -> bool | None:
             least_s = max(self.delay_s, _LATE_S)
@@ -66,9 +66,7 @@ class Slow(OnLinks):
             return each_is_hit(site, hits) or None
 
         try:
-            await until(
-                look, what="something that was late", within_s=self.hits_within_s, pause_s=0.05
-            )
+            await until(look, what="delayed traffic", within_s=self.hits_within_s, pause_s=0.05)
         except NotInTime as error:
             raise NotConfirmed(f"{error}: {self._late_s(site)}") from None
         await asyncio.sleep(self.seconds)
@@ -81,7 +79,7 @@ class Slow(OnLinks):
         }
 
     async def end(self, site: Site) -> None:
-        """What waited goes on at once."""
+        """Restore the links and release the delayed traffic."""
         (node,) = self.nodes
         for other in self._before:
             site.links.slow(node, other)
@@ -96,7 +94,7 @@ class Slow(OnLinks):
 
 @dataclass(slots=True)
 class Lossy(OnLinks):
-    """All links of a node lose packets, some by chance or all large ones, as TCP shows that."""
+    """Simulates TCP stalls on a node's links, from random loss or loss of large packets."""
 
     kind: str
     nodes: tuple[str, ...]
@@ -104,19 +102,19 @@ class Lossy(OnLinks):
     share: float = 0.0
     above_bytes: int = 0
     unseats: bool = False
-    """Heartbeats may get through all the same."""
+    """False because heartbeats may still get through."""
     hits_within_s: float = _HIT_WITHIN_S
     _stalls_before: int = 0
 
     async def begin(self, site: Site) -> None:
-        """One link after the other."""
+        """Enable packet loss on each link of the node."""
         (node,) = self.nodes
         self._stalls_before = self._stalls(site)
         for other in _others(site, node):
             site.links.lose(node, other, share=self.share, above_bytes=self.above_bytes)
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """A connection stood still; not one of each link: followers say little to each other."""
+        """Confirm that any one connection stalled; links between followers are mostly idle."""
 
         async def look() -> bool | None:
             return self._stalls(site) > self._stalls_before or None
@@ -136,7 +134,7 @@ class Lossy(OnLinks):
         }
 
     async def end(self, site: Site) -> None:
-        """What waited goes on at once."""
+        """Restore the links and release the stalled traffic."""
         (node,) = self.nodes
         for other in _others(site, node):
             site.links.lose(node, other)
@@ -153,34 +151,36 @@ class Lossy(OnLinks):
 
 @dataclass(slots=True)
 class Resets(OnLinks):
-    """Whatever connection a node has to others is broken, again and again."""
+    """Repeatedly resets all connections between a node and its peers."""
 
     nodes: tuple[str, ...]
     count: int
     unseats: bool = False
-    """It dials again at once."""
+    """False because the node reconnects immediately."""
     kind: str = "resets"
     every_s: float = _RESET_EVERY_S
     _before: int = 0
 
     async def begin(self, site: Site) -> None:
-        """Once."""
+        """Reset the connections for the first time."""
         self._before = self._broken(site)
         self._break(site)
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """Connections were there to be broken, also those that were dialled anew."""
+        """Keep resetting, and confirm that both old and reopened connections were reset."""
         first = self._broken(site) - self._before
         for _ in range(self.count - 1):
             await asyncio.sleep(self.every_s)
             self._break(site)
         broken = self._broken(site) - self._before
         if not first or (self.count > 1 and broken == first):
-            raise NotConfirmed(f"connections broken at first: {first}, in all: {broken}")
+            raise NotConfirmed(
+                f"too few connections were reset: {first} at first, {broken} in total"
+            )
         return {"connections_broken": broken, "times": self.count}
 
     async def end(self, site: Site) -> None:
-        """Nothing is left to heal."""
+        """Wait until the node is ready; there is nothing to undo."""
         await site.ready(*self.nodes)
 
     def _break(self, site: Site) -> None:

@@ -1,7 +1,7 @@
-"""Two nodes are killed, and each comes back with files of the other: neither may start.
+"""Kill two nodes and swap their files: both must refuse to start.
 
-What confirms it is the refusal of both, which names whose files they are. It is healed as that
-advises: each gets its own back.
+The evidence is each node's refusal, which names the owner of the files. The fault is healed as that
+message advises, by swapping the files back.
 """
 
 import asyncio
@@ -24,7 +24,7 @@ _SEEN_WITHIN_S: Final = 60.0
 
 
 def swap_folders(one: Path, other: Path) -> None:
-    """All that two data folders hold, as when disks are attached to the wrong machines."""
+    """Swap two whole data directories, as if disks were attached to the wrong machines."""
     with tempfile.TemporaryDirectory(dir=one.parent) as name:
         first, second = Path(name) / "first", Path(name) / "second"
         damage.copied(one, first)
@@ -34,14 +34,14 @@ def swap_folders(one: Path, other: Path) -> None:
 
 
 def swap_identities(one: Path, other: Path) -> None:
-    """The files that say whose folders they are."""
+    """Swap the identity files of two data directories."""
     first, second = ((data / identity.FILE).read_bytes() for data in (one, other))
     replace_file(one / identity.FILE, second)
     replace_file(other / identity.FILE, first)
 
 
 def swap_the_rest(one: Path, other: Path) -> None:
-    """Journals and states, as when a person mends one node with the files of another."""
+    """Swap journals and states, as if an operator repaired a node with another's files."""
     swap_folders(one, other)
     swap_identities(one, other)
 
@@ -51,26 +51,26 @@ SWAPS: Final[Mapping[str, Callable[[Path, Path], None]]] = {
     "identities": swap_identities,
     "all but the identities": swap_the_rest,
 }
-"""Each is undone by being done again."""
+"""The available swaps. Repeating a swap undoes it."""
 
 
 @dataclass(slots=True)
 class Swapped:
-    """Files of two nodes change places while both are down."""
+    """Swaps files between two nodes while both are down."""
 
     nodes: tuple[str, ...]
     what: str
-    """A name in `SWAPS`."""
+    """A key of `SWAPS`."""
     unseats: bool = False
     kind: str = "swapped_files"
     _is_swapped: bool = False
 
     async def begin(self, site: Site) -> None:
-        """Kill both, and swap."""
+        """Kill both nodes and swap their files."""
         await self._swap(site)
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """Each is started, and refuses with the name of the other."""
+        """Start both nodes and confirm that each refuses and names the other."""
         logs = {node: site.local.node(node).log for node in self.nodes}
         offsets = {node: log.stat().st_size for node, log in logs.items()}
         for node in self.nodes:
@@ -81,16 +81,18 @@ class Swapped:
             return told if all(told.values()) else None
 
         try:
-            told = await until(look, what="the refusal of both", within_s=_SEEN_WITHIN_S)
+            told = await until(look, what="both nodes to refuse to start", within_s=_SEEN_WITHIN_S)
         except NotInTime as error:
             raise NotConfirmed(f"{error}: {self.what}") from None
         for node, other in zip(self.nodes, reversed(self.nodes), strict=True):
             if f"belongs to node {other!r}" not in told[node]:
-                raise NotConfirmed(f"refused for another reason: {told[node]}")
+                raise NotConfirmed(
+                    f"the node refused to start for a different reason: {told[node]}"
+                )
         return {"swapped": self.what, "told": told}
 
     async def end(self, site: Site) -> None:
-        """Each gets its own files, and starts."""
+        """Swap the files back and start both nodes."""
         if self._is_swapped:
             await self._swap(site)
         await site.start(*self.nodes)

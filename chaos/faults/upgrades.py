@@ -1,8 +1,8 @@
-"""Nodes go from the last release to today's version and back, until the upgrade is made final.
+"""Upgrade nodes from the last release to the current version and roll them back.
 
-What confirms it is the version with which a node has registered. A node keeps its new version when
-the fault is over, so that the next faults meet a mixed cluster; `FINISH` ends that, and the way
-back with it.
+The evidence is the version with which each node registered. A node keeps its version after the
+fault, so later faults hit a mixed-version cluster. `FINISH` finalizes the upgrade, after which no
+rollback is possible.
 """
 
 from dataclasses import dataclass, field
@@ -22,17 +22,17 @@ _SEEN_WITHIN_S: Final = 60.0
 
 @dataclass(slots=True)
 class OtherVersion:
-    """Node after node is stopped and started with the version that fewer of them have."""
+    """Restarts the victims one by one with the version that fewer of them run."""
 
     kind: str
     nodes: tuple[str, ...]
     unseats: bool = False
     to: str = ""
-    """Instead of that version."""
+    """The version to switch to, instead of the less common one."""
     _before: dict[str, str] = field(default_factory=dict)
 
     async def begin(self, site: Site) -> None:
-        """Followers first, as an operator is told; returns when the last one takes work again."""
+        """Switch the nodes, followers first as operators are advised, and wait for each."""
         self._before = {node: await _version(site, node) for node in self.nodes}
         had = list(self._before.values())
         self.to = self.to or min((release.LAST, __version__), key=had.count)
@@ -44,32 +44,32 @@ class OtherVersion:
                 await site.start(node)
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """Each of them tells that version."""
+        """Confirm that each victim reports the new version."""
         for node in self.nodes:
             await _version(site, node, wanted=self.to)
         changed = [node for node, had in self._before.items() if had != self.to]
         return {"changed": changed, "to": self.to, "versions": await _versions(site)}
 
     async def end(self, site: Site) -> None:
-        """Those run again that were ended."""
+        """Start any node that is still stopped."""
         for node in self.nodes:
             await site.back(node)
 
 
 @dataclass(slots=True)
 class Finish:
-    """All nodes get today's version that lack it, and the cluster follows its rules."""
+    """Upgrades all remaining nodes and finalizes the upgrade to the current rules version."""
 
     nodes: tuple[str, ...]
     unseats: bool = False
     kind: str = "upgrade_finished"
 
     async def begin(self, site: Site) -> None:
-        """Returns when all take work."""
+        """Upgrade the remaining nodes and wait until they are ready."""
         await self._rolling.begin(site)
 
     async def confirm(self, site: Site) -> dict[str, Any]:
-        """Until now the rules of the release counted; then each node follows today's."""
+        """Finalize, and confirm that every node moves from the old to the new rules version."""
         before = await _rules(site, self.nodes[0], at_least=0)
         try:
             await members.finalize(site)
@@ -78,11 +78,13 @@ class Finish:
         for node in self.nodes:
             await _rules(site, node, at_least=RULES_VERSION)
         if before != release.RULES:
-            raise NotConfirmed(f"the cluster followed rules {before} before it was told to")
+            raise NotConfirmed(
+                f"the cluster used rules version {before} before the upgrade was finalized"
+            )
         return {"rules_before": before, "rules": RULES_VERSION, "versions": await _versions(site)}
 
     async def end(self, site: Site) -> None:
-        """Those run again that were ended."""
+        """Start any node that is still stopped."""
         await self._rolling.end(site)
 
     @property
@@ -91,7 +93,7 @@ class Finish:
 
 
 def _install(site: Site, node: str, version: str) -> None:
-    """What a node is started with from now on."""
+    """Set the version with which a node is started from now on."""
     assert isinstance(site.local, Versions)
     if version == release.LAST:
         site.local.runs[node] = version
@@ -100,7 +102,7 @@ def _install(site: Site, node: str, version: str) -> None:
 
 
 async def _version(site: Site, node: str, *, wanted: str = "") -> str:
-    """What a node tells of itself, as soon as it does, and as it is wanted."""
+    """Wait until a node reports its version, or the version `wanted`, and return it."""
 
     async def look() -> str | None:
         told = await site.get(node, f"/api/v1/nodes/{node}", fresh="true")
@@ -108,29 +110,29 @@ async def _version(site: Site, node: str, *, wanted: str = "") -> str:
         return version if wanted in {"", version} else None
 
     try:
-        what = f"{node} to tell {wanted or 'its version'}"
+        what = f"{node} to report {wanted or 'its version'}"
         return await until(look, what=what, within_s=_SEEN_WITHIN_S)
     except NotInTime as error:
         raise NotConfirmed(str(error)) from None
 
 
 async def _rules(site: Site, node: str, *, at_least: int) -> int:
-    """Those that a node of today's version follows, as soon as they are so new."""
+    """Wait until an upgraded node's rules version reaches `at_least`, and return it."""
 
     async def look() -> int | None:
         told = await site.get(node, "/api/v1/upgrade")
         return told["rules"] if told is not None and told["rules"] >= at_least else None
 
     try:
-        return await until(look, what=f"the rules of {node}", within_s=_SEEN_WITHIN_S)
+        return await until(look, what=f"the rules version of {node}", within_s=_SEEN_WITHIN_S)
     except NotInTime as error:
         raise NotConfirmed(str(error)) from None
 
 
 async def _versions(site: Site) -> dict[str, str]:
-    """With which each node has registered last, also one that another fault has ended."""
+    """Return the version with which each node last registered, even if it is down now."""
     told = (await site.status()).get("nodes", ())
-    # The release tells the text of a newer node whole, with the rules in it.
+    # The last release reports a newer node's version string unparsed, including its rules version.
     return {node["id"]: since.version_of(node["software"]) for node in told}
 
 
@@ -154,4 +156,4 @@ KINDS: Final = (
 FINISH: Final = FaultKind(
     "upgrade_finished", (Aim.ALL,), lambda _, nodes, __: Finish(nodes), needs=_NEEDS
 )
-"""In no plan: it is the last fault of each run that began with the last release."""
+"""The last fault of every run that starts on the last release. It is never part of the plan."""

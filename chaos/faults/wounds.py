@@ -1,7 +1,7 @@
-"""Ways in which the disk of a stopped node is damaged, and what stood there before.
+"""Provide functions that each damage one file in the data directory of a stopped node.
 
-Each takes a data folder that nobody uses and changes one file. What must stay true: a wound is one
-that the product says it notices, so a node that starts with it and shows nothing is a finding.
+Invariant: the product claims to detect each kind of damage, so a node that starts without reporting
+it has a bug.
 """
 
 import random
@@ -17,30 +17,30 @@ from molecule.raft import records
 from molecule.raft.records import HEADER_BYTES, RECORD_BYTES, Kind, Record
 
 _SHARES: Final = (0.1, 0.5, 0.9)
-"""How much of a file is left that is cut short."""
+"""The fractions of a file that remain after truncation."""
 _TELLING_BYTES: Final = 24
-"""Values at least so long are not found elsewhere by chance."""
+"""A value of at least this length does not occur elsewhere in the file by chance."""
 
 
 class NothingToDamage(Exception):
-    """What the wound is for is not on the disk yet."""
+    """The data to be damaged is not on the disk yet."""
 
 
 @dataclass(frozen=True, slots=True)
 class Place:
-    """Records of one segment: where they stand in its file."""
+    """A journal segment file and its records."""
 
     path: Path
     base_position: int
     records: tuple[Record, ...]
 
     def offset(self, record: Record) -> int:
-        """Where a record begins in the file."""
+        """Return the file offset at which a record starts."""
         return record.position - self.base_position
 
 
 def generation(data: Path) -> Path:
-    """The generation in use."""
+    """Return the directory of the active generation."""
     try:
         current = (data / "CURRENT").read_text(encoding="ascii").strip()
     except FileNotFoundError:
@@ -49,7 +49,7 @@ def generation(data: Path) -> Path:
 
 
 def segments(data: Path) -> list[Place]:
-    """The segments of the journal that hold records, in their order."""
+    """Return the journal segments that have a valid header, in order."""
     found = []
     for path in sorted((generation(data) / "journal").glob("*.segment")):
         content = path.read_bytes()
@@ -61,13 +61,16 @@ def segments(data: Path) -> list[Place]:
 
 
 def doubts(data: Path) -> int:
-    """Behind the newest record of the journal that says that its end was lost; 0: none says so."""
+    """Return the end position of the newest doubt record, or 0 if there is none.
+
+    A doubt record marks that the tail of the journal was lost.
+    """
     every = [record for place in segments(data) for record in place.records]
     return max((record.end for record in every if record.kind is Kind.DOUBT), default=0)
 
 
 def torn_tail(rng: random.Random, data: Path) -> str:
-    """The last write was under way: the second half of its last record did not arrive."""
+    """Simulate a torn write by zeroing the second half of the last record."""
     place = _last(data)
     last = place.records[-1]
     half = (last.end - last.position) // 2
@@ -77,7 +80,7 @@ def torn_tail(rng: random.Random, data: Path) -> str:
 
 
 def flipped_in_journal(rng: random.Random, data: Path) -> str:
-    """One bit of a record that was durable: a whole mark stands behind it."""
+    """Flip one bit in a durable record, which is one that a complete mark follows."""
     places = segments(data)
     marks = [record.position for each in places for record in each.records if _is_mark(record)]
     durable = [
@@ -87,7 +90,7 @@ def flipped_in_journal(rng: random.Random, data: Path) -> str:
         if record.payload and record.end <= max(marks, default=0)
     ]
     if not durable:
-        raise NothingToDamage("no record of the journal has a mark behind it")
+        raise NothingToDamage("no journal record is followed by a mark")
     place, record = rng.choice(durable)
     offset = place.offset(record) + RECORD_BYTES + rng.randrange(len(record.payload))
     before = place.path.read_bytes()[offset]
@@ -96,25 +99,25 @@ def flipped_in_journal(rng: random.Random, data: Path) -> str:
 
 
 def journal_is_gone(_rng: random.Random, data: Path) -> str:
-    """The folder of the journal."""
+    """Delete the journal directory."""
     shutil.rmtree(generation(data) / "journal")
     return "journal"
 
 
 def current_is_gone(_rng: random.Random, data: Path) -> str:
-    """The file that names the generation in use."""
+    """Delete the file that names the active generation."""
     (data / "CURRENT").unlink()
     return "CURRENT"
 
 
 def identity_is_gone(_rng: random.Random, data: Path) -> str:
-    """The file that says whose folder it is."""
+    """Delete the identity file."""
     (data / "identity.json").unlink()
     return "identity.json"
 
 
 def snapshot_cut_short(rng: random.Random, data: Path) -> str:
-    """The database of the state, with all that was in its log, ends early."""
+    """Checkpoint the state database and truncate it."""
     state = _whole_state(data)
     size = int(state.stat().st_size * rng.choice(_SHARES))
     with state.open("r+b") as file:
@@ -123,13 +126,13 @@ def snapshot_cut_short(rng: random.Random, data: Path) -> str:
 
 
 def flipped_in_snapshot(rng: random.Random, data: Path) -> str:
-    """One bit of one row of the state; its page stays sound."""
+    """Flip one bit in a row of the state database, leaving its page structure valid."""
     state = _whole_state(data)
     with closing(sqlite3.connect(state)) as database:
         rows = database.execute("SELECT table_name, value FROM snapshot").fetchall()
     content = state.read_bytes()
-    # Large values lie in several pages, and of some there are copies in pages that are free.
-    # Each look goes through the whole file, so only as many rows are tried as it takes.
+    # Large values span several pages, and free pages can hold copies of a value. Each search scans
+    # the whole file, so stop at the first suitable row.
     telling = (
         (table, value)
         for table, value in rng.sample(rows, len(rows))
@@ -137,7 +140,7 @@ def flipped_in_snapshot(rng: random.Random, data: Path) -> str:
     )
     found = next(telling, None)
     if found is None:
-        raise NothingToDamage("the state has no row yet that can be found in its file")
+        raise NothingToDamage("the state has no row yet that can be located uniquely in its file")
     table, value = found
     offset = content.index(value) + rng.randrange(len(value))
     _overwrite(state, offset, bytes([content[offset] ^ 1 << rng.randrange(8)]))
@@ -147,7 +150,9 @@ def flipped_in_snapshot(rng: random.Random, data: Path) -> str:
 Wound = Callable[[random.Random, Path], str]
 
 MENDED: Final[Mapping[str, Wound]] = {"torn tail": torn_tail}
-"""The node cuts it, says so in its journal, and asks the others for what it lost."""
+"""Damage that the node repairs: it truncates the journal, records that, and refetches from its
+peers.
+"""
 
 REFUSED: Final[Mapping[str, Wound]] = {
     "flipped bit in the journal": flipped_in_journal,
@@ -157,7 +162,7 @@ REFUSED: Final[Mapping[str, Wound]] = {
     "snapshot cut short": snapshot_cut_short,
     "flipped bit in the snapshot": flipped_in_snapshot,
 }
-"""The node does not start, and says why."""
+"""Damage after which the node refuses to start and logs the reason."""
 
 
 def _is_mark(record: Record) -> bool:
@@ -172,7 +177,7 @@ def _last(data: Path) -> Place:
 
 
 def _whole_state(data: Path) -> Path:
-    """The database with everything that its log holds: what is damaged then is what is read."""
+    """Checkpoint the WAL into the state database, so that the node reads what is damaged."""
     state = generation(data) / "state.db"
     if not state.exists():
         raise NothingToDamage("there is no state yet")

@@ -1,1 +1,1 @@
-"""What came of runs, for people and for programs: a page and a file of figures."""
+"""Reports of chaos runs: an HTML page for people and a JSON file for programs."""

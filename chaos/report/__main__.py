@@ -1,4 +1,4 @@
-"""Judge the history of a run again, and draw it."""
+"""Check the history of a run again and render its report."""
 
 import argparse
 import json
@@ -14,15 +14,15 @@ from chaos.verdict import judge
 
 
 def main(argv: Sequence[str]) -> int:
-    """Ends as the run did; with 2 when the file is no history or no report can be written."""
+    """Return the run's exit code, or 2 if the history is invalid or writing fails."""
     parser = argparse.ArgumentParser(
         prog="./dev chaos report",
         description=__doc__,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     parser.add_argument("history", type=Path, help="history.jsonl of a run, or its folder")
-    parser.add_argument("--html", type=Path, help="write the page to this file")
-    parser.add_argument("--json", type=Path, help="write the figures to this file")
+    parser.add_argument("--html", type=Path, help="write the HTML report to this file")
+    parser.add_argument("--json", type=Path, help="write the JSON report to this file")
     given = parser.parse_args(argv)
     path = given.history / "history.jsonl" if given.history.is_dir() else given.history
     try:
@@ -31,7 +31,7 @@ def main(argv: Sequence[str]) -> int:
     except OSError as error:
         sys.stderr.write(
             f"chaos report: {path}: {error.strerror}\n"
-            "  next: name the folder that a run was given with --out\n"
+            "  next: pass the folder that was given to the run with --out\n"
         )
         return 2
     except BrokenHistory as error:

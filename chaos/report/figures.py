@@ -1,7 +1,7 @@
-"""The figures of one run: what was shown, each fault with what it cost, seconds of its course.
+"""Compute the statistics of a run: coverage, the impact of each fault and a time series.
 
-Computed from a history and its verdict alone, as plain values that JSON takes. Instants are
-milliseconds since the run began.
+The inputs are the history and its check result, and the output is JSON-serializable. Times are in
+milliseconds since the run started.
 """
 
 import platform
@@ -20,17 +20,17 @@ from molecule.chaos.figures import BINS_FROM_MS, spread
 
 _SECOND_MS: Final = 1_000
 COSTS: Final = ("outage_ms", "new_leader_ms", "moved_ms", "placed_ms")
-"""What a fault is said to have cost, in this order."""
+"""The impact measurements of a fault, in report order."""
 GOALS: Final = {
     "outage_ms": goals.of_outage,
     "moved_ms": goals.of_work,
     "placed_ms": goals.of_known_work,
 }
-"""Where the goal for a cost is asked for."""
+"""The function that returns the goal for each measurement."""
 
 
 def of(history: History, verdict: Verdict) -> dict[str, Any]:
-    """All figures of a run."""
+    """Return all report data of a run."""
     header = history.header
     outages = outages_ms(history)
     faults = [_fault(history, fault, outages) for fault in history.faults]
@@ -87,7 +87,7 @@ def _leaks(history: History) -> dict[str, Any]:
 
 
 def _fault(history: History, fault: Fault, outages: dict[int, int]) -> dict[str, Any]:
-    """One fault: what shows that it worked, and what it cost. None: cannot be told."""
+    """Describe one fault with its evidence and impact. Unknown values are None."""
     began_ms = _ms(fault.began.at_us)
     ended_ms = None if fault.ended is None else _ms(fault.ended.at_us)
     evidence = {} if fault.confirmed is None else dict(fault.confirmed.evidence)
@@ -106,13 +106,13 @@ def _fault(history: History, fault: Fault, outages: dict[int, int]) -> dict[str,
 
 
 def _new_leader(history: History, fault: Fault) -> int | None:
-    """From the fault to the leadership of somebody else, when the leader was its victim."""
+    """Return the time from a fault on the leader until another node became leader."""
     led = successor(history, fault.began) if fault.began.unseats else None
     return None if led is None else _ms(led.at_us - fault.began.at_us)
 
 
 def _kinds(faults: list[dict[str, Any]]) -> list[dict[str, Any]]:
-    """By kind and aim: how many, and how what they cost alone is spread."""
+    """Count faults by kind and victim, with the impact distribution of the isolated ones."""
     groups: dict[tuple[str, str], list[dict[str, Any]]] = {}
     for fault in faults:
         groups.setdefault((fault["kind"], fault["aim"]), []).append(fault)
@@ -135,7 +135,7 @@ def _kinds(faults: list[dict[str, Any]]) -> list[dict[str, Any]]:
 
 
 def _goals(row: dict[str, Any]) -> dict[str, dict[str, Any]]:
-    """By cost, where the contract has a goal. Neither missed nor met where nothing was measured."""
+    """Return the contract's goal for each measurement; `is_missed` is None without data."""
     return {
         name: {
             "median": goal.median_ms,
@@ -148,7 +148,7 @@ def _goals(row: dict[str, Any]) -> dict[str, dict[str, Any]]:
 
 
 def _course(history: History) -> dict[str, Any]:
-    """Second by second: accepted and unknown answers; leaders and phases as they came."""
+    """Return accepted and unknown responses per second, leader changes and phase starts."""
     accepted: Counter[int] = Counter()
     unknown: Counter[int] = Counter()
     for operation in history.operations:

@@ -1,6 +1,6 @@
-"""The page of a run: one file of HTML without anything from elsewhere, for light and dark screens.
+"""Render the report of a run as one self-contained HTML file with light and dark themes.
 
-Draws figures and computes none of them.
+This module only renders the report data and computes no statistics.
 """
 
 import html
@@ -42,7 +42,7 @@ ul.bad li { color: var(--bad); overflow-wrap: anywhere; }
 
 
 def page(figures: dict[str, Any]) -> str:
-    """The whole page."""
+    """Render the complete HTML report."""
     verdict = "passed" if figures["passed"] else "failed"
     began = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime(figures["began_wall_ms"] / 1000))
     about = (
@@ -63,27 +63,29 @@ def page(figures: dict[str, Any]) -> str:
             f'<p class="about">{html.escape(about)}</p>',
             _findings(bad),
             *(f'<p class="about">{html.escape(text)}</p>' for text in _remarks(figures)),
-            "<h2>Course</h2>",
+            "<h2>Timeline</h2>",
             (
-                "<p>Submissions accepted in each second, answers that stayed unknown above them; "
-                "faults as bands, a line where somebody began to lead.</p>"
+                "<p>Submissions accepted per second, with unknown outcomes stacked on "
+                "top. Shaded bands mark faults, and vertical lines mark new leaders.</p>"
             ),
             _course(figures),
-            "<h2>What was shown</h2>",
+            "<h2>Coverage</h2>",
             _shown(figures),
-            "<h2>What each kind of fault cost</h2>",
+            "<h2>Impact by fault kind</h2>",
             (
-                "<p>Outage: the longest time around the fault in which nothing was accepted by any "
-                "node. New leader: until another node led, where the leader was a victim. All of "
-                "faults that struck alone. Goals are those of the execution contract, for "
-                "median / largest or for the largest alone; to miss one fails no run by itself.</p>"
+                "<p>Outage: the longest interval around the fault in which no node "
+                "accepted a submission. New leader: the time until another node became "
+                "leader, if the leader was a victim. Only faults that overlapped with no "
+                "other fault are included. Goals come from the execution contract and "
+                "apply to median / largest, or to the largest alone. Missing a goal does "
+                "not by itself fail the run.</p>"
             ),
             _kinds(figures["kinds"]),
             "<h2>Recovery</h2>",
-            "<p>How many faults of each kind and victim took how many seconds.</p>",
+            ("<p>Number of faults by recovery time in seconds, for each kind and victim.</p>"),
             "<h3>Outage</h3>",
             histograms(figures["kinds"], "outage_ms", bins_from_ms=figures["bins_from_ms"]),
-            "<h3>Until the work of the victim ran elsewhere</h3>",
+            "<h3>Time until the victim's work ran elsewhere</h3>",
             histograms(figures["kinds"], "moved_ms", bins_from_ms=figures["bins_from_ms"]),
             "<h2>Faults</h2>",
             _faults(figures["faults"]),
@@ -95,24 +97,24 @@ def page(figures: dict[str, Any]) -> str:
 
 def _findings(bad: Sequence[str]) -> str:
     if not bad:
-        return "<p>Nothing broke, in a run that could have shown it.</p>"
+        return "<p>No violation was found, and the run had sufficient coverage.</p>"
     return f'<ul class="bad">{"".join(f"<li>{html.escape(text)}</li>" for text in bad)}</ul>'
 
 
 def _remarks(figures: dict[str, Any]) -> Iterator[str]:
-    """What was judged and what was not, whatever the verdict."""
+    """Yield notes on what was and was not checked, regardless of the result."""
     yield figures["leaks"]["told"]
     deaths = figures["deaths"]
-    yield f"verdicts of death: {deaths['verdicts']}, false ones: {len(deaths['false'])}"
+    yield f"nodes declared lost: {deaths['verdicts']}, falsely: {len(deaths['false'])}"
     if not deaths["is_judged"]:
-        yield from (f"not judged on this machine: {told}" for told in deaths["false"])
-    yield f"words under a token that were read from the log: {figures['words']:,}"
+        yield from (f"not enforced on this machine: {told}" for told in deaths["false"])
+    yield f"worker commands with a fencing token read from the log: {figures['words']:,}"
     if figures["without_turn"]:
-        yield f"had no turn: {', '.join(figures['without_turn'])}"
+        yield f"never injected: {', '.join(figures['without_turn'])}"
 
 
 def _table(heads: Sequence[tuple[str, bool]], rows: Iterable[Sequence[str]]) -> str:
-    """Cells are HTML; `heads` say which columns are numbers."""
+    """Render a table. Cells are HTML, and `heads` marks the numeric columns."""
     marks = [' class="n"' if is_number else "" for _, is_number in heads]
     top = "".join(f"<th{mark}>{name}</th>" for mark, (name, _) in zip(marks, heads, strict=True))
     body = "".join(
@@ -158,7 +160,7 @@ def _course(figures: dict[str, Any]) -> str:
             f"<title>{html.escape(led['node'])} leads epoch {led['epoch']}</title></line>"
         )
     parts.append(f'<line class="axis" x1="0" x2="{_WIDTH}" y1="{base}" y2="{base}"/>')
-    parts.append(f'<text x="0" y="{_BAND - 3}">{top} in a second</text>')
+    parts.append(f'<text x="0" y="{_BAND - 3}">{top} per second</text>')
     for part in range(5):
         x = part / 4 * (_WIDTH - 40)
         at = x / _WIDTH * seconds
@@ -176,7 +178,7 @@ def _bar(name: str, x: float, y: float, width: float, height: float) -> str:
 def _shown(figures: dict[str, Any]) -> str:
     demands = figures["demands"]
     return _table(
-        (("what", False), ("shown", True), ("demanded", True)),
+        (("event", False), ("observed", True), ("required", True)),
         (
             (name.replace("_", " "), f"{count:,}", f"{demands[name]:,}")
             for name, count in figures["counts"].items()
@@ -195,10 +197,10 @@ def _kinds(kinds: Sequence[dict[str, Any]]) -> str:
             ("goal", True),
             ("new leader, median", True),
             ("largest", True),
-            ("work elsewhere, median", True),
+            ("failover, median", True),
             ("largest", True),
             ("goal", True),
-            ("since it was taken, median", True),
+            ("reassignment, median", True),
             ("largest", True),
             ("goal", True),
         ),
@@ -246,7 +248,7 @@ def _faults(faults: Sequence[dict[str, Any]]) -> str:
             ("at", True),
             ("lasted", True),
             ("outage", True),
-            ("seen by", False),
+            ("evidence", False),
         ),
         (
             (

@@ -1,4 +1,4 @@
-"""Runs with real processes: a cluster, a target outside, clients, faults, and the history of all.
+"""Run a real cluster with a recording target, clients and faults, and record a history.
 
-What it means is judged afterwards, from the history alone (`chaos.verdict`).
+`chaos.checker` checks the history afterwards and uses no other input.
 """

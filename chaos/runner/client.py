@@ -1,4 +1,4 @@
-"""A client of the cluster: asks any node, says each request once, believes nothing but answers."""
+"""A workload client that sends each request once to a random node and records it."""
 
 import hashlib
 import json
@@ -15,12 +15,12 @@ from molecule.model.execution import ExecutionState
 ENVIRONMENT = "chaos"
 TABLE = "registers"
 TIMEOUT_S = 20.0
-"""How long a patient client waits for an answer."""
+"""The default request timeout."""
 
 
 @dataclass(slots=True)
 class Client:
-    """Used by one task at a time; `urls` are the nodes that it may ask."""
+    """A client for one task at a time. `urls` are the nodes that it may contact."""
 
     name: str
     http: httpx2.AsyncClient
@@ -38,7 +38,7 @@ class Client:
         wait: str = "",
         timeout_s: float = TIMEOUT_S,
     ) -> Answered:
-        """Submit once, at any node."""
+        """Send one submission to a random node."""
         body = {"process": process, "input": value, "environment": ENVIRONMENT}
         ask = Submit(
             process=process,
@@ -62,14 +62,14 @@ class Client:
         )
 
     async def cancel(self, execution: str) -> Answered:
-        """Cancel once, at any node."""
+        """Send one cancellation to a random node."""
         url = f"{self.rng.choice(self.urls)}/api/v1/executions/{execution}/cancel"
         return await self.recording.ask(
             self.name, Cancel(execution=execution), lambda: self.http.post(url, json={}), _state
         )
 
     async def read(self, name: str) -> Answered:
-        """Read a register as it is now."""
+        """Read the current value of a register."""
         return await self.recording.ask(
             self.name,
             Read(register_name=name),
@@ -80,12 +80,12 @@ class Client:
     async def _row_now(self, name: str) -> httpx2.Response:
         response = await self.http.get(self._row(name), params={"fresh": "true"})
         if response.status_code == httpx2.codes.NOT_FOUND:
-            # There is no row: that is a value, and not a failure.
+            # A missing row is a valid register value, not a failure.
             return httpx2.Response(200, json={"value": None})
         return response
 
     async def write(self, name: str, value: Any) -> Answered:
-        """Give a register a value."""
+        """Set a register."""
         return await self.recording.ask(
             self.name,
             Write(register_name=name, value=value),
@@ -94,7 +94,7 @@ class Client:
         )
 
     async def swap(self, name: str, expected: Any, value: Any) -> Answered:
-        """Give a register a value if it has the expected one now; None: no row."""
+        """Compare and swap a register. An `expected` of None means that no row exists."""
         condition = {"if": "absent"} if expected is None else {"if": "equals", "equals": expected}
         return await self.recording.ask(
             self.name,
@@ -116,7 +116,7 @@ class Client:
 
 
 def happened(answered: Answered) -> bool:
-    """The client was told that it was done."""
+    """Return whether the client received a successful response."""
     return answered.outcome is Outcome.OK
 
 

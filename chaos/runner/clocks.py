@@ -1,7 +1,8 @@
-"""A wall clock of its own for each node: what its processes read is moved while they run.
+"""Give each node its own wall clock, which can be skewed while the node runs.
 
-A small library is compiled and preloaded; a file that all processes of a node share says how far.
-It counts how often the moved clock was read and keeps what was told last: that shows that it works.
+A small C library is compiled and preloaded, and it reads the skew from a file that the node's
+processes share. As evidence, the library counts the reads of the skewed clock and stores the last
+offset that it returned.
 """
 
 import shutil
@@ -23,35 +24,35 @@ _HOUR_NS: Final = 3_600 * 10**9
 
 
 class NoClock(Exception):
-    """The library cannot be made here."""
+    """The clock library cannot be compiled on this machine."""
 
 
 @dataclass(frozen=True, slots=True)
 class Clock:
-    """The clock of one node."""
+    """The wall clock of one node."""
 
     library: Path
     path: Path
 
     @property
     def environ(self) -> Mapping[str, str]:
-        """What its processes are started with."""
+        """The environment variables with which the node's processes must be started."""
         return {"LD_PRELOAD": str(self.library), "MOLECULE_CHAOS_CLOCK": str(self.path)}
 
     def move(self, *, offset_ns: int = 0, drift_ppm: int = 0) -> None:
-        """Jump by so much now, and run faster by so many millionths from now on."""
+        """Shift the clock by `offset_ns` now, and let it drift by `drift_ppm` from now on."""
         self._write(_MOVE.pack(offset_ns, drift_ppm, time.time_ns()))
 
     def right(self) -> None:
-        """As the machine's again."""
+        """Reset the clock to the machine's time."""
         self._write(_MOVE.pack(0, 0, 0))
 
     def reads(self) -> int:
-        """How often a clock was read that was moved."""
+        """Return how often the clock was read while it was skewed."""
         return int(_FORM.unpack(self.path.read_bytes())[3])
 
     def told_off_by_ns(self) -> int:
-        """How far off it was when it was read last while it was moved."""
+        """Return the offset that the last read of the skewed clock saw."""
         return int(_FORM.unpack(self.path.read_bytes())[4])
 
     def _write(self, move: bytes) -> None:
@@ -60,7 +61,7 @@ class Clock:
 
 
 def compiled(folder: Path) -> Path:
-    """The library, made in this folder; `NoClock` with the words of the compiler."""
+    """Compile the library into `folder`, or raise `ClockUnavailable` with the error."""
     compiler = shutil.which("cc")
     if compiler is None:
         raise NoClock("cc is missing")
@@ -73,19 +74,19 @@ def compiled(folder: Path) -> Path:
 
 
 def make(library: Path, path: Path) -> Clock:
-    """A clock that is right."""
+    """Create a clock without skew."""
     path.write_bytes(bytes(_FORM.size))
     return Clock(library, path)
 
 
 def why_not() -> str:
-    """Why no clock can be moved here; empty: it can."""
+    """Return why clocks cannot be skewed here, or an empty string if they can."""
     with tempfile.TemporaryDirectory(prefix="molecule-chaos-") as name:
         folder = Path(name)
         try:
             clock = make(compiled(folder), folder / "clock")
         except NoClock as error:
-            return f"no clock can be moved here: {error}"
+            return f"clocks cannot be skewed here: {error}"
         clock.move(offset_ns=-_HOUR_NS)
         subprocess.run(
             [sys.executable, "-c", "import time; time.time_ns()"],
@@ -93,4 +94,8 @@ def why_not() -> str:
             capture_output=True,
             check=False,
         )
-        return "" if clock.reads() else "no clock can be moved here: nobody reads it"
+        return (
+            ""
+            if clock.reads()
+            else "clocks cannot be skewed here: the preloaded library has no effect"
+        )

@@ -1,7 +1,7 @@
-"""What the disks of stopped nodes tell: votes, words, who was lost, and their state at one index.
+"""Read votes, worker commands, node losses and state hashes from stopped nodes' disks.
 
-Every node's copy is brought by the product's own state machine, from its own snapshot and its own
-journal, to the newest index that any of them had saved: what was saved was committed.
+The product's state machine advances each node's snapshot with that node's journal to the highest
+index that any node saved. A saved index is known to be committed.
 """
 
 from collections.abc import Iterator
@@ -21,7 +21,7 @@ from molecule.raft.settings import Bounds
 
 
 async def read(site: Site, recording: Recording) -> None:
-    """Votes, words and states of all nodes; none of them runs any more."""
+    """Record the votes, worker commands and states of all nodes, which must be stopped."""
     configs = {node: serve.read(site.local.node(node).config, {}) for node in site.nodes}
     for node, config in configs.items():
         for term, candidate in _votes(Path(config.data)):
@@ -47,7 +47,7 @@ async def read(site: Site, recording: Recording) -> None:
 
 
 def _digest_at(opened: Opened, index: int) -> str | None:
-    """The rolling hash behind an entry; None when this disk does not hold the log up to there."""
+    """Return the rolling hash after entry `index`, or None if the log ends before it."""
     machine: StateMachine = opened.machine
     journal, files = opened.folder.open_journal(Bounds())
     files.close()
@@ -61,7 +61,7 @@ def _digest_at(opened: Opened, index: int) -> str | None:
 
 
 def _votes(data: Path) -> Iterator[tuple[int, str]]:
-    """Every vote that is still in a journal, in its order."""
+    """Yield every vote that is still in a journal, in order."""
     for header, held in words.segments(data):
         if header.voted_for is not None:
             yield header.term, header.voted_for

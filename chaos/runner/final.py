@@ -1,9 +1,10 @@
-"""What is read when all is quiet: what every node tells by its API.
+"""Read the final state from the API of every node after the faults have stopped.
 
-Only what was seen is written down. What must stay true: nothing is written down that was read while
-work was still under way, for answers of different nodes are compared. A late word, or a submission
-that its client had given up, may come then: so what does not fit together is read again, for a
-while.
+Only observations are recorded, never conclusions.
+
+Invariant: nothing that was read while work was in progress is recorded, because the responses of
+different nodes are compared. A stale worker command or an abandoned submission can still arrive, so
+inconsistent reads are retried for a while.
 """
 
 import asyncio
@@ -23,13 +24,13 @@ _AT_ONCE: Final = 6
 _PAGE: Final = "500"
 _TRIES: Final = 20
 _COMPARED_AGAIN_MAX: Final = 100
-"""So often in all, for timelines that two nodes tell differently at first."""
+"""The total number of retries for timelines on which two nodes disagree."""
 _PAUSE_S: Final = 0.2
 _T = TypeVar("_T")
 
 
 async def drained(site: Site) -> bool:
-    """Wait until no node knows of anything that is still to do; False when it takes too long."""
+    """Wait until no node has active executions; return False on timeout."""
 
     async def look() -> bool | None:
         for node in site.nodes:
@@ -45,11 +46,11 @@ async def drained(site: Site) -> bool:
 
 
 class Silent(Exception):
-    """A node told nothing however often it was asked; the run goes on to its verdict."""
+    """A node did not respond to any retry. The run still continues to its result."""
 
 
 async def read_all(site: Site, recording: Recording) -> None:
-    """Probes, states, books and timelines, as every node tells them that answers."""
+    """Record the probes, execution states, counters and timelines of all responding nodes."""
     executions: set[str] = set()
     answering: list[str] = []
     for node in site.nodes:
@@ -62,7 +63,7 @@ async def read_all(site: Site, recording: Recording) -> None:
 
 
 async def _node(site: Site, node: str, recording: Recording) -> list[str]:
-    """All that a node tells of itself; the executions that it knows."""
+    """Record one node's probe, counters and execution states; return the execution IDs."""
     for _ in range(_TRIES):
         law = await _law(site, node)
         shown = await _pages(site, node, "/api/v1/executions")
@@ -79,7 +80,7 @@ async def _node(site: Site, node: str, recording: Recording) -> list[str]:
 
 
 async def _law(site: Site, node: str) -> dict[str, int]:
-    """The books of a node, behind all that is committed."""
+    """Return a node's conservation counters, including everything committed so far."""
     status = await _insisted(partial(site.get, node, "/api/v1/cluster", fresh="true"))
     law: dict[str, int] = status["conservation"]
     return law
@@ -105,7 +106,7 @@ def _ending(node: str, shown: dict[str, Any]) -> dict[str, Any]:
 async def _timelines(
     site: Site, recording: Recording, executions: list[str], *, nodes: list[str]
 ) -> None:
-    """Of each execution from one node, and from another one to compare with."""
+    """Record each execution's timeline from two nodes, for comparison."""
     left = _COMPARED_AGAIN_MAX
 
     async def rows_of(node: str, execution: str) -> list[dict[str, Any]] | None:
@@ -121,8 +122,8 @@ async def _timelines(
         while True:
             told = {node: await rows_of(node, execution) for node in asked}
             one, other = told[nodes[first]], told[nodes[first - 1]]
-            # One of them may not have applied yet what the other one tells. If it never does, that
-            # is found out once, and not for each execution.
+            # One node may not have applied the latest entries yet. The retry budget is shared, so
+            # that a permanent difference does not delay every execution.
             if one == other or one is None or other is None or not left:
                 break
             left -= 1
@@ -159,7 +160,7 @@ async def _pages(site: Site, node: str, path: str) -> list[dict[str, Any]]:
 
 
 async def _insisted(ask: Callable[[], Awaitable[Any]]) -> Any:
-    """The first answer; `Silent` when none came after many tries."""
+    """Retry a request until it returns a value; raise `Unresponsive` if it never does."""
     for _ in range(_TRIES):
         told = await ask()
         if told is not None:
@@ -169,7 +170,7 @@ async def _insisted(ask: Callable[[], Awaitable[Any]]) -> Any:
 
 
 async def _each(items: list[str], do: Callable[[str], Awaitable[_T]]) -> list[_T]:
-    """The results in the order of the items, a few at the same time."""
+    """Apply `do` to the items with limited concurrency and return the results in order."""
     gate = asyncio.Semaphore(_AT_ONCE)
 
     async def one(item: str) -> _T:

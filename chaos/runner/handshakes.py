@@ -1,6 +1,6 @@
-"""What a port shows in a handshake, and whom it lets in: asked from outside, as a peer would.
+"""Probe which certificate a TLS port presents and which clients it accepts.
 
-What must stay true: nothing here believes a file or what a node says of its own certificates.
+Invariant: the probes rely only on real handshakes, never on files or on a node's own report.
 """
 
 import asyncio
@@ -15,7 +15,7 @@ _ANSWER_S: Final = 5.0
 
 
 async def shown(address: str) -> bytes | None:
-    """The certificate (PEM) that this port presents now, good or not; None when nobody answers."""
+    """Return the PEM certificate that a port presents, valid or not; None if unreachable."""
 
     def ask() -> bytes | None:
         with contextlib.suppress(OSError), _connected(address, _credulous()) as connection:
@@ -27,7 +27,7 @@ async def shown(address: str) -> bytes | None:
 
 
 async def objection(address: str, trust: ssl.SSLContext) -> str | None:
-    """What a caller with this trust has against a port; empty: nothing. None: nobody answers."""
+    """Return the certificate verification error; empty if valid, None if unreachable."""
 
     def ask() -> str | None:
         try:
@@ -42,16 +42,17 @@ async def objection(address: str, trust: ssl.SSLContext) -> str | None:
 
 
 def holder(folder: Path) -> ssl.SSLContext:
-    """A caller with the certificate that a node has in this folder now, whatever comes later."""
+    """Return a client context with the node certificate that is currently in `folder`."""
     context = _credulous()
     context.load_cert_chain(folder / "node.pem", folder / "node.key")
     return context
 
 
 async def lets_in(address: str, caller: ssl.SSLContext) -> bool | None:
-    """Whether an internal port takes the certificate of a `holder`; None when nobody answers.
+    """Return whether an internal port accepts a client certificate; None if unreachable.
 
-    With TLS 1.3 the caller learns that only behind the handshake: the port speaks, or it hangs up.
+    With TLS 1.3, the client learns this only after the handshake, when the server either sends data
+    or disconnects.
     """
 
     def ask() -> bool | None:

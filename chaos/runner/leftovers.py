@@ -1,7 +1,10 @@
-"""What a run that was killed leaves behind, found by the next one and taken away.
+"""Clean up the processes, volumes and directories that a killed run left behind.
 
-A run writes down who it is and where its cluster lies. What must stay true: nothing is signalled
-but sessions that such a cluster started, and only when the run itself no longer lives.
+Each run registers its process and its cluster directory, and the next run cleans up after dead
+ones.
+
+Invariant: only sessions that a registered cluster started are signalled, and only after its run has
+died.
 """
 
 import contextlib
@@ -20,20 +23,20 @@ from molecule.cli.local_process import ProcessMark
 from molecule.cli.waiting import NotInTime
 
 TEMPORARY: Final = "molecule-chaos-"
-"""How the folders of runs begin that keep nothing."""
+"""The name prefix of temporary run directories."""
 
 
 _GONE_WITHIN_S: Final = 60.0
 
 
 def registry() -> Path:
-    """Where runs of this user say that they live."""
+    """Return the directory in which this user's runs register."""
     return Path(tempfile.gettempdir()) / f"molecule-runs-{os.getuid()}"
 
 
 @contextlib.contextmanager
 def told(cluster: Path) -> Iterator[None]:
-    """While this lasts, the run of this process has its cluster in that folder."""
+    """Register this process as a run whose cluster is in `cluster`, for the context."""
     mark = local_process.own()
     entry = registry() / f"{mark.pid}-{mark.started_ticks}"
     entry.parent.mkdir(mode=0o700, exist_ok=True)
@@ -45,7 +48,7 @@ def told(cluster: Path) -> Iterator[None]:
 
 
 async def sweep() -> list[str]:
-    """Take away what dead runs left; what was done, in sentences."""
+    """Clean up after dead runs and return messages that describe what was done."""
     said = []
     with contextlib.suppress(FileNotFoundError):
         for entry in sorted(registry().iterdir()):
@@ -54,16 +57,17 @@ async def sweep() -> list[str]:
                 continue
             text = entry.read_text(encoding="utf-8")
             if not text:
-                # Ended before it said where, and so before it had a cluster: ours is not meant.
+                # The run died before it had a cluster. An empty path would mean the current
+                # directory.
                 entry.unlink(missing_ok=True)
                 continue
             cluster = Path(text)
             try:
                 await _end(cluster)
             except NotInTime as error:
-                said.append(f"what a run that was killed left in {cluster} does not end: {error}")
+                said.append(f"processes that a killed run left in {cluster} did not exit: {error}")
                 continue
-            said.append(f"swept what a run that was killed had left in {cluster}")
+            said.append(f"cleaned up after a killed run in {cluster}")
             volumes.sweep()
             if cluster.parent.name.startswith(TEMPORARY):
                 shutil.rmtree(cluster.parent, ignore_errors=True)
@@ -77,11 +81,11 @@ def _mark(name: str) -> ProcessMark | None:
 
 
 async def _end(cluster: Path) -> None:
-    """Kill every process of the nodes in this folder; `NotInTime` when one does not end."""
+    """Kill every process of the nodes in a directory; raise `NotInTime` if one survives."""
     try:
         local = LocalCluster.at(cluster)
     except (LocalError, OSError, ValueError):
-        # Killed before it was made, or the folder was removed by hand.
+        # The run died before creating its cluster, or the directory was deleted manually.
         return
     marks = [mark for node in local.place.nodes if (mark := local.mark(node)) is not None]
     for mark in marks:

@@ -1,14 +1,15 @@
-"""Links between nodes that can be cut or slowed: a TCP relay for each direction of dialling.
+"""Route the traffic between nodes through TCP relays that can be cut or slowed down.
 
-A cut is what a network does: bytes under way wait, connections stay open, nothing says so. Healing
-lets everything go on in order, as retransmission would. Needs no right that users lack.
+There is one relay for each pair of caller and peer. A cut behaves like a real partition: bytes in
+flight wait, connections stay open and no error is raised. Healing delivers everything in order, as
+retransmission would. No privileges are needed.
 
-At first a relay knows its caller, for only one node was told of it. A change of members writes
-addresses into the log, and everybody dials those: from then on the kernel is asked who calls.
+Initially each relay knows its caller, because only one node has its address. A membership change
+writes addresses into the log, which all nodes then use. From then on, the kernel is asked to
+identify the caller.
 
-The relays have a thread and a loop of their own: the loop of the tests stands still between two
-tests of the cluster, and nodes that hear nothing of each other meanwhile hold elections and dial
-again and again.
+The relays run on their own thread and event loop. The test loop pauses between tests, and nodes
+that lost contact during that time would hold elections and keep reconnecting.
 """
 
 import asyncio
@@ -26,52 +27,52 @@ from chaos.runner.way import Way, carry
 from molecule.cli.local_files import HOST
 
 WhoDials = Callable[[Address, Address], str]
-"""The node that holds the near end of a connection; empty: none does any more."""
+"""Returns the node that owns the client end of a connection, or an empty string if none does."""
 
 
 class Relay:
-    """Takes connections on a port of its own and passes bytes to one address, both ways."""
+    """Accepts connections on its own port and forwards them to one address."""
 
     def __init__(self) -> None:
         self.there = Way()
-        """From the caller on."""
+        """The direction from the caller to the peer."""
         self.back = Way()
         self._upstream: tuple[str, int] | None = None
         self._tasks: set[asyncio.Task[None]] = set()
         self._connections: set[tuple[asyncio.StreamWriter, asyncio.StreamWriter]] = set()
         self.callers_held = 0
-        """Connections that were dialled while the link was cut."""
+        """The number of connections that were opened while the link was cut."""
         self.connections_reset = 0
         self.relay_of: Callable[[Address, Address], Relay | None] | None = None
-        """Where others dial it, too: whose caller this is. May take a while."""
+        """If several nodes use this port, returns the relay of a connection's caller. May block."""
 
     def listen(self) -> str:
-        """Start listening; the address to dial."""
+        """Start listening and return the address to connect to."""
         self._listening = socket.create_server((HOST, 0))
         self._listening.setblocking(False)
         asyncio.get_running_loop().add_reader(self._listening, self._take)
         return f"{HOST}:{self._listening.getsockname()[1]}"
 
     def lead_to(self, address: str) -> None:
-        """Where connections go on to."""
+        """Set the address to which connections are forwarded."""
         host, _, port = address.rpartition(":")
         self._upstream = host, int(port)
 
     def cut(self) -> None:
-        """Pass nothing more, in either direction, and tell nobody."""
+        """Silently stop forwarding in both directions."""
         self.there.cut()
         self.back.cut()
 
     def heal(self) -> None:
-        """Pass what waited, then everything."""
+        """Resume forwarding, starting with the held bytes."""
         self.there.heal()
         self.back.heal()
 
     def reset(self) -> None:
-        """Break every connection, as a machine on the way does that forgot them all."""
+        """Reset every connection, like a middlebox that has lost its connection table."""
         self.connections_reset += len(self._connections)
         for end in itertools.chain(*self._connections):
-            # Without lingering the kernel says so to the other end at once.
+            # A linger time of zero makes the kernel send RST immediately.
             end.get_extra_info("socket").setsockopt(
                 socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0)
             )
@@ -81,14 +82,14 @@ class Relay:
         """Stop listening and drop all connections."""
         asyncio.get_running_loop().remove_reader(self._listening)
         self._listening.close()
-        await _turns()  # whoever was just taken is served, so that it is closed
+        await _turns()  # let newly accepted connections start, so that they get closed
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
-        await _turns()  # what is closed lets go of its socket a turn later
+        await _turns()  # a closed transport releases its socket on a later iteration
 
     def _take(self) -> None:
-        """Take one caller. A server of the library loses those that it is taking when it closes."""
+        """Accept one connection. An asyncio server would leak those it accepts while closing."""
         with contextlib.suppress(BlockingIOError, ConnectionError):
             caller, _ = self._listening.accept()
             task = asyncio.get_running_loop().create_task(self._hand_on(caller))
@@ -100,7 +101,7 @@ class Relay:
         if self.relay_of is not None:
             relay = None
             try:
-                with contextlib.suppress(OSError):  # it has hung up already
+                with contextlib.suppress(OSError):  # the caller has already disconnected
                     ends = caller.getpeername(), caller.getsockname()
                     relay = await asyncio.to_thread(self.relay_of, *ends)
             finally:
@@ -110,7 +111,7 @@ class Relay:
             await relay.serve(caller)
 
     async def serve(self, caller: socket.socket) -> None:
-        """Carry one connection until either end goes away."""
+        """Forward one connection until either end closes."""
         if self._upstream is None:
             caller.close()
             return
@@ -119,7 +120,7 @@ class Relay:
         try:
             if not (self.there.is_open and self.back.is_open):
                 self.callers_held += 1
-            # Whoever dials needs an answer.
+            # Establishing a connection needs both directions.
             await self.there.opened()
             await self.back.opened()
             back, onward = await asyncio.open_connection(*self._upstream)
@@ -128,7 +129,7 @@ class Relay:
                 group.create_task(carry(reader, onward, self.there))
                 group.create_task(carry(back, writer, self.back))
         except* OSError:
-            pass  # either end went away: so does the other
+            pass  # when one end closes, close the other too
         finally:
             writer.close()
             if onward is not None:
@@ -137,7 +138,7 @@ class Relay:
 
 
 class Links:
-    """All relays between the nodes of one cluster: one for each that dials and each dialled."""
+    """All relays of a cluster, one for each pair of caller and peer."""
 
     def __init__(self, nodes: Iterable[str]) -> None:
         self._nodes = tuple(nodes)
@@ -148,24 +149,24 @@ class Links:
         self._thread = threading.Thread(target=self._run, name="links")
 
     async def listen(self) -> dict[str, dict[str, str]]:
-        """Start every relay; for each node the addresses under which it dials its peers.
+        """Start every relay and return, for each node, the addresses of its peers.
 
-        That of the node itself is among them: it tells it to others when the members change.
+        The node's own address is included, because the node advertises it on a membership change.
         """
         self._thread.start()
         return await asyncio.wrap_future(self._dialled)
 
     def lead_to(self, addresses: dict[str, str]) -> None:
-        """Tell the relays where the nodes really listen."""
+        """Point the relays at the nodes' real listening addresses."""
         for (_, peer), relay in self._relays.items():
             relay.lead_to(addresses[peer])
 
     def address(self, node: str) -> str:
-        """What a node tells others as its own."""
+        """Return the address that a node advertises as its own."""
         return self._dialled.result()[node][node]
 
     def ask_who_dials(self, who: WhoDials) -> None:
-        """From now on anybody may dial any relay. Whoever is no node is hung up on."""
+        """Let any node use any relay, identified by `who`; disconnect other callers."""
 
         def relay_of(peer: str, near: Address, far: Address) -> Relay | None:
             return self._relays.get((who(near, far), peer))
@@ -174,23 +175,23 @@ class Links:
             relay.relay_of = partial(relay_of, peer)
 
     def cut(self, one: str, other: str) -> None:
-        """Separate two nodes, whoever dialled."""
+        """Cut all connections between two nodes."""
         self._in_loop(self._relays[one, other].cut, self._relays[other, one].cut)
 
     def heal_link(self, one: str, other: str) -> None:
-        """Join two nodes again, whoever dialled."""
+        """Heal all connections between two nodes."""
         self._in_loop(self._relays[one, other].heal, self._relays[other, one].heal)
 
     def cut_way(self, source: str, target: str) -> None:
-        """Let nothing that `source` says reach `target`, whoever dialled."""
+        """Block the traffic from `source` to `target` on all of their connections."""
         self._in_loop(*(way.cut for way in self._ways(source, target)))
 
     def heal_way(self, source: str, target: str) -> None:
-        """Let it reach it again, after what waited."""
+        """Resume the traffic from `source` to `target`, starting with the held bytes."""
         self._in_loop(*(way.heal for way in self._ways(source, target)))
 
     def cut_dialled(self, caller: str, peer: str) -> None:
-        """Cut the connections that `caller` dials, both ways; those that `peer` dials live."""
+        """Cut only the connections that `caller` opened to `peer`, in both directions."""
         self._in_loop(self._relays[caller, peer].cut)
 
     def slow(
@@ -201,21 +202,21 @@ class Links:
         delay_s: tuple[float, float] = (0.0, 0.0),
         bytes_per_s: float = 0.0,
     ) -> None:
-        """As `Way.slow`, both ways; without bounds: as before."""
+        """Apply `LinkDirection.slow` to both directions; the defaults restore full speed."""
         for way in (*self._ways(one, other), *self._ways(other, one)):
             self._in_loop(partial(way.slow, delay_s=delay_s, bytes_per_s=bytes_per_s))
 
     def lose(self, one: str, other: str, *, share: float = 0.0, above_bytes: int = 0) -> None:
-        """As `Way.lose`, both ways; without numbers: nothing any more."""
+        """Apply `LinkDirection.lose` to both directions; the defaults stop the loss."""
         for way in (*self._ways(one, other), *self._ways(other, one)):
             self._in_loop(partial(way.lose, share=share, above_bytes=above_bytes))
 
     def reset(self, one: str, other: str) -> None:
-        """Break every connection between two nodes."""
+        """Reset every connection between two nodes."""
         self._in_loop(self._relays[one, other].reset, self._relays[other, one].reset)
 
     def isolate(self, node: str) -> None:
-        """Separate a node from all others."""
+        """Cut all links of a node."""
         for other in self._nodes:
             if other != node:
                 self.cut(node, other)
@@ -225,38 +226,38 @@ class Links:
         self._in_loop(*(relay.heal for relay in self._relays.values()))
 
     def passed(self, one: str, other: str) -> int:
-        """Bytes that went between two nodes so far: shows that a cut was one."""
+        """Return the number of bytes forwarded between two nodes so far."""
         return self.passed_way(one, other) + self.passed_way(other, one)
 
     def passed_way(self, source: str, target: str) -> int:
-        """Those of them that `source` said."""
+        """Return the number of bytes forwarded from `source` to `target`."""
         return sum(way.bytes_passed for way in self._ways(source, target))
 
     def passed_dialled(self, caller: str, peer: str) -> int:
-        """Those of them that went on connections which `caller` dialled."""
+        """Return the number of bytes forwarded on connections that `caller` opened."""
         relay = self._relays[caller, peer]
         return relay.there.bytes_passed + relay.back.bytes_passed
 
     def held(self, one: str, other: str) -> int:
-        """Bytes and callers that a cut between two nodes stopped: shows that it hit something."""
+        """Return the number of bytes and connection attempts blocked between two nodes."""
         callers = sum(self._relays[pair].callers_held for pair in ((one, other), (other, one)))
         return callers + self.held_way(one, other) + self.held_way(other, one)
 
     def held_way(self, source: str, target: str) -> int:
-        """Those of the bytes that `source` said."""
+        """Return the number of bytes blocked from `source` to `target`."""
         return sum(way.bytes_held for way in self._ways(source, target))
 
     def late_s(self, one: str, other: str) -> float:
-        """How long all that went between two nodes was late, in sum, because they were slow."""
+        """Return the total delay injected into the traffic between two nodes."""
         ways = (*self._ways(one, other), *self._ways(other, one))
         return sum(way.late_s for way in ways)
 
     def stalls(self, one: str, other: str) -> int:
-        """How often a connection between two nodes waited for a packet that was lost."""
+        """Return how often a connection between two nodes stalled on a lost packet."""
         return sum(way.stalls for way in (*self._ways(one, other), *self._ways(other, one)))
 
     def resets(self, one: str, other: str) -> int:
-        """Connections between two nodes that were broken."""
+        """Return the number of connections between two nodes that were reset."""
         pairs = ((one, other), (other, one))
         return sum(self._relays[pair].connections_reset for pair in pairs)
 
@@ -270,7 +271,7 @@ class Links:
             await asyncio.to_thread(self._thread.join)
 
     def _in_loop(self, *deeds: Callable[[], None]) -> None:
-        """Do this in the loop of the relays; returns when it is done."""
+        """Run the actions on the relays' event loop and wait until they are done."""
         assert self._loop is not None
         done: Future[None] = Future()
 
@@ -299,6 +300,6 @@ class Links:
 
 
 async def _turns(count: int = 5) -> None:
-    """Let the loop go on with what it has begun."""
+    """Yield to the event loop several times, so that pending callbacks run."""
     for _ in range(count):
         await asyncio.sleep(0)

@@ -1,7 +1,7 @@
-"""A node leaves, alive or as dead, and joins again, as an operator is told to do it.
+"""Remove nodes from the cluster and rejoin them, following the operator's procedure.
 
-What must stay true: as dead it leaves only when the cluster calls it lost, and it counts as back
-only when another node says that it votes. Its links can be cut afterwards as before.
+Invariant: a node is removed as dead only after the cluster has declared it lost. It counts as
+rejoined only when another node reports it as a voter. Its links can still be cut afterwards.
 """
 
 import asyncio
@@ -28,31 +28,35 @@ _DIAL_NO_NODE: Final = frozenset({MODULES["worker"], MODULES["gateway"]})
 
 
 def why_not() -> str:
-    """Why members cannot change on this machine; empty: they can."""
-    return "" if senders.can_tell() else "this kernel does not tell who dials a link"
+    """Return why membership cannot change on this machine, or an empty string if it can."""
+    return (
+        ""
+        if senders.can_tell()
+        else "this kernel cannot identify the process that opens a connection"
+    )
 
 
 async def leaves_dead(site: Site, node: str) -> None:
-    """Take a node out of the cluster that does not run and never will."""
+    """Remove a permanently dead node from the cluster."""
     await _becomes(site, node, "up", False)
     await remove(site, node, is_dead=True)
 
 
 async def leaves(site: Site, node: str) -> None:
-    """Drain a node, take it out of the cluster and end it."""
+    """Drain a node, remove it from the cluster and stop it."""
     await drain(site, node)
     await remove(site, node)
     await site.stop(node)
 
 
 async def drain(site: Site, node: str) -> None:
-    """Returns when the node holds no work."""
+    """Drain a node and wait until it owns no executions."""
     await _said(site, node, f"/api/v1/nodes/{node}/drain", {"timeout_ms": _DRAIN_MS})
     await _becomes(site, node, "drained", True)
 
 
 async def remove(site: Site, node: str, *, is_dead: bool = False) -> None:
-    """Take a node out of the cluster that is drained or lost."""
+    """Remove a drained or lost node from the cluster."""
 
     def diallers() -> dict[int, str]:
         return {
@@ -62,23 +66,23 @@ async def remove(site: Site, node: str, *, is_dead: bool = False) -> None:
             if _DIAL_NO_NODE.isdisjoint(one.command.split())
         }
 
-    # No pause between two looks: who reports a death is a stranger each time, and in a hurry.
+    # Rescan on every miss: the process that reports a node's death is always new and short-lived.
     site.links.ask_who_dials(senders.Senders(diallers, look_again_s=0.0).name)
     await _said(site, node, f"/api/v1/cluster/leave/{node}", {"dead": is_dead})
 
 
 async def undrain(site: Site, node: str) -> None:
-    """Let a node take work that did not leave in the end."""
+    """Undrain a node that did not leave after all."""
     await _said(site, node, f"/api/v1/nodes/{node}/undrain", {})
 
 
 async def finalize(site: Site) -> None:
-    """Make an upgrade final, as soon as no node is old."""
+    """Finalize an upgrade as soon as every node has been upgraded."""
     await _said(site, "", "/api/v1/upgrade/finalize", {"reason": "the run ends"})
 
 
 async def lead(site: Site, node: str) -> None:
-    """Hand leadership to a node; returns when it leads."""
+    """Transfer leadership to a node and wait until it is the leader."""
 
     async def look() -> bool | None:
         if await site.leader() == node:
@@ -86,11 +90,11 @@ async def lead(site: Site, node: str) -> None:
         await _said(site, node, "/api/v1/cluster/transfer", {"to": node})
         return None
 
-    await until(look, what=f"{node} to lead", within_s=READY_WITHIN_S, pause_s=_PAUSE_S)
+    await until(look, what=f"{node} to become leader", within_s=READY_WITHIN_S, pause_s=_PAUSE_S)
 
 
 async def voters(site: Site) -> list[str]:
-    """Who votes, as a node tells that runs; waits until one does."""
+    """Return the voters, waiting until a running node reports them."""
 
     async def look() -> list[str] | None:
         return (await site.status()).get("voters") or None
@@ -99,21 +103,22 @@ async def voters(site: Site) -> list[str]:
 
 
 async def joins(site: Site, node: str) -> None:
-    """Empty the folder of a node that left, let it in, start it; returns when it votes."""
+    """Wipe a removed node, rejoin and start it, and wait until it is a voter."""
     await let_in(site, node)
     site.launch(node)
     await votes(site, node)
 
 
 async def let_in(site: Site, node: str) -> None:
-    """Make a newcomer of a node that left, through whichever other node can."""
+    """Admit a removed node as a joining node, through any other node that can do so."""
     refused = ""
 
     async def look() -> bool | None:
         nonlocal refused
         for other in site.nodes:
             if other != node and other not in site.down:
-                # A new one each time: a try that was not answered may have used it up.
+                # Use a new join token each time, because an unanswered attempt may have consumed
+                # it.
                 told = await _said(site, node, "/api/v1/cluster/tokens", {})
                 try:
                     await asyncio.to_thread(
@@ -131,15 +136,15 @@ async def let_in(site: Site, node: str) -> None:
         return None
 
     try:
-        await until(look, what=f"{node} to be let in", within_s=READY_WITHIN_S, pause_s=_PAUSE_S)
+        await until(look, what=f"{node} to be admitted", within_s=READY_WITHIN_S, pause_s=_PAUSE_S)
     except NotInTime as error:
         raise NotInTime(f"{error}: {refused}") from None
 
 
 async def role(site: Site, node: str) -> str:
-    """`voter` or `learner`, as another node tells it; empty: neither, or nobody tells.
+    """Return `voter` or `learner` according to another node; empty if neither or unknown.
 
-    A newcomer is not asked: its copy of the log may be old.
+    The joining node itself is not queried, because its log may be stale.
     """
     for other in site.nodes:
         if other != node and other not in site.down:
@@ -152,18 +157,18 @@ async def role(site: Site, node: str) -> str:
 
 
 async def votes(site: Site, node: str) -> None:
-    """Wait until a newcomer that was launched takes work and votes."""
+    """Wait until a launched joining node is ready and is a voter."""
 
     async def look() -> bool | None:
         return await role(site, node) == "voter" or None
 
     await site.ready(node)
-    await until(look, what=f"{node} to vote", within_s=READY_WITHIN_S, pause_s=_PAUSE_S)
+    await until(look, what=f"{node} to become a voter", within_s=READY_WITHIN_S, pause_s=_PAUSE_S)
     site.down.discard(node)
 
 
 def empty(data: Path) -> None:
-    """Remove all that a data folder holds; it stays, for it may be a volume."""
+    """Delete the contents of a data directory but keep it, since it may be on a volume."""
     for path in data.iterdir():
         if path.is_dir():
             shutil.rmtree(path)
@@ -172,14 +177,14 @@ def empty(data: Path) -> None:
 
 
 def _make_new(place: NodePlace, token: JoinToken, *, at: str, cluster: Path, dialled: str) -> None:
-    """Certificates and configuration of a newcomer, in the folder of the one that was lost.
+    """Write a joining node's certificates and configuration into the old node's folder.
 
-    Its log stays: who reads it goes on.
+    The log file is kept, so that readers can continue at their offsets.
     """
     empty(place.data)
     with tempfile.TemporaryDirectory(dir=cluster) as name:
         folder = Path(name)
-        # Those who hold the key of the authority let others in.
+        # Nodes need the CA key to admit other nodes.
         (folder / "ca.key").symlink_to(cluster / "ca.key")
         made = replace(place, folder=folder / place.id)
         joining.obtain(at, token, node=made, folder=folder)
@@ -190,7 +195,8 @@ def _make_new(place: NodePlace, token: JoinToken, *, at: str, cluster: Path, dia
     place.config.write_text(yaml.safe_dump(settings, sort_keys=False), encoding="utf-8")
 
 
-async def _becomes(site: Site, node: str, what: str, value: bool) -> None:  # noqa: FBT001  # as told
+# the expected JSON value
+async def _becomes(site: Site, node: str, what: str, value: bool) -> None:  # noqa: FBT001
     async def look() -> bool | None:
         for other in site.nodes:
             if other != node:
@@ -205,7 +211,7 @@ async def _becomes(site: Site, node: str, what: str, value: bool) -> None:  # no
 
 
 async def _said(site: Site, node: str, path: str, body: dict[str, Any]) -> dict[str, Any]:
-    """Ask another node until one has done it."""
+    """Send a POST request to nodes other than `node` until one succeeds."""
     refused = ""
 
     async def look() -> dict[str, Any] | None:

@@ -1,4 +1,4 @@
-"""Which fault strikes next, and at whom: from a seed, every kind as often as the others."""
+"""Choose the next fault and its victim from a seed, using every kind equally often."""
 
 import random
 from collections import Counter
@@ -15,7 +15,7 @@ _AGAIN_MAX: Final = 2
 
 @dataclass(frozen=True, slots=True)
 class Strike:
-    """One fault of a plan."""
+    """A planned fault: its kind and its victim role."""
 
     kind: FaultKind
     aim: Aim
@@ -25,9 +25,9 @@ class Strike:
 
 
 class Plan:
-    """Without end. Each round has every kind once, in another order and at another aim.
+    """An endless fault schedule. Each pass has every kind once, with a new order and victim.
 
-    What was made and not seen to work is struck again at once, a few times for each kind.
+    An unconfirmed fault is retried immediately, up to a few times per kind.
     """
 
     def __init__(self, rng: random.Random, names: Sequence[str], named: Sequence[str] = ()) -> None:
@@ -38,17 +38,17 @@ class Plan:
 
     @property
     def owes(self) -> bool:
-        """Something was missed and has its next turn now, or was named and has had none."""
+        """Whether a retry is pending, or a requested kind has not been injected yet."""
         return bool(self._again or self._without_turn)
 
     def next(self) -> Strike:
-        """The next one."""
+        """Return the next fault to inject."""
         strike = self._again.pop(0) if self._again else next(self._planned)
         self._without_turn.discard(strike.kind.name)
         return strike
 
     def missed(self, strike: Strike) -> None:
-        """Nothing showed that it worked."""
+        """Schedule a retry of an unconfirmed fault, unless its kind has no retries left."""
         self._misses[strike.kind.name] += 1
         if self._misses[strike.kind.name] <= _AGAIN_MAX:
             self._again.append(strike)

@@ -1,7 +1,8 @@
-"""The history of a run while it is made: one clock, one order, numbers for requests and faults.
+"""Record the history of a run, with one clock and numbered requests and faults.
 
-Only ever appended to, by one event loop. What must stay true: every request that was written down
-gets exactly one answer, also when whoever sent it is cancelled.
+The history is append-only and is written by a single event loop.
+
+Invariant: every recorded request gets exactly one response record, even if its sender is cancelled.
 """
 
 import itertools
@@ -18,13 +19,13 @@ from chaos.records import Answered, Ask, Closed, Invoked, Outcome
 
 _R = TypeVar("_R", bound=Record)
 Reading = Callable[[httpx2.Response], dict[str, Any]]
-"""What an answer of success tells, as fields of `Answered`."""
+"""Extracts the fields of `Answered` from a successful response."""
 
 _NOTHING_SENT = (httpx2.ConnectError, httpx2.ConnectTimeout, httpx2.PoolTimeout)
 
 
 class Recording:
-    """Owned by the loop of the run."""
+    """Collects the records of a run. Only the run's event loop may use it."""
 
     def __init__(self) -> None:
         self._began_ns = time.monotonic_ns()
@@ -33,17 +34,17 @@ class Recording:
         self._faults = itertools.count(1)
 
     def now_us(self) -> int:
-        """Microseconds since the run began, by the one clock of its history."""
+        """Return the microseconds since the run started, on the history's monotonic clock."""
         return (time.monotonic_ns() - self._began_ns) // 1000
 
     def add(self, kind: type[_R], **fields: Any) -> _R:
-        """Write down what was just seen."""
+        """Timestamp a new record and append it to the history."""
         record = kind(at_us=self.now_us(), wall_ms=time.time_ns() // 1_000_000, **fields)
         self.records.append(record)
         return record
 
     def next_fault(self) -> int:
-        """A number for a fault."""
+        """Allocate the next fault number."""
         return next(self._faults)
 
     async def ask(
@@ -53,7 +54,7 @@ class Recording:
         send: Callable[[], Awaitable[httpx2.Response]],
         read: Reading,
     ) -> Answered:
-        """Send a request and write down what was asked and what became of it."""
+        """Send a request, and record the request and its outcome."""
         operation = next(self._operations)
         self.add(Invoked, operation=operation, client=client, ask=ask)
         told: dict[str, Any] = {"outcome": Outcome.UNKNOWN, "code": "abandoned"}
@@ -68,13 +69,13 @@ class Recording:
         return answered
 
     def closed(self) -> History:
-        """The whole history; nothing can be added any more."""
+        """Append the closing record and return the complete history."""
         self.add(Closed, records=len(self.records))
         return History.of(self.records)
 
 
 def write(history: History, path: Path) -> None:
-    """Keep a history in a file."""
+    """Write a history to a file."""
     with path.open("w", encoding="utf-8") as file:
         history.write(file)
 

@@ -1,7 +1,8 @@
-"""The last release, with which the nodes of a run can begin: what it is, and what it can run.
+"""Start the nodes of a run on the last release, and list the workloads that it supports.
 
-Its source is taken out of the history, as the tests of upgrades do it. What must stay true: a node
-is started again with the version that it had, whichever fault ended it.
+The release's source is extracted from git history, as in the upgrade tests.
+
+Invariant: after any fault, a node restarts with the version that it was running.
 """
 
 import tempfile
@@ -32,20 +33,25 @@ WORKLOADS: Final = (
     "messages",
     "deploys",
 )
-"""Those that it was seen to run. A new one may ask for what came later: try it, then name it."""
+"""The workloads that are known to run on the last release. A new workload may need newer features,
+so test it before adding it.
+"""
 
 
 def cluster(place: ClusterPlace) -> Versions:
-    """The nodes of this folder, all with the last release until somebody gives them today's."""
+    """Return a cluster whose nodes all run the last release until they are upgraded."""
     versions = Versions(place, place.folder / "releases")
     versions.runs = {node.id: LAST for node in place.nodes}
     return versions
 
 
 def why_not() -> str:
-    """Why no run can begin with it here; empty: one can."""
+    """Return why a run cannot start on the last release, or an empty string if it can."""
     if __version__ == LAST:
-        return f"this source calls itself {LAST}, too: no node could tell which one it runs"
+        return (
+            f"the current source also has version {LAST}, so the two versions cannot be "
+            "distinguished"
+        )
     with tempfile.TemporaryDirectory(prefix="molecule-chaos-") as folder:
         try:
             releases.unpacked(LAST, Path(folder))

@@ -1,7 +1,9 @@
-"""One run: a cluster, workloads, one fault after the other, calm, and everything read at the end.
+"""Execute one run: start a cluster and workloads, inject faults, read the final state.
 
-Judges nothing. What must stay true: whatever happens, faults are healed, requests are answered or
-told as unknown, no process outlives the run, and there is a history of it.
+This module records the history and does not check it.
+
+Invariant: whatever happens, faults are healed, every request gets a response or an `unknown`
+outcome, no process outlives the run, and a history is produced.
 """
 
 import asyncio
@@ -44,9 +46,9 @@ from chaos.workloads.workload import (
 _LEASE_AND_MARGIN_MS: Final = 2_750
 _RECOVERY_MS_MAX: Final = 4_000
 _GOALS_TIMES: Final = 2
-"""An outage that has a goal (`goals.of_outage`) may last for twice as long."""
+"""The factor by which an outage may exceed its recovery goal."""
 _RELAXED: Final = 8
-"""So many times longer everything may take where the nodes share processors with others."""
+"""The factor by which the recovery limit is relaxed if the nodes lack dedicated CPUs."""
 _BASE_S: Final = 5.0
 _CALM_S: Final = 5.0
 _BETWEEN_S: Final = (0.3, 1.5)
@@ -54,53 +56,56 @@ _INTO_CHANGE_S: Final = (0.1, 4.0)
 _RECOVERED_WITHIN_S: Final = 60.0
 _LOOK_S: Final = 0.1
 _PAIRS: Final = 0.2
-"""So often two faults strike at the same time."""
+"""The probability that two faults are injected at the same time."""
 
 
 @dataclass(frozen=True, slots=True)
 class Order:
-    """What a run is asked for."""
+    """The parameters of a run."""
 
     seed: int
     minutes: float
-    """It ends with the first fault behind them, when enough have struck."""
+    """The duration of fault injection. The run continues until enough faults have been injected."""
     shows_minutes: float
-    """What happens at least in so many minutes has to be shown."""
+    """The number of minutes by which the required coverage is scaled."""
     workloads: tuple[str, ...]
     faults: tuple[str, ...]
     voters: int
     folder: Path = Path()
-    """Where its cluster lives; empty and whole for each run."""
+    """The directory of the cluster, which is empty and dedicated to this run."""
     named: tuple[str, ...] = ()
-    """Kinds that were asked for by name: it goes on until each had its turn."""
+    """The fault kinds requested by name. The run continues until each has been injected."""
     strikes_max: int | None = None
     faults_min: int | None = None
-    """So many of them have to take effect, however long it takes; by default as many as the
-    minutes allow."""
+    """The number of faults that must take effect, however long that takes. By default it is derived
+    from the duration.
+    """
     is_fair: bool = False
-    """The machine has room for all nodes, so that what is slow is theirs."""
+    """The machine has enough CPUs for all nodes, so slowness is attributed to the product."""
     begins_with_release: bool = False
-    """Its nodes begin with the last release; the last fault finishes their upgrade."""
+    """The nodes start on the last release, and the last fault finalizes their upgrade."""
 
 
 @dataclass(slots=True)
 class Run:
-    """Made, played once."""
+    """A single-use chaos run."""
 
     order: Order
     say: Callable[[str], None]
     recording: Recording = field(default_factory=Recording)
     trouble: list[str] = field(default_factory=list)
-    """What makes the run worthless and no check would see; the end of its history tells it."""
+    """Problems that invalidate the run and that no checker would detect. They are appended to the
+    history.
+    """
     plan: Plan = field(init=False)
     confirmed: int = 0
-    """Faults that were seen to work until now."""
+    """The number of faults confirmed so far."""
 
     def __post_init__(self) -> None:
         self.plan = Plan(random.Random(self.order.seed), self.order.faults, self.order.named)
 
     async def play(self) -> History:
-        """The whole run."""
+        """Execute the run and return its history."""
         order, rng = self.order, random.Random(self.order.seed)
         workloads = made(order.workloads)
         target = Target(self.recording, random.Random(rng.random()))
@@ -116,8 +121,8 @@ class Run:
             ):
                 site.servers = used
                 await self._play_on(site, workloads, rng)
-        except Exception as error:  # noqa: BLE001  # what was seen until then is judged all the same
-            self.trouble.append(f"the run broke off: {_words(error)}")
+        except Exception as error:  # noqa: BLE001  # the history so far is still checked
+            self.trouble.append(f"the run was aborted: {_words(error)}")
         finally:
             await target.stop()
         for what in self.trouble:
@@ -144,7 +149,7 @@ class Run:
                 late_effect_ms=_LEASE_AND_MARGIN_MS + EFFECT_TIMEOUT_MAX_S * 1000,
                 recovery_ms_max=_RECOVERY_MS_MAX * (1 if self.order.is_fair else _RELAXED),
                 goals_times=_GOALS_TIMES if self.order.is_fair else None,
-                # Half of it: on a busy machine the target notes the first arrival late.
+                # Half the step timeout, because a busy target notices the first arrival late.
                 timed_out_ms=None if self.order.is_fair else STEP_TIMEOUT_S * 500,
             ),
             kinds=self.order.faults,
@@ -182,13 +187,13 @@ class Run:
             await asyncio.sleep(_CALM_S)
         finally:
             stopping.set()
-            # All of them, so that no request is left without an answer.
+            # Wait for every workload, so that each request gets its response record.
             self.trouble += await broken_off(working, "a workload")
         self.trouble += scene.trouble
         await self._switch_off(site, workloads, on_ms=on_ms)
-        self.say("the faults are over; waiting for the rest of the work")
+        self.say("fault injection has finished; waiting for the remaining work")
         if not await final.drained(site):
-            self.say("the backlog does not drain")
+            self.say("the backlog did not drain in time")
         self.recording.add(r.PhaseBegan, phase=Phase.FINAL)
         await final.read_all(site, self.recording)
         for workload in workloads:
@@ -198,9 +203,9 @@ class Run:
         usage.store(site, self.recording, "end")
         for task in watching:
             task.cancel()
-        # One that ended before would have told half of what happened, and nobody would know.
-        self.trouble += await broken_off(watching, "who watches the nodes")
-        # All at once, so that none of them goes on without the others.
+        # A monitor that failed early would silently leave gaps in the history.
+        self.trouble += await broken_off(watching, "a node monitor")
+        # Kill all nodes at once, so that none advances without the others.
         for node in site.nodes:
             site.signal(node, signal.SIGKILL)
         for node in site.nodes:
@@ -211,11 +216,11 @@ class Run:
     async def _switch_off(
         self, site: Site, workloads: list[Workload], *, on_ms: tuple[int, int]
     ) -> None:
-        """No trigger fires any more; what a schedule had to fire until then is written down."""
+        """Disable all triggers, and record the times at which the schedule had to fire."""
         began_ms = _wall_ms()
         has_schedule = any(isinstance(workload, ticks.Ticks) for workload in workloads)
         if has_schedule and not await ticks.caught_up(site, began_ms):
-            self.say("the schedule does not catch up")
+            self.say("the schedule did not catch up in time")
         off = repository(
             workloads,
             target=site.target.url,
@@ -244,7 +249,7 @@ class Run:
                 else:
                     await self._one(site, first, fault)
                     await self._accepts_again()
-                    # Whoever was aimed at may not be who is meant any more.
+                    # Roles may have changed during the first fault, so select the victims again.
                     await self._one(site, second, await self._aimed(site, second, rng))
             else:
                 await self._one(site, first, fault)
@@ -256,7 +261,7 @@ class Run:
         return count != self.order.strikes_max and (time.monotonic() < until_s or lacks)
 
     async def _strike_beside_changes(self, site: Site, rng: random.Random) -> None:
-        """A change begins whenever none is under way; a fault that it cannot bear waits for it."""
+        """Inject faults during continuous membership changes; incompatible faults wait."""
         until_s, count = time.monotonic() + self.order.minutes * 60, 0
         leaves = KINDS[membership.LEAVES]
         while self._goes_on(count, until_s):
@@ -282,7 +287,7 @@ class Run:
                 await self._accepts_again()
 
     async def _two(self, site: Site, *faults: tuple[Strike, Fault]) -> None:
-        """At the same time; then there may be no majority for another leader."""
+        """Inject two faults at once. No election is expected, since the quorum may be lost."""
         async with asyncio.TaskGroup() as group:
             for strike, fault in faults:
                 fault.unseats = False
@@ -315,26 +320,29 @@ class Run:
             self.recording.add(r.FaultEnded, fault=number)
 
     async def _heal(self, site: Site, fault: Fault, number: int) -> None:
-        """What cannot be healed is told; the run goes on, and its end looks at everything."""
+        """Heal a fault. On failure, record the problem and let the run continue."""
         try:
             await fault.end(site)
-        except Exception as error:  # noqa: BLE001  # a node that stays away is a finding
+        # a node that does not recover fails the run
+        except Exception as error:  # noqa: BLE001
             text = f"fault {number} ({fault.kind}) is not healed: {_words(error)}"
             self.trouble.append(text)
             self.say(text)
 
     async def _accepts_again(self) -> None:
-        """Wait until a submission was sent and accepted behind the fault."""
+        """Wait until a submission that was sent after the fault is accepted."""
         since_us = self.recording.now_us()
         end_s = time.monotonic() + _RECOVERED_WITHIN_S
         while time.monotonic() < end_s:
             if _accepted_since(self.recording, since_us):
                 return
             await asyncio.sleep(_LOOK_S)
-        self.trouble.append(f"nothing was accepted for {_RECOVERED_WITHIN_S:.0f} s after a fault")
+        self.trouble.append(
+            f"no submission was accepted for {_RECOVERED_WITHIN_S:.0f} s after a fault"
+        )
 
     async def _watch_leaders(self, site: Site) -> None:
-        """Who says in its log that it leads now."""
+        """Record every leadership change that the nodes log, until cancelled."""
         offsets = dict.fromkeys(site.nodes, 0)
         while True:
             for node in site.nodes:
@@ -346,20 +354,20 @@ class Run:
 
 
 async def broken_off(tasks: Sequence[asyncio.Task[None]], who: str) -> list[str]:
-    """Wait for all of them; in words, each that ended with an error. To be cancelled is none."""
+    """Await all tasks and return a message for each failure, ignoring cancellations."""
     ended = await asyncio.gather(*tasks, return_exceptions=True)
-    return [f"{who} broke off: {_words(one)}" for one in ended if isinstance(one, Exception)]
+    return [f"{who} failed: {_words(one)}" for one in ended if isinstance(one, Exception)]
 
 
 def _words(error: BaseException) -> str:
-    """The errors of a group, however deep, or the error itself."""
+    """Describe an exception, flattening nested exception groups."""
     if isinstance(error, BaseExceptionGroup):
         return "; ".join(_words(each) for each in error.exceptions)
     return f"{type(error).__name__}: {error}"
 
 
 def fresh_seed() -> int:
-    """A seed that nobody used."""
+    """Return a new random seed."""
     return secrets.randbits(32)
 
 

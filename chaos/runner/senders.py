@@ -1,7 +1,8 @@
-"""Who holds the other end of a connection on this machine, as the kernel tells it.
+"""Ask the kernel which local process owns the client end of a TCP connection.
 
-A request names no owner, for it is the same whoever repeats it; its connection does, to the kernel.
-What must stay true: to find out costs little, because the links of the cluster run beside it.
+A request does not identify its sender, because every owner of an execution sends the same bytes.
+
+Invariant: a lookup is cheap, because the cluster's relays run in the same process.
 """
 
 import contextlib
@@ -27,7 +28,7 @@ Address = tuple[str, int]
 
 
 class Senders:
-    """Knows processes by number, each with a name; asks for them anew when it meets a stranger."""
+    """Maps connections to named processes, and reloads the process list on a miss."""
 
     def __init__(
         self, processes: Callable[[], Mapping[int, str]], *, look_again_s: float = _LOOK_AGAIN_S
@@ -38,7 +39,7 @@ class Senders:
         self._looked_s = float("-inf")
 
     def name(self, near: Address, far: Address) -> str:
-        """Who holds the near end of a connection; empty: nobody who is known, or it is gone."""
+        """Return the name of the process that owns the `near` end; empty if unknown or closed."""
         inode = _inode(near, far)
         if not inode:
             return ""
@@ -54,19 +55,20 @@ class Senders:
 
 
 def _holds(pid: int, inode: int) -> bool:
-    """Both the process and each of its descriptors may be gone by now."""
+    """Return whether a process has a socket open. Either may disappear during the scan."""
     folder, wanted = f"/proc/{pid}/fd", f"socket:[{inode}]"
     with contextlib.suppress(OSError):
-        # The newest first: it was made a moment ago.
-        for number in sorted(map(int, os.listdir(folder)), reverse=True):  # noqa: PTH208  # quicker
+        # Scan the highest descriptors first, because the socket was just opened.
+        # faster
+        for number in sorted(map(int, os.listdir(folder)), reverse=True):  # noqa: PTH208
             with contextlib.suppress(OSError):
-                if os.readlink(f"{folder}/{number}") == wanted:  # noqa: PTH115  # quicker
+                if os.readlink(f"{folder}/{number}") == wanted:  # noqa: PTH115  # faster
                     return True
     return False
 
 
 def can_tell() -> bool:
-    """Whether this kernel tells of connections; some that are meant for containers do not."""
+    """Return whether the kernel supports socket lookups; some container kernels do not."""
     with (
         socket.create_server(("127.0.0.1", 0)) as door,
         socket.create_connection(door.getsockname()) as caller,
@@ -75,7 +77,7 @@ def can_tell() -> bool:
 
 
 def _inode(near: Address, far: Address) -> int:
-    """Of the socket at the near end, by `sock_diag`; 0: there is none, or the kernel is silent."""
+    """Return the inode of the `near` socket using `sock_diag`, or 0 if it is not found."""
     ends = [near[1], far[1], *(socket.inet_aton(host) for host, _ in (near, far))]
     asked = _ASKED.pack(socket.AF_INET, socket.IPPROTO_TCP, 0, 0, 2**32 - 1)
     body = asked + _ENDS.pack(*ends) + _ANY

@@ -1,8 +1,9 @@
-"""Real servers that processes of a run write to and take from: a database and a broker.
+"""Run the real database and broker that the workloads use.
 
-Nodes reach them through a wire, which can be slow or lose what they answer; who reads them at the
-end does not. They are the servers that the tests of connectors start. What must stay true: no
-server outlives the run, and each keeps what it has acknowledged through a kill.
+These are the servers from the connector tests. Nodes reach them through a proxy that can delay or
+drop responses, and the final reads bypass that proxy.
+
+Invariant: no server outlives the run, and acknowledged data survives a kill.
 """
 
 import asyncio
@@ -22,52 +23,52 @@ _CONNECTORS: Final = {DATABASE: "sql", BROKER: "redis"}
 
 
 class Program(Protocol):
-    """A server as its tests know it."""
+    """A server process, as provided by the connector tests."""
 
     folder: Path
     port: int
 
     async def start(self) -> None:
-        """Run it and wait until it answers."""
+        """Start the server and wait until it responds."""
 
     async def kill(self) -> None:
-        """No goodbye to anybody."""
+        """Kill the server without a clean shutdown."""
 
 
 @dataclass(frozen=True, slots=True)
 class Server:
-    """One server; `name` is that of the connection by which processes know it."""
+    """A running server. `name` is the name of the connection that processes use."""
 
     name: str
     program: Program
     line: Wire
     ask: Callable[..., Awaitable[Any]]
-    """Past the wire: statements of a database, or the words of a command to a broker."""
+    """Runs SQL statements or a broker command directly, bypassing the proxy."""
     connection: Mapping[str, str]
-    """The settings of the connection, as environments have them."""
+    """The connection settings, in the form used by an environment file."""
 
 
 def used_by(processes: Iterable[str]) -> tuple[str, ...]:
-    """The servers that processes with these texts name."""
+    """Return the servers that these process definitions refer to."""
     texts = tuple(processes)
     return tuple(name for name in _CONNECTORS if any(f"connection: {name}" in one for one in texts))
 
 
 def why_not(name: str) -> str:
-    """Why a server cannot be started on this machine; empty: it can."""
+    """Return why a server cannot start on this machine, or an empty string if it can."""
     if name == DATABASE:
         return "" if postgresql_server.found() else "PostgreSQL is not installed"
     return "" if programs.path_of("redis-server") else "redis-server is not installed"
 
 
 def connector_of(name: str) -> str:
-    """What a connection to it is made with."""
+    """Return the connector type of a server's connection."""
     return _CONNECTORS[name]
 
 
 @asynccontextmanager
 async def running(names: Collection[str]) -> AsyncIterator[dict[str, Server]]:
-    """These servers, fresh, by their names."""
+    """Start fresh instances of the named servers and yield them by name."""
     async with AsyncExitStack() as stack:
         found = {}
         if DATABASE in names:
@@ -103,7 +104,7 @@ def _settings(folder: Path, url: str, password: str) -> dict[str, str]:
 
 
 async def down(server: Server, seconds: float) -> None:
-    """Killed, away for a while, and back with all that it had acknowledged."""
+    """Kill a server, wait, and restart it with all of its acknowledged data."""
     await server.program.kill()
     server.line.cut()
     await asyncio.sleep(seconds)

@@ -1,7 +1,8 @@
-"""The cluster under test: its nodes as processes, the links between them, who leads and who works.
+"""Start and control the cluster under test: its processes, links and API.
 
-Started by the same code as `molecule up`. What must stay true: `close` leaves no process behind,
-and only processes of this cluster are ever signalled.
+The cluster is started by the same code as `molecule up`.
+
+Invariant: `close` leaves no process behind, and only processes of this cluster are signalled.
 """
 
 import asyncio
@@ -43,7 +44,7 @@ MODULES: Final[Mapping[str, str]] = {
 
 
 class Need(enum.StrEnum):
-    """What a fault can need of a site beside what every cluster has."""
+    """An optional feature of the cluster under test that a fault can require."""
 
     VOLUMES = "disks of their own"
     CLOCKS = "clocks of their own"
@@ -53,68 +54,68 @@ class Need(enum.StrEnum):
 
 @dataclass(slots=True)
 class Site:
-    """Made by `open_site`."""
+    """A running local cluster with controllable links. `open_cluster` creates one."""
 
     local: LocalCluster
     links: Links
     target: Target
     http: httpx2.AsyncClient
     volumes: dict[str, Volume] = field(default_factory=dict)
-    """The disk of each node, in a run that asked for disks of their own."""
+    """The dedicated disk of each node, if the run requires volumes."""
     clocks: dict[str, Clock] = field(default_factory=dict)
-    """The wall clock of each node, in a run that asked for clocks of their own."""
+    """The wall clock of each node, if the run requires clocks."""
     servers: Mapping[str, Server] = field(default_factory=dict)
-    """Those that processes of the run use, by the name of their connection."""
+    """The external servers that the workloads use, by connection name."""
     down: set[str] = field(default_factory=set)
-    """Nodes that a fault ended; who asks the cluster asks the others."""
+    """The nodes that a fault has taken down. Status queries skip them."""
     trust: ssl.SSLContext = field(default_factory=lambda: ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
-    """The authorities that `http` believes; who makes a new one adds it."""
+    """The CAs that `http` trusts. A fault that creates a CA must add it."""
 
     @property
     def nodes(self) -> tuple[str, ...]:
-        """Ids of all nodes, in order."""
+        """The IDs of all nodes, in order."""
         return tuple(node.id for node in self.local.place.nodes)
 
     def url(self, node: str) -> str:
-        """Where a node answers HTTPS."""
+        """Return the HTTPS URL of a node."""
         return self.local.node(node).url
 
     # --- processes ----------------------------------------------------------------------------
 
     def mark(self, node: str) -> ProcessMark | None:
-        """The session of a node's processes, if any lives."""
+        """Return the mark of a node's process session, or None if no process is alive."""
         return self.local.mark(self.local.node(node))
 
     def members(self, node: str, role: str = "") -> list[Member]:
-        """Living processes of a node, all or those of one role."""
+        """Return the running processes of a node, optionally only those with one role."""
         mark = self.mark(node)
         found = local_process.members(mark) if mark is not None else []
         return [one for one in found if not role or MODULES[role] in one.command.split()]
 
     def signal_one(self, node: str, pid: int, number: signal.Signals) -> bool:
-        """Signal one process of a node; False when it is gone."""
+        """Signal one process of a node; return False if it has exited."""
         mark = self.mark(node)
         return mark is not None and local_process.send(mark, pid, number)
 
     def signal(self, node: str, number: signal.Signals) -> int:
-        """Signal every process of a node; how many were reached."""
+        """Signal every process of a node and return how many were signalled."""
         mark = self.mark(node)
         return local_process.signal_all(mark, number) if mark is not None else 0
 
     def workers(self) -> dict[int, str]:
-        """The node of each worker that lives, by its process."""
+        """Return the node of each running worker, by PID."""
         return {one.pid: node for node in self.nodes for one in self.members(node, "worker")}
 
     async def gone(self, node: str) -> None:
-        """Wait until no process of a node lives."""
+        """Wait until all processes of a node have exited."""
 
         async def look() -> bool | None:
             return None if self.members(node) else True
 
-        await until(look, what=f"the end of {node}", within_s=GONE_WITHIN_S)
+        await until(look, what=f"{node} to exit", within_s=GONE_WITHIN_S)
 
     def launch(self, node: str) -> None:
-        """Start a node that does not run, and go on at once."""
+        """Start a node that is not running, without waiting for it."""
         more = self.clocks[node].environ if node in self.clocks else {}
         before = dict(os.environ)
         os.environ.update(more)
@@ -126,7 +127,7 @@ class Site:
             os.environ.update(before)
 
     async def start(self, *nodes: str) -> None:
-        """Start these nodes and wait until each takes work."""
+        """Start these nodes and wait until each is ready."""
         for node in nodes:
             self.launch(node)
         async with asyncio.TaskGroup() as group:
@@ -136,14 +137,14 @@ class Site:
         self.down -= set(nodes)
 
     async def ready(self, *nodes: str) -> None:
-        """Wait until each of these nodes takes work."""
+        """Wait until each of these nodes is ready."""
         async with asyncio.TaskGroup() as group:
             for node in nodes:
                 place = self.local.node(node)
                 group.create_task(self.local.ready(place, within_s=READY_WITHIN_S))
 
     async def back(self, node: str) -> None:
-        """Wait until a node takes work that may have ended, or may just be ending."""
+        """Restart a node if it has exited or is exiting, and wait until it is ready."""
         self.launch(node)
         place = self.local.node(node)
         try:
@@ -155,12 +156,12 @@ class Site:
             await self.start(node)
 
     async def stop(self, node: str) -> None:
-        """End a node gracefully."""
+        """Stop a node gracefully."""
         self.down.add(node)
         await self.local.stop(self.local.node(node))
 
     async def close(self) -> None:
-        """Kill whatever is left; the rest is closed also when a node does not end in time."""
+        """Kill all nodes and release all resources, even if a node does not exit in time."""
         async with AsyncExitStack() as rest:
             rest.push_async_callback(volumes.unmount_all, list(self.volumes.values()))
             rest.push_async_callback(self.links.close)
@@ -170,10 +171,10 @@ class Site:
             for node in self.nodes:
                 await self.gone(node)
 
-    # --- asking -------------------------------------------------------------------------------
+    # --- API queries --------------------------------------------------------------------------
 
     async def get(self, node: str, path: str, **query: str) -> Any:
-        """What a node answers; None when it does not, or not with success."""
+        """Return the JSON body of a successful GET request to a node, or None on failure."""
         try:
             answer = await self.http.get(f"{self.url(node)}{path}", params=query)
         except httpx2.TransportError:
@@ -181,7 +182,7 @@ class Site:
         return answer.json() if answer.is_success else None
 
     async def status(self) -> dict[str, Any]:
-        """The cluster as the first node that can tell it sees it."""
+        """Return the cluster status from the first node that responds; empty if none does."""
         for node in self.nodes:
             if node not in self.down:
                 told = await self.get(node, "/api/v1/cluster", fresh="true")
@@ -190,7 +191,7 @@ class Site:
         return {}
 
     async def leader(self) -> str:
-        """The node that leads; waits until there is one."""
+        """Return the leader, waiting until there is one."""
 
         async def look() -> str | None:
             return (await self.status()).get("leader") or None
@@ -198,7 +199,7 @@ class Site:
         return await until(look, what="a leader", within_s=READY_WITHIN_S)
 
     async def busiest(self) -> list[str]:
-        """Followers by how much work they hold, the most first; waits until a node tells them."""
+        """Return the followers, busiest first, waiting until a node reports them."""
 
         async def look() -> dict[str, int] | None:
             told = (await self.status()).get("nodes", ())
@@ -212,7 +213,7 @@ class Site:
 async def open_site(
     folder: Path, target: Target, *, voters: int, needs: Collection[Need] = ()
 ) -> AsyncIterator[Site]:
-    """A cluster in an empty folder, started, with links that can be cut."""
+    """Start a cluster in an empty directory, with links that can be cut."""
     names = tuple(f"n{number}" for number in range(1, voters + 1))
     links = Links(names)
     try:
@@ -221,12 +222,12 @@ async def open_site(
         links.lead_to({node.id: node.rpc for node in place.nodes})
         local = release.cluster(place) if Need.RELEASE in needs else LocalCluster(place)
         trust = ssl.create_default_context(cafile=place.ca)
-        trust.verify_flags &= ~ssl.VERIFY_X509_STRICT  # as `LocalCluster.client`
+        trust.verify_flags &= ~ssl.VERIFY_X509_STRICT  # as in `LocalCluster.client`
         headers = {"authorization": f"Bearer {place.token}"}
         http = httpx2.AsyncClient(verify=trust, timeout=20.0, trust_env=False, headers=headers)
         site = Site(local, links, target, http, trust=trust)
     except BaseException:
-        # Their thread would keep this process for ever.
+        # Otherwise the relay thread would prevent this process from exiting.
         await links.close()
         raise
     target.sender = Senders(site.workers).name
@@ -246,7 +247,7 @@ async def open_site(
 
 
 async def deploy(site: Site, files: Mapping[str, str], environment: str) -> None:
-    """Deploy, and insist that it is done."""
+    """Deploy the files, retrying until a node accepts them."""
     refused: list[str] = []
 
     async def look() -> bool | None:
@@ -263,14 +264,14 @@ async def deploy(site: Site, files: Mapping[str, str], environment: str) -> None
                 return True
             refused.append(answer.text)
             if not answer.json().get("retryable"):
-                raise RuntimeError(f"the processes were refused: {answer.text}")
+                raise RuntimeError(f"the deployment was rejected: {answer.text}")
         return None
 
     await until(look, what="a deployment", within_s=READY_WITHIN_S, pause_s=0.2)
 
 
 def log_lines(path: Path, offset: int) -> tuple[list[dict[str, Any]], int]:
-    """The whole lines of a log from an offset on, and the offset behind them."""
+    """Return the complete JSON lines of a log from `offset` on, and the next offset."""
     with path.open("rb") as file:
         file.seek(offset)
         data = file.read()

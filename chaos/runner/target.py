@@ -1,9 +1,14 @@
-"""The recording target: a server outside of the cluster that writes down each effect it has.
+"""The recording target: an HTTP server outside the cluster that records every effect.
 
-`POST /keyed/STEP/NAME` applies an effect key once; `POST /plain/STEP/NAME` whatever arrives;
-`GET` of either asks whether it was applied; `GET /late/STEP/NAME` is answered after a long while.
-It can be told to be slow, to fail before it applies, or to apply and lose the answer. What must
-stay true: an effect is written down before anybody can hear of it, and a call that failed had none.
+* `POST /keyed/STEP/NAME` applies each effect key once.
+* `POST /plain/STEP/NAME` applies every request.
+* `GET` on either path returns whether the effect was applied.
+* `GET /late/STEP/NAME` responds after a long delay.
+
+Faults can make the target slow, fail before applying an effect, or drop the response after applying
+it.
+
+Invariant: an effect is recorded before any client can observe it, and a failed call has no effect.
 """
 
 import asyncio
@@ -23,44 +28,46 @@ from molecule.cli.local_files import HOST
 
 NAME = "target"
 SLOW = "slow"
-"""Steps whose name begins so are answered late: what calls them runs long."""
+"""Steps with this name prefix get a delayed response, so their executions run longer."""
 _SLOW_S = 0.4
 TOILSOME = "toilsome"
-"""Steps whose name begins so are applied so late that whoever asks meanwhile is told no."""
+"""Steps with this name prefix take so long to apply that a check in the meantime returns "not
+done".
+"""
 _TOIL_S = 4.0
 _LATE_S = (15.0, 20.0)
 
 
 @dataclass(slots=True)
 class Mood:
-    """How the target behaves now; changed by faults alone."""
+    """The current behaviour of the target. Only faults change it."""
 
     fails: float = 0.0
-    """Chance that a call fails before it has an effect."""
+    """The probability that a call fails before it has an effect."""
     loses_answer: float = 0.0
-    """Chance that a call has its effect and the connection is closed instead of answered."""
+    """The probability that a call has its effect and the connection closes without a response."""
     delay_s: float = 0.0
-    """Waited between effect and answer."""
+    """The delay between the effect and the response."""
 
 
 Holder = Callable[[web.Request], Awaitable[None]]
-"""Is shown a call that has had its effect; the answer waits until it returns."""
+"""Receives a request after its effect was applied. The response waits until this returns."""
 
 
 @dataclass(slots=True)
 class Target:
-    """Made, started, used by one run, closed."""
+    """The recording target of one run."""
 
     recording: Recording
     rng: random.Random
     mood: Mood = field(default_factory=Mood)
     hits: int = 0
-    """Calls that the present mood harmed."""
+    """The number of calls that an injected behaviour has affected."""
     url: str = ""
     sender: Callable[[Address, Address], str] = lambda _near, _far: ""
-    """Who holds the near end of a connection, whose far end is here; empty: nobody knows."""
+    """Returns the node that owns the client end of a connection; empty if unknown."""
     holders: list[Holder] = field(default_factory=list)
-    """Changed by faults alone."""
+    """Hooks that delay responses. Only faults change this list."""
     _senders: WeakKeyDictionary[asyncio.BaseTransport, str] = field(
         default_factory=WeakKeyDictionary
     )
@@ -70,7 +77,7 @@ class Target:
     _runner: web.AppRunner | None = None
 
     async def start(self) -> None:
-        """Listen on a free port; `url` is set then."""
+        """Listen on a free port and set `url`."""
         app = web.Application()
         for kind in ("keyed", "plain"):
             app.router.add_post(f"/{kind}/{{step}}/{{name}}", self._effect)
@@ -82,7 +89,7 @@ class Target:
         self.url = f"http://{HOST}:{self._runner.addresses[0][1]}"
 
     async def stop(self) -> None:
-        """Close."""
+        """Stop the server."""
         if self._runner is not None:
             await self._runner.cleanup()
 
@@ -91,8 +98,8 @@ class Target:
         mood = self.mood
         if self.rng.random() < mood.fails:
             self.hits += 1
-            told = {"Retry-After": "0"}  # so that it is known that nothing happened
-            return web.json_response({"why": "told to fail"}, status=503, headers=told)
+            told = {"Retry-After": "0"}  # tells the caller that the request had no effect
+            return web.json_response({"why": "injected failure"}, status=503, headers=told)
         key = request.headers.get("Idempotency-Key", "")
         is_new = request.path.startswith("/plain/") or key not in self._keys
         self._keys.add(key)
@@ -126,7 +133,7 @@ class Target:
         return web.json_response({"done": True}, status=201)
 
     def _node(self, transport: asyncio.BaseTransport | None) -> str:
-        """Looked up once for each connection, while whoever made it is likely to live."""
+        """Return the sending node, looked up once per connection while it is likely alive."""
         if transport is None:
             return ""
         if transport not in self._senders:

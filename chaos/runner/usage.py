@@ -1,4 +1,4 @@
-"""What each process of the nodes uses, as the kernel counts it, and what lies on their disks."""
+"""Measure the nodes' process and disk usage, and search their files for a secret."""
 
 import asyncio
 import contextlib
@@ -16,12 +16,12 @@ _PAGE_BYTES: Final = os.sysconf("SC_PAGE_SIZE")
 _LOOK_S: Final = 5.0
 _LOOKS_MAX: Final = 3
 _YOUNG_S: Final = 20.0
-"""A process that began a moment ago is still loading what it consists of."""
+"""The warm-up period, during which a new process is still loading its modules."""
 
 
 @dataclass(slots=True)
 class Lives:
-    """Measures each process of the nodes while it is young, and at the end those that live."""
+    """Measures each node process during its warm-up, and the survivors at the end."""
 
     site: Site
     recording: Recording
@@ -29,16 +29,16 @@ class Lives:
     _measured: set[tuple[str, int]] = field(default_factory=set)
 
     async def watch(self) -> None:
-        """Until cancelled."""
+        """Take baseline measurements until cancelled."""
         while True:
             self.look()
             await asyncio.sleep(_LOOK_S)
 
     def look(self) -> None:
-        """Measure those that were there at the last look, too, and are young."""
+        """Measure the processes that are warming up and were also seen in the previous scan."""
         now_s = time.monotonic()
         living = {(node, one.pid) for node in self.site.nodes for one in self.site.members(node)}
-        # Another process may get the number of one that has ended.
+        # Forget exited processes, because their PIDs can be reused.
         self._seen_s = {life: since_s for life, since_s in self._seen_s.items() if life in living}
         self._measured &= living
         for life in living:
@@ -49,7 +49,7 @@ class Lives:
                 _measure(self.recording, *life, moment="base")
 
     async def end(self) -> None:
-        """Measure once more, as soon as each node has a process that was measured before."""
+        """Take the final measurements once every node has a process with a baseline."""
         for _ in range(_LOOKS_MAX):
             self.look()
             if {node for node, _ in self._measured} == set(self.site.nodes):
@@ -60,7 +60,7 @@ class Lives:
 
 
 def _measure(recording: Recording, node: str, pid: int, *, moment: str) -> None:
-    """One record, unless the process ends meanwhile."""
+    """Record one measurement, unless the process exits in the meantime."""
     folder = Path("/proc") / str(pid)
     with contextlib.suppress(OSError):
         started = (folder / "stat").read_text(errors="replace").rpartition(")")[2].split()[19]
@@ -76,14 +76,14 @@ def _measure(recording: Recording, node: str, pid: int, *, moment: str) -> None:
 
 
 def store(site: Site, recording: Recording, moment: str) -> None:
-    """What lies on the disk of each node."""
+    """Record the disk usage of each node."""
     for node in site.nodes:
         size = _size(site.local.node(node).data)
         recording.add(r.Stored, node=node, moment=moment, disk_bytes=size)
 
 
 def search(site: Site, recording: Recording, canary: str) -> None:
-    """Look for a secret in everything that the nodes wrote."""
+    """Search the logs and data of all nodes for the canary secret."""
     for node in site.nodes:
         place = site.local.node(node)
         for artefact, paths in (

@@ -1,8 +1,9 @@
-"""A small disk of its own for each node: an ext4 file system in a sparse file, mounted by a loop.
+"""Give each node its own small disk: a loop-mounted ext4 file system in a sparse file.
 
-The folder of the data is a link into it, so that what fills it lies beside the data, as another
-program's files would. What must stay true: nothing stays mounted behind a run, and what a killed
-run left is swept by the next one.
+The data directory is a symbolic link into the volume, so filler files sit next to it as another
+program's files would.
+
+Invariant: nothing stays mounted after a run, and the next run unmounts what a killed run left.
 """
 
 import asyncio
@@ -24,7 +25,7 @@ from molecule.raft.files import sync_folder
 
 _BYTES: Final = 8 * 2**30
 _BALLAST_BYTES: Final = _BYTES * 11 // 20
-"""So full that a node holds its reserve as a file of real blocks from the first second on."""
+"""Fills the volume enough that a node allocates its reserve file from the start."""
 _TRIED_BYTES: Final = 2**22
 _SUFFIX: Final = ".molecule-chaos-volume"
 _GONE_WITHIN_S: Final = 60.0
@@ -35,24 +36,24 @@ _WITHOUT_FLUSH: Final = struct.pack("=I", 2)
 
 
 class VolumeFailed(Exception):
-    """A command that makes, mounts or unmounts a volume failed; the message is its own."""
+    """A command that creates, mounts or unmounts a volume failed; the message is its output."""
 
 
 @dataclass(frozen=True, slots=True)
 class Volume:
-    """One disk. Made by `make`, in a folder of its own."""
+    """The disk of one node. `make` creates one in a dedicated folder."""
 
     image: Path
     root: Path
-    """Where it is mounted; `data` in it is what the node's folder links to."""
+    """The mount point. The node's data directory links to `data` inside it."""
 
     def free_bytes(self) -> int:
-        """What a node may still write."""
+        """Return the number of bytes that a node can still write."""
         volume = os.statvfs(self.root)
         return volume.f_bavail * volume.f_frsize
 
     def fill(self) -> None:
-        """Take all the room that there is, to the last block."""
+        """Take all free space, to the last block."""
         filler = self.root / "filler"
         descriptor = os.open(filler, os.O_RDWR | os.O_CREAT, 0o600)
         try:
@@ -64,21 +65,21 @@ class Volume:
                     size += step
                     step = self.free_bytes()
                 except OSError:
-                    # Some of it goes into the lists of blocks.
+                    # Part of the free space is needed for block metadata.
                     step //= 2
         finally:
             os.close(descriptor)
 
     def empty(self) -> None:
-        """Give back what `fill` took."""
+        """Free the space that `fill` took."""
         (self.root / "filler").unlink(missing_ok=True)
 
     def fail(self) -> None:
-        """What ext4 does when it met an error: no byte is written any more, whoever has it open."""
+        """Abort the file system as ext4 does after an error, so that every write fails."""
         _run("mount", "-o", "remount,abort", str(self.root))
 
     def lose_power(self) -> None:
-        """Nothing that is only in memory reaches the disk any more, neither data nor names."""
+        """Shut down the file system without flushing cached data or metadata."""
         descriptor = os.open(self.root, os.O_RDONLY | os.O_DIRECTORY)
         try:
             fcntl.ioctl(descriptor, _SHUT_DOWN, _WITHOUT_FLUSH)
@@ -86,18 +87,18 @@ class Volume:
             os.close(descriptor)
 
     async def mend(self) -> None:
-        """Check and mount it again; nobody uses it. What was not synced before is gone."""
+        """Check and remount the volume, which must be unused. Unsynced data is lost."""
         await self.unmount()
-        # 1: errors were corrected.
+        # Exit code 1 means that errors were corrected.
         await asyncio.to_thread(_run, "e2fsck", "-p", str(self.image), allowed=(0, 1))
         self.mount()
 
     def mount(self) -> None:
-        """Mount it; errors make it read-only."""
+        """Mount the volume so that an error makes it read-only."""
         _run("mount", "-o", "loop,errors=remount-ro", str(self.image), str(self.root))
 
     async def unmount(self) -> None:
-        """Wait until nobody uses it, and take it away."""
+        """Unmount the volume, waiting until it is unused."""
 
         async def look() -> bool | None:
             if not self.root.is_mount():
@@ -113,9 +114,10 @@ class Volume:
 
 
 def make(folder: Path, *, owner: str = "") -> Volume:
-    """A new volume in this folder of a node, mounted, with `data` linked into it.
+    """Create and mount a volume in a node's folder, and link `data` into it.
 
-    `owner`: number and start of the process that takes it away; this one by default.
+    `owner` is the PID and start time of the process responsible for unmounting it; by default, this
+    process.
     """
     if not owner:
         mark = local_process.own()
@@ -130,14 +132,14 @@ def make(folder: Path, *, owner: str = "") -> Volume:
     with (volume.root / "ballast").open("wb") as file:
         os.posix_fallocate(file.fileno(), 0, _BALLAST_BYTES)
     (volume.root / "data").mkdir(mode=0o700)
-    # An operator's folder was there long before; the node's own it makes durable by itself.
+    # In production this directory already exists durably. The node syncs only what it creates.
     sync_folder(volume.root)
     (folder / "data").symlink_to(volume.root / "data", target_is_directory=True)
     return volume
 
 
 def sweep() -> None:
-    """Unmount the volumes of runs that are over."""
+    """Unmount the volumes of runs that are no longer running."""
     mounts = [line.split()[:2] for line in Path("/proc/mounts").read_text().splitlines()]
     for device, root in mounts:
         backing = _LOOPS / Path(device).name / "loop" / "backing_file"
@@ -150,12 +152,12 @@ def sweep() -> None:
 
 
 def take_away(root: Path) -> None:
-    """Unmount, whoever still uses it."""
+    """Unmount a volume lazily, even if it is still in use."""
     _run("umount", "--lazy", str(root))
 
 
 def why_not() -> str:
-    """Why no volume can be made here; empty: it can."""
+    """Return why volumes cannot be created here, or an empty string if they can."""
     for command in ("mount", "umount", "mkfs.ext4", "e2fsck"):
         if shutil.which(command) is None:
             return f"no volume can be mounted here: {command} is missing"
@@ -177,7 +179,7 @@ def why_not() -> str:
 
 
 async def unmount_all(volumes: list[Volume]) -> None:
-    """Every one of them, whatever happens to the others."""
+    """Unmount every volume, even if some fail, and then raise the first error."""
     done = await asyncio.gather(*(each.unmount() for each in volumes), return_exceptions=True)
     for one in done:
         if isinstance(one, BaseException):

@@ -1,7 +1,7 @@
-"""One direction of a relay, and how bytes go along it.
+"""Forward bytes in one direction of a relay, with injected delay, throttling and loss.
 
-What must stay true: as with TCP, nothing of a connection is lost, doubled or overtaken; whatever a
-network does to packets shows here as bytes that wait.
+Invariant: as with TCP, no byte of a connection is lost, duplicated or reordered. Every packet-level
+fault appears as a delay.
 """
 
 import asyncio
@@ -12,57 +12,60 @@ from typing import Final
 
 _CHUNK_BYTES: Final = 65_536
 _TURN_S: Final = 0.05
-"""Of a narrow way one connection takes no more at once."""
+"""The longest time slice that one connection may use on a throttled link."""
 _UNDER_WAY_MAX: Final = 256
-"""Chunks of one connection that are late; whoever sends more waits, as for a full window."""
+"""The maximum number of delayed chunks per connection. A sender then blocks, as on a full TCP
+window.
+"""
 _PACKET_BYTES: Final = 1_448
 _SENT_AGAIN_S: Final = 0.2
-"""The least that Linux waits for an acknowledgement; twice as long after each further loss."""
+"""Linux's minimum retransmission timeout, which doubles after each further loss."""
 
 
 class Way:
-    """One direction of a relay: whether it carries anything, how late and how much."""
+    """The state of one direction of a relay: open or cut, delay, bandwidth and loss."""
 
     def __init__(self) -> None:
         self._open = asyncio.Event()
         self._open.set()
         self._changed = asyncio.Event()
-        self._rng = random.Random()  # its own: the relays run beside tests that count on the other
+        # private, because concurrent tests depend on the global generator
+        self._rng = random.Random()
         self._delay_s = (0.0, 0.0)
         self._bytes_per_s = 0.0
         self._free_at_s = 0.0
         self._lost_share = 0.0
         self._fits_bytes = 0
         self.stalls = 0
-        """How often a connection stood still because a packet was lost or too large."""
+        """The number of times that a connection stalled on a lost or oversized packet."""
         self.bytes_passed = 0
         self.bytes_held = 0
-        """Of what arrived while it was cut."""
+        """The number of bytes that arrived while this direction was cut."""
         self.late_s = 0.0
-        """The sum over all that waited because it was slow."""
+        """The total injected delay."""
 
     @property
     def is_open(self) -> bool:
-        """Whether it carries anything."""
+        """Whether this direction forwards traffic."""
         return self._open.is_set()
 
     def cut(self) -> None:
-        """Pass nothing more, and tell nobody."""
+        """Silently stop forwarding."""
         self._open.clear()
 
     def heal(self) -> None:
-        """Pass what waited, then everything."""
+        """Resume forwarding, starting with the held bytes."""
         self._open.set()
 
     def slow(self, *, delay_s: tuple[float, float] = (0.0, 0.0), bytes_per_s: float = 0.0) -> None:
-        """Pass everything this much later, drawn between two bounds, and only so much; 0: all."""
+        """Set the range of the random delay and the bandwidth limit; 0 means unlimited."""
         self._delay_s = delay_s
         self._bytes_per_s = bytes_per_s
         self._free_at_s = 0.0
         self._change()
 
     def lose(self, *, share: float = 0.0, above_bytes: int = 0) -> None:
-        """Lose this share of all packets, and each that is larger than so much; 0: none."""
+        """Drop this share of packets and all packets above `above_bytes`; 0 disables either."""
         self._lost_share = share
         self._fits_bytes = above_bytes
         self._change()
@@ -72,23 +75,23 @@ class Way:
         self._changed = asyncio.Event()
 
     async def opened(self) -> None:
-        """Wait until it carries."""
+        """Wait until this direction is open."""
         await self._open.wait()
 
     @property
     def piece_bytes(self) -> int:
-        """How much to pass at once: little where little passes, so that others get their turn."""
+        """The number of bytes to forward at once; small when throttled, for fairness."""
         return max(1, int(self._bytes_per_s * _TURN_S)) if self._bytes_per_s else _CHUNK_BYTES
 
     def due_s(self, now_s: float) -> float:
-        """When what arrives now may go on at the earliest."""
+        """Return the earliest time at which bytes that arrive now may be forwarded."""
         return now_s + self._rng.uniform(*self._delay_s)
 
     async def pass_by(self, size_bytes: int, due_s: float) -> None:
-        """Wait until so many bytes are due and have their room; no longer than it stays slow."""
+        """Wait out the delay and the bandwidth limit, or until the settings change."""
         began_s = now_s = asyncio.get_running_loop().time()
         if self._bytes_per_s:
-            # All connections share what the way can carry.
+            # All connections share the bandwidth.
             self._free_at_s = max(self._free_at_s, now_s) + size_bytes / self._bytes_per_s
             due_s = max(due_s, self._free_at_s)
         if due_s > now_s:
@@ -98,9 +101,9 @@ class Way:
             self.late_s += asyncio.get_running_loop().time() - began_s
 
     async def get_through(self, size_bytes: int) -> None:
-        """Wait as a connection does until none of these packets is lost any more."""
+        """Wait as TCP would until every packet of these bytes has been delivered."""
         while 0 < self._fits_bytes < size_bytes:
-            # It is sent again as large as it was, and nobody tells the sender why that fails.
+            # An MTU black hole: the sender gets no error and retransmits at the same size.
             self.stalls += 1
             await self._changed.wait()
         missing, wait_s = math.ceil(size_bytes / _PACKET_BYTES), _SENT_AGAIN_S
@@ -115,7 +118,7 @@ class Way:
 
 
 async def carry(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, way: Way) -> None:
-    """Pass bytes on in their order, each when it is due; `ConnectionResetError` behind the last."""
+    """Forward bytes in order when due; raise `ConnectionResetError` after the last one."""
     loop = asyncio.get_running_loop()
     under_way: asyncio.Queue[tuple[float, bytes]] = asyncio.Queue(_UNDER_WAY_MAX)
 

@@ -1,7 +1,8 @@
-"""What holders said under their tokens, and what came of it: the log, applied once more.
+"""Replay the log to recover each worker command, its fencing token and its outcome.
 
-A journal keeps commands and not their outcomes, so the log is needed from its first entry on. What
-must stay true: words are told only of a replay that ends with the hash which a node has saved.
+A journal stores commands but not their outcomes, so the replay needs the log from its first entry.
+
+Invariant: commands are reported only if the replay ends with the hash that a node saved.
 """
 
 from collections.abc import Iterator, Mapping
@@ -23,11 +24,13 @@ _WORDS: Final = {
     "end_attempt": "end",
 }
 _WITHOUT_EFFECT: Final = ("repeated", "stopped")
-"""Facts of what is answered kindly under any token: said before, or said of what has ended."""
+"""Outcome facts of commands that succeed without effect under any token: duplicates, and commands
+for finished executions.
+"""
 
 
 def segments(data: Path) -> Iterator[tuple[SegmentHeader, Iterator[records.Record]]]:
-    """What the journal in a data folder still holds, in its order."""
+    """Yield the header and records of each journal segment in a data directory, in order."""
     current = (data / "CURRENT").read_text(encoding="ascii").strip()
     for path in sorted((data / "generations" / current / "journal").glob("*.segment")):
         content = path.read_bytes()
@@ -37,12 +40,15 @@ def segments(data: Path) -> Iterator[tuple[SegmentHeader, Iterator[records.Recor
 
 
 def data_of(command: bytes) -> bytes:
-    """What a node applies of an entry; empty for one of consensus itself, which it passes over."""
+    """Return the state machine's payload of an entry; empty for Raft's internal entries."""
     return command[1:] if command[:1] == COMMAND else b""
 
 
 def replayed(saved: Mapping[Path, StateMachine]) -> list[dict[str, Any]]:
-    """Fields of each `Word`, by data folders and their states; none where a part is gone."""
+    """Return the fields of each `Word` record; empty if part of the log is missing.
+
+    `saved` maps each data directory to its saved state.
+    """
     log: dict[int, tuple[int, bytes]] = {}
     for data, state in saved.items():
         log |= _committed(data, state.index)
@@ -59,7 +65,7 @@ def replayed(saved: Mapping[Path, StateMachine]) -> list[dict[str, Any]]:
 
 
 def _committed(data: Path, saved_index: int) -> dict[int, tuple[int, bytes]]:
-    """Terms and commands by index. What was cut is written over by what came in its place."""
+    """Return terms and commands by index. Later records replace truncated entries."""
     entries = (
         records.decode_entry(record.payload)
         for _, held in segments(data)

@@ -1,1 +1,1 @@
-"""What runs on the cluster while faults strike: one file for each kind of work."""
+"""Workloads that run on the cluster during fault injection, one module per `--workload`."""

@@ -1,4 +1,4 @@
-"""All workloads by name, and those of a run."""
+"""List all workloads by name, and create those of a run."""
 
 from collections.abc import Callable, Iterable, Mapping
 from typing import Final
@@ -33,12 +33,14 @@ _MAKERS: Final[Mapping[str, Callable[[], Workload]]] = {
 }
 NAMES: Final = (*_MAKERS, Deploys.name)
 MEMBERS: Final = "members"
-"""Node after node leaves and joins again, while faults strike the others. Only when it is named:
-hardly a fault is alone then, and outages have no goal. The run plays it, between its faults."""
+"""A pseudo-workload in which nodes keep leaving and rejoining while faults hit the others. The
+runner executes it. It runs only on request, because few faults are then isolated and the outage
+goals do not apply.
+"""
 
 
 def made(names: tuple[str, ...]) -> list[Workload]:
-    """These workloads, anew. `orders` is always among them: without effects nothing is proved."""
+    """Create the named workloads, always including `orders`, whose effects the checks need."""
     wanted = [name for name in _MAKERS if name in names or name == Orders.name]
     workloads = [_MAKERS[name]() for name in wanted]
     if Deploys.name in names:
@@ -47,12 +49,12 @@ def made(names: tuple[str, ...]) -> list[Workload]:
 
 
 def servers_of(workloads: Iterable[Workload]) -> tuple[str, ...]:
-    """The real servers that their processes use."""
+    """Return the real servers that the workloads' processes use."""
     return servers.used_by(text for one in workloads for text in one.processes().values())
 
 
 def why_not(name: str) -> str:
-    """Why a workload cannot run on this machine; empty: it can."""
+    """Return why a workload cannot run on this machine, or an empty string if it can."""
     if name == MEMBERS:
         return members.why_not()
     used = servers_of([_MAKERS[name]()]) if name in _MAKERS else ()

@@ -1,7 +1,7 @@
-"""Executions that write to a real database: a new row, and the newest row of their lane.
+"""A workload that inserts and upserts rows in a real database exactly once.
 
-Neither table has a constraint that would hide a repeat. Every change of the second one is written
-down by the database itself, for an update that happens twice would leave no trace there.
+Each lane is one concurrency key. Neither table has a constraint that would hide a duplicate. A
+database trigger logs every upsert, because a repeated update would otherwise leave no trace.
 """
 
 import asyncio
@@ -38,12 +38,12 @@ _VALUES: Final = "{name: name, lane: lane}"
 
 
 class Bookings:
-    """One client for each lane, who asks for the next one when the last one is accepted."""
+    """Runs one client per lane, which submits again once its last submission is accepted."""
 
     name = "bookings"
 
     def processes(self) -> Mapping[str, str]:
-        """`bookings`: an insert and an upsert, one execution of a lane at a time."""
+        """Return the `bookings` process: an insert and an upsert, serialized per lane."""
         add = exactly_once("add", "sql.insert", connection=DATABASE, table="booked", values=_VALUES)
         change = exactly_once(
             "change",
@@ -56,15 +56,15 @@ class Bookings:
         return {"bookings": head("bookings", options=IN_LANES) + "steps:\n" + add + change}
 
     def declared(self) -> Mapping[str, DeclaredProcess]:
-        """Each is in both tables once."""
+        """Declare that each execution writes to both tables exactly once, in order."""
         return {"bookings": DeclaredProcess(ordered=True, holds=tuple(_READ))}
 
     def demands(self, minutes: float) -> Mapping[str, int]:
-        """Rows in both tables."""
+        """Require a minimum of stored rows and ordered executions."""
         return {"held": int(20 * minutes), "ordered_executions": int(10 * minutes)}
 
     async def run(self, scene: Scene) -> None:
-        """All clients, once there are tables."""
+        """Create the tables and run all clients."""
         await scene.site.servers[DATABASE].ask(*_TABLES)
         async with asyncio.TaskGroup() as group:
             for number in range(_LANES):
@@ -79,7 +79,7 @@ class Bookings:
             await scene.pause(client.rng.uniform(*_PAUSE_S))
 
     async def read(self, site: Site, recording: Recording) -> None:
-        """The rows of both tables, in their order."""
+        """Record the rows of both tables, in stored order."""
         found = await site.servers[DATABASE].ask(*_READ.values())
         for place, rows in zip(_READ, found, strict=True):
             for (name,) in rows:

@@ -1,4 +1,4 @@
-"""HTTP callers who wait for the result of what they submit."""
+"""A workload of synchronous HTTP callers that wait for their results."""
 
 from collections.abc import Mapping
 from typing import Final
@@ -11,25 +11,25 @@ _PAUSE_S: Final = (0.1, 0.8)
 
 
 class Callers:
-    """What a caller is told of an end is compared with the end that stays."""
+    """Lets the checkers compare the result that a caller received with the final state."""
 
     name = "callers"
 
     def processes(self) -> Mapping[str, str]:
-        """`callers`: one step by key."""
+        """Return the `callers` process, which has one idempotent step."""
         return {"callers": head("callers") + "steps:\n" + keyed("look")}
 
     def declared(self) -> Mapping[str, DeclaredProcess]:
-        """Its step, and that a caller is given what he brought."""
+        """Declare the step, and that the process returns its input."""
         return {"callers": DeclaredProcess(steps=declared_keyed("look"), gives_back=True)}
 
     def demands(self, minutes: float) -> Mapping[str, int]:
-        """Nothing beyond the other workloads' demands."""
+        """Require no additional coverage."""
         del minutes
         return {}
 
     async def run(self, scene: Scene) -> None:
-        """All callers."""
+        """Run all callers."""
         names = (f"callers {number}" for number in range(_CLIENTS))
         await together(scene, self._caller, names)
 

@@ -1,4 +1,4 @@
-"""New versions of all processes under load: what runs goes on with the version it began with."""
+"""A workload that redeploys all processes under load; executions keep their version."""
 
 import itertools
 from collections.abc import Mapping, Sequence
@@ -13,12 +13,12 @@ from chaos.workloads.workload import Scene, Workload, repository
 
 _PAUSE_S: Final = (5.0, 15.0)
 _FIRST_PAUSE_S: Final = (5.0, 8.0)
-"""Over before the shortest run is."""
+"""Short enough that even the shortest run has a deployment."""
 _AGAIN_S: Final = (0.5, 1.5)
 
 
 class Deploys:
-    """Applies the same processes again and again, each time as new versions."""
+    """Repeatedly deploys new versions of the other workloads' processes."""
 
     name = "deploys"
 
@@ -27,20 +27,20 @@ class Deploys:
         self._editions = itertools.count(1)
 
     def processes(self) -> Mapping[str, str]:
-        """None of its own."""
+        """Return no processes; this workload has none of its own."""
         return {}
 
     def declared(self) -> Mapping[str, DeclaredProcess]:
-        """None."""
+        """Declare no processes."""
         return {}
 
     def demands(self, minutes: float) -> Mapping[str, int]:
-        """One at least, however many of them meet a fault."""
+        """Require at least one accepted deployment, however many attempts hit a fault."""
         del minutes
         return {"deployments": 1}
 
     async def run(self, scene: Scene) -> None:
-        """One deployment after the other, at any node."""
+        """Deploy repeatedly, each time through a random node."""
         pause_s = _FIRST_PAUSE_S
         while True:
             await scene.pause(scene.rng.uniform(*pause_s))
@@ -61,11 +61,11 @@ class Deploys:
                     params={"environment": ENVIRONMENT},
                 )
             except httpx2.TransportError:
-                continue  # a fault; the next one comes soon
+                continue  # a fault interfered; retry soon
             if answer.is_success:
                 scene.recording.add(Deployed, node=node)
             elif answer.json().get("retryable"):
                 continue
             else:
-                scene.trouble.append(f"a deployment was refused: {answer.text[:500]}")
+                scene.trouble.append(f"a deployment was rejected: {answer.text[:500]}")
             pause_s = _PAUSE_S

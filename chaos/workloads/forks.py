@@ -1,6 +1,7 @@
-"""A payment that the target takes long to apply, beside a question that is answered late.
+"""A workload with a slow `once` payment in parallel with a slow read.
 
-Whoever asks `verify` while the payment is still being applied is told no, and pays once more.
+If `verify` runs while the target is still applying the payment, it reports "not done" and the
+payment is made twice.
 """
 
 import textwrap
@@ -29,28 +30,28 @@ _LOOK: Final = """- id: look
 
 
 class Forks:
-    """Each has both under way for most of its life, so that faults meet them there."""
+    """Keeps both branches in flight for most of each execution, so that faults hit them."""
 
     name = "forks"
 
     def processes(self) -> Mapping[str, str]:
-        """`forks`: both at the same time."""
+        """Return the `forks` process, which runs both requests in parallel."""
         pay = textwrap.indent(once(_STEP, timeout_s=EFFECT_TIMEOUT_MAX_S), " " * 6)
         look = textwrap.indent(_LOOK, " " * 8)
         fork = f"  - id: fork\n    type: parallel\n    paths:\n      look:\n{look}      pay:\n{pay}"
         return {"forks": head("forks") + "steps:\n" + fork}
 
     def declared(self) -> Mapping[str, DeclaredProcess]:
-        """The payment; a question has no effect."""
+        """Declare the payment; the read has no effect."""
         return {"forks": DeclaredProcess(steps=declared_once(_STEP))}
 
     def demands(self, minutes: float) -> Mapping[str, int]:
-        """Nothing beyond that one completes."""
+        """Require no additional coverage beyond one completed execution."""
         del minutes
         return {}
 
     async def run(self, scene: Scene) -> None:
-        """All clients."""
+        """Run all clients."""
         names = (f"forks {number}" for number in range(_CLIENTS))
         await together(scene, self._client, names)
 

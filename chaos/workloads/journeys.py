@@ -1,4 +1,4 @@
-"""Long executions that commit a checkpoint behind each of their steps, some of them cancelled."""
+"""A workload of long executions that checkpoint after each step; some are cancelled."""
 
 from collections.abc import Mapping
 from typing import Final
@@ -23,26 +23,26 @@ _CANCEL_AFTER_S: Final = (0.1, 3.0)
 
 
 class Journeys:
-    """Each holds a slot for seconds, so that most faults meet some of them."""
+    """Keeps each execution running for seconds, so that most faults hit some of them."""
 
     name = "journeys"
 
     def processes(self) -> Mapping[str, str]:
-        """`journeys`: eight slow legs by key, then one arrival."""
+        """Return the `journeys` process: eight slow idempotent steps, then a `once` step."""
         legs = "".join(keyed(leg) for leg in _LEGS)
         return {"journeys": head("journeys") + "steps:\n" + legs + once("arrive")}
 
     def declared(self) -> Mapping[str, DeclaredProcess]:
-        """Every leg, and the arrival."""
+        """Declare all steps."""
         steps = (*declared_keyed(*_LEGS), *declared_once("arrive"))
         return {"journeys": DeclaredProcess(steps=steps)}
 
     def demands(self, minutes: float) -> Mapping[str, int]:
-        """Some of them were taken from a node that was lost."""
+        """Require that some executions failed over to another node."""
         return {"moved_executions": max(1, int(minutes))}
 
     async def run(self, scene: Scene) -> None:
-        """All clients."""
+        """Run all clients."""
         names = (f"journeys {number}" for number in range(_CLIENTS))
         await together(scene, self._client, names)
 

@@ -1,4 +1,4 @@
-"""Executions that share concurrency keys: one after the other, in the order of acceptance."""
+"""A workload whose executions share concurrency keys (lanes) and must run in order."""
 
 import asyncio
 from collections.abc import Mapping
@@ -12,24 +12,24 @@ _PAUSE_S: Final = (0.2, 1.2)
 
 
 class Lanes:
-    """One client for each key, and one that goes to all of them."""
+    """Runs one client per concurrency key, and one more client that uses all keys."""
 
     name = "lanes"
 
     def processes(self) -> Mapping[str, str]:
-        """`lanes`: by key, one at a time."""
+        """Return the `lanes` process, which runs one execution per key at a time."""
         return {"lanes": head("lanes", options=IN_LANES) + "steps:\n" + once("note")}
 
     def declared(self) -> Mapping[str, DeclaredProcess]:
-        """Ordered, one effect each."""
+        """Declare an ordered process with one effect."""
         return {"lanes": DeclaredProcess(steps=declared_once("note"), ordered=True)}
 
     def demands(self, minutes: float) -> Mapping[str, int]:
-        """Neighbours in a lane."""
+        """Require a minimum of executions that followed another with the same key."""
         return {"ordered_executions": int(20 * minutes)}
 
     async def run(self, scene: Scene) -> None:
-        """All clients."""
+        """Run all clients."""
         async with asyncio.TaskGroup() as group:
             for number in range(_KEYS + 1):
                 group.create_task(self._client(scene, number))

@@ -1,4 +1,4 @@
-"""Messages of a real broker, each taken by a trigger and handed on to another stream."""
+"""A workload that consumes messages from a real broker and publishes them to a stream."""
 
 import asyncio
 import hashlib
@@ -27,12 +27,12 @@ _TAKEN_WITHIN_S: Final = 120.0
 
 
 class Messages:
-    """One sender for each lane, who sends the next one when the broker has the last one."""
+    """Runs one producer per lane, which sends again once its last message is acknowledged."""
 
     name = _PROCESS
 
     def processes(self) -> Mapping[str, str]:
-        """`messages`: from one stream to the other, one execution of a lane at a time."""
+        """Return the `messages` process, which copies between streams, serialized per lane."""
         trigger = (
             f"{{type: redis, connection: {BROKER}, stream: {_ASKED}, group: {_GROUP}, dedup: name}}"
         )
@@ -41,23 +41,23 @@ class Messages:
         return {_PROCESS: first + "steps:\n" + hand_on}
 
     def declared(self) -> Mapping[str, DeclaredProcess]:
-        """Each is in the other stream once."""
+        """Declare that each message reaches the output stream exactly once, in order."""
         return {_PROCESS: DeclaredProcess(ordered=True, holds=(_PLACE,))}
 
     def demands(self, minutes: float) -> Mapping[str, int]:
-        """Messages, there and back."""
+        """Require a minimum of input and output messages."""
         count = int(20 * minutes)
         return {"messages": count, "held": count}
 
     async def run(self, scene: Scene) -> None:
-        """All senders; then until a trigger has taken what they sent."""
+        """Run all producers, then wait until the trigger has consumed their messages."""
         async with asyncio.TaskGroup() as group:
             for number in range(_LANES):
                 group.create_task(self._sender(scene, f"lane{number}"))
         try:
             await until(
                 lambda: _all_taken(scene.site),
-                what="the trigger to take all messages",
+                what="the trigger to consume all messages",
                 within_s=_TAKEN_WITHIN_S,
                 pause_s=0.2,
             )
@@ -68,20 +68,21 @@ class Messages:
         client = scene.client(f"messages {lane}")
         while not scene.stopping.is_set():
             name = scene.name("message")
-            # To the end: a message that may be there or not would say nothing about the next one.
+            # Retry until acknowledged: a message with an unknown outcome would leave the order
+            # undefined.
             while not await _sent(scene, client, name, lane) and not scene.stopping.is_set():
                 await scene.pause(client.rng.uniform(*_AGAIN_S))
             await scene.pause(client.rng.uniform(*_PAUSE_S))
 
     async def read(self, site: Site, recording: Recording) -> None:
-        """The entries of the other stream, in their order."""
+        """Record the entries of the output stream, in order."""
         for _, fields in await site.servers[BROKER].ask("XRANGE", _TOLD, "-", "+"):
             name = json.loads(fields[b"content"])["name"]
             recording.add(Held, place=_PLACE, idempotency_key=key_of(name))
 
 
 def key_of(name: str) -> str:
-    """The idempotency key that the trigger gives to a message of this name."""
+    """Return the idempotency key that the trigger assigns to a message with this name."""
     digest = hashlib.sha256(name.encode()).hexdigest()
     return f"{ENVIRONMENT}/{_PROCESS}/dedup/{digest}"
 
@@ -101,7 +102,7 @@ async def _sent(scene: Scene, client: Client, name: str, lane: str) -> bool:
 
 
 async def _all_taken(site: Site) -> bool | None:
-    """True when nothing is left that the trigger's group was not given or did not acknowledge."""
+    """Return True once the trigger's consumer group has acknowledged every message."""
     groups: list[Any] = await site.servers[BROKER].ask("XINFO", "GROUPS", _ASKED)
     told = [{_text(name): value for name, value in each.items()} for each in groups]
     return True if told and not told[0]["lag"] and not told[0]["pending"] else None

@@ -1,4 +1,4 @@
-"""Submissions with effects: one that takes a key, and one that must never be repeated."""
+"""A workload with one idempotent effect and one `once` effect per execution."""
 
 from collections.abc import Mapping
 from typing import Final
@@ -21,27 +21,27 @@ _REPEATS: Final = 0.1
 
 
 class Orders:
-    """Clients that submit, insist, and now and then repeat what was accepted."""
+    """Runs clients that submit with retries and sometimes resend an accepted submission."""
 
     name = "orders"
 
     def processes(self) -> Mapping[str, str]:
-        """`orders`: reserve by key, then charge once."""
+        """Return the `orders` process: an idempotent reservation, then a `once` charge."""
         return {"orders": head("orders") + "steps:\n" + keyed("reserve") + once("charge")}
 
     def declared(self) -> Mapping[str, DeclaredProcess]:
-        """Both steps, in each that completes."""
+        """Declare both steps."""
         return {
             "orders": DeclaredProcess(steps=(*declared_keyed("reserve"), *declared_once("charge")))
         }
 
     def demands(self, minutes: float) -> Mapping[str, int]:
-        """Clients that are held up by each fault still get so much through."""
+        """Require a throughput that clients reach even if every fault delays them."""
         count = int(minutes * 60)
         return {"submissions": count, "completed": count, "effects": 2 * count}
 
     async def run(self, scene: Scene) -> None:
-        """All clients."""
+        """Run all clients."""
         names = (f"orders {number}" for number in range(_CLIENTS))
         await together(scene, self._client, names)
 

@@ -1,7 +1,7 @@
-"""Impatient callers at a steady pace: by them it is seen how long nobody takes any work.
+"""A workload that submits at a fixed rate to measure outages.
 
-Each gives up after a second and none waits for another, so a node that holds its callers, for it
-looks for a leader, does not hide that the other nodes go on.
+Each probe times out after a second and is independent of the others. A node that blocks its callers
+while it looks for a leader therefore cannot hide that the other nodes are available.
 """
 
 import asyncio
@@ -17,24 +17,24 @@ _TIMEOUT_S: Final = 1.0
 
 
 class Probes:
-    """One submission each fifth of a second, at any node."""
+    """Sends five submissions per second, each to a random node."""
 
     name = "probes"
 
     def processes(self) -> Mapping[str, str]:
-        """`probes`: nothing but a line in the log."""
+        """Return the `probes` process, which only writes a log line."""
         return {"probes": head("probes") + "steps:\n"}
 
     def declared(self) -> Mapping[str, DeclaredProcess]:
-        """No step at the target."""
+        """Declare that the process does not call the target."""
         return {"probes": DeclaredProcess()}
 
     def demands(self, minutes: float) -> Mapping[str, int]:
-        """Half of them get through."""
+        """Require that half of the probes are accepted."""
         return {"submissions": int(minutes * 60 / _EVERY_S / 2)}
 
     async def run(self, scene: Scene) -> None:
-        """All probes."""
+        """Send probes until the run stops."""
         async with asyncio.TaskGroup() as group:
             while not scene.stopping.is_set():
                 group.create_task(self._probe(scene.client("probes"), scene.name("probe")))

@@ -1,4 +1,4 @@
-"""Rows of a key table as registers: reads, writes, swaps that look like one after the other."""
+"""A workload of reads, writes and swaps on key table rows, checked for linearizability."""
 
 import asyncio
 import itertools
@@ -12,7 +12,7 @@ from chaos.workloads.workload import Scene, together
 _CLIENTS: Final = 3
 _NAMES: Final = 2
 _OPERATIONS_MAX: Final = 300
-"""Of one register: the search for an order of more of them takes too long."""
+"""The number of operations per register. With more, the linearizability search takes too long."""
 _PAUSE_S: Final = (0.1, 0.6)
 _READS, _WRITES = 0.5, 0.25
 _LAST_TRIES: Final = 50
@@ -20,7 +20,7 @@ _LAST_PAUSE_S: Final = 0.2
 
 
 class Registers:
-    """A few clients on a few registers, new ones after a while."""
+    """Runs a few clients on a few registers, switching to new registers periodically."""
 
     name = "registers"
 
@@ -30,19 +30,19 @@ class Registers:
         self._used: set[str] = set()
 
     def processes(self) -> Mapping[str, str]:
-        """None: people and programs write rows by REST."""
+        """Return no processes; the clients use the REST API directly."""
         return {}
 
     def declared(self) -> Mapping[str, DeclaredProcess]:
-        """None."""
+        """Declare no processes."""
         return {}
 
     def demands(self, minutes: float) -> Mapping[str, int]:
-        """Reads and changes of the registers."""
+        """Require a minimum of register reads and writes."""
         return {"register_reads": int(30 * minutes), "register_writes": int(10 * minutes)}
 
     async def run(self, scene: Scene) -> None:
-        """All clients; then each register once more, or nobody would miss what was lost last."""
+        """Run all clients, then read each register so that a lost last write is detected."""
         names = (f"registers {number}" for number in range(_CLIENTS))
         await together(scene, self._client, names)
         client = scene.client("registers at the end")

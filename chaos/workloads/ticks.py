@@ -1,4 +1,4 @@
-"""A schedule that fires each second: every nominal time once, through all faults."""
+"""A workload with a one-second schedule that must fire exactly once for each due time."""
 
 from collections.abc import Mapping
 from typing import Final
@@ -17,37 +17,38 @@ _NAME = (
 )
 _TICK_MS: Final = 1_000
 _EDGE_MS: Final = 5_000
-"""So near to the switching the time of the cluster may be on either side of it."""
+"""Within this margin of enabling or disabling the schedule, a firing may or may not happen."""
 _CAUGHT_UP_WITHIN_S: Final = 180.0
 
 
 class Ticks:
-    """Nobody asks: the cluster does it by itself."""
+    """Has no clients, because the schedule starts the executions."""
 
     name = "ticks"
 
     def processes(self) -> Mapping[str, str]:
-        """`ticks`: one step by key, each second, missed times made up for."""
+        """Return the `ticks` process: one idempotent step per second, with catch-up."""
         trigger = "{type: schedule, every: 1s, missed: all}"
         return {PROCESS: head(PROCESS, trigger=trigger) + "steps:\n" + _NAME + keyed("tick")}
 
     def declared(self) -> Mapping[str, DeclaredProcess]:
-        """Its step."""
+        """Declare the step."""
         return {PROCESS: DeclaredProcess(steps=declared_keyed("tick"))}
 
     def demands(self, minutes: float) -> Mapping[str, int]:
-        """Nominal times that fell due."""
+        """Require a minimum of due firings."""
         return {"firings": int(40 * minutes)}
 
     async def run(self, scene: Scene) -> None:
-        """Nothing to ask for."""
+        """Wait until the run stops."""
         await scene.stopping.wait()
 
 
 def due(recording: Recording, *, on_ms: tuple[int, int], off_ms: tuple[int, int]) -> None:
-    """Write down what had to fire, and what could, of a schedule that was switched on and off.
+    """Record the times at which the schedule had to fire, and those at which it could.
 
-    Each was done between two instants, by the clock of this machine.
+    `on_ms` and `off_ms` are the intervals, on this machine's clock, in which it was enabled and
+    disabled.
     """
     must = range(_next(on_ms[1] + _EDGE_MS), off_ms[0] - _EDGE_MS, _TICK_MS)
     may = range(_next(on_ms[0] - _EDGE_MS), off_ms[1] + _EDGE_MS, _TICK_MS)
@@ -60,7 +61,7 @@ def due(recording: Recording, *, on_ms: tuple[int, int], off_ms: tuple[int, int]
 
 
 async def caught_up(site: Site, at_ms: int) -> bool:
-    """Wait until it has fired for an instant; False when it takes too long."""
+    """Wait until the schedule has fired for `at_ms` or later; return False on timeout."""
 
     async def look() -> bool | None:
         for node in site.nodes:
@@ -72,11 +73,13 @@ async def caught_up(site: Site, at_ms: int) -> bool:
         return None
 
     try:
-        return await until(look, what="the schedule", within_s=_CAUGHT_UP_WITHIN_S, pause_s=0.5)
+        return await until(
+            look, what="the schedule to catch up", within_s=_CAUGHT_UP_WITHIN_S, pause_s=0.5
+        )
     except NotInTime:
         return False
 
 
 def _next(at_ms: int) -> int:
-    """The first nominal time from an instant on."""
+    """Return the first scheduled time at or after `at_ms`."""
     return -(-at_ms // _TICK_MS) * _TICK_MS

@@ -1,4 +1,4 @@
-"""Executions of one key that are cancelled while they run: the next one must find itself alone."""
+"""A workload that cancels running executions; the next with that key must not overlap."""
 
 from collections.abc import Mapping
 from typing import Final
@@ -16,27 +16,27 @@ _PAUSE_S: Final = (0.2, 1.5)
 
 
 class Turns:
-    """Two at a time for each key, so that somebody waits behind who is cancelled."""
+    """Submits two executions per key at a time, so that one waits behind the cancelled one."""
 
     name = "turns"
 
     def processes(self) -> Mapping[str, str]:
-        """`turns`: by key, one at a time, a few slow steps each."""
+        """Return the `turns` process: a few slow steps, one execution per key at a time."""
         options = "{concurrency: {by: turn, limit: 1, on_park: block}}"
         steps = "".join(keyed(step) for step in _STEPS)
         return {"turns": head("turns", options=options) + "steps:\n" + steps}
 
     def declared(self) -> Mapping[str, DeclaredProcess]:
-        """Ordered; all steps; a caller is given what he brought."""
+        """Declare an ordered process that runs all steps and returns its input."""
         steps = declared_keyed(*_STEPS)
         return {"turns": DeclaredProcess(steps=steps, ordered=True, gives_back=True)}
 
     def demands(self, minutes: float) -> Mapping[str, int]:
-        """Neighbours, and some of them cancelled."""
+        """Require a minimum of ordered and of cancelled executions."""
         return {"ordered_executions": int(5 * minutes), "cancelled": int(2 * minutes)}
 
     async def run(self, scene: Scene) -> None:
-        """One client for each key."""
+        """Run one client per key."""
         names = (f"turn{number}" for number in range(_KEYS))
         await together(scene, self._client, names)
 
@@ -49,7 +49,7 @@ class Turns:
             if happened(told) and client.rng.random() < _CANCELLED:
                 await scene.pause(client.rng.uniform(*_CANCEL_AFTER_S))
                 await client.cancel(told.execution)
-            # The same key again: nobody submits faster than it is done.
+            # Resubmit the same key and wait for it, so that the client cannot outpace the cluster.
             await self._submit(scene, client, second, turn=turn, wait="15s")
             await scene.pause(client.rng.uniform(*_PAUSE_S))
 

@@ -1,7 +1,9 @@
-"""What a workload is: the processes it needs, what they promise, and the clients that use them.
+"""Define the workload interface, and helpers that build process definitions.
 
-All workloads of a run share one environment, one target and one history. What must stay true: a
-workload stops asking when it is told to, and leaves no request without an answer.
+All workloads of a run share one environment, one target and one history.
+
+Invariant: a workload stops sending requests when it is signalled, and every request gets a response
+record.
 """
 
 import asyncio
@@ -24,38 +26,38 @@ from molecule.model.effect import Effect
 
 STEP_TIMEOUT_S: Final = 5
 EFFECT_TIMEOUT_MAX_S: Final = 8
-"""No step with an effect waits longer for its answer."""
+"""The longest timeout of any step with an effect."""
 _RETRY: Final = "{max: 50, first: 200ms, cap: 2s}"
-"""So often that no fault of the target outlasts it: nothing ends as FAILED."""
+"""Enough retries to outlast every fault of the target, so that no execution fails."""
 IN_LANES: Final = "{concurrency: {by: lane, limit: 1, on_park: block}}"
-"""Options of a process whose executions of one lane run one after the other."""
+"""Process options that serialize the executions of each lane (concurrency key)."""
 _TRIES_MAX: Final = 8
 _PAUSE_S: Final = (0.05, 0.4)
 
 
 @dataclass(slots=True)
 class Scene:
-    """What a workload works with; one for each run."""
+    """The resources that all workloads of a run share."""
 
     site: Site
     recording: Recording
     rng: random.Random
     stopping: asyncio.Event
     trouble: list[str] = field(default_factory=list)
-    """What went wrong in a way that no check would see: the run fails for it."""
+    """Problems that no checker would detect. Any entry fails the run."""
     _names: Iterator[int] = field(default_factory=lambda: itertools.count(1))
 
     def client(self, name: str) -> Client:
-        """A client that asks all nodes."""
+        """Create a client that uses all nodes."""
         urls = tuple(self.site.url(node) for node in self.site.nodes)
         return Client(name, self.site.http, self.recording, urls, random.Random(self.rng.random()))
 
     def name(self, of: str) -> str:
-        """A name that nobody else uses."""
+        """Return a name with the given prefix that is unique within the run."""
         return f"{of}-{next(self._names)}"
 
     async def pause(self, seconds: float) -> None:
-        """Wait, but not beyond the end of the work."""
+        """Sleep for `seconds`, or until the run stops."""
         try:
             async with asyncio.timeout(seconds):
                 await self.stopping.wait()
@@ -65,7 +67,7 @@ class Scene:
     async def insist(
         self, client: Client, process: str, key: str, value: dict[str, Any], **options: Any
     ) -> Answered:
-        """Submit with one key until it is accepted or tried often; the last answer."""
+        """Submit with one key until accepted or out of retries; return the last response."""
         for tries in range(_TRIES_MAX):
             answered = await client.submit(process, key, value, **options)
             if happened(answered) or self.stopping.is_set():
@@ -75,50 +77,50 @@ class Scene:
 
 
 PlayClient = Callable[[Scene, str], Coroutine[Any, Any, None]]
-"""One client of a workload, by its name."""
+"""Runs one client of a workload, given its name."""
 
 
 class Workload(Protocol):
-    """One kind of work."""
+    """A set of processes and the clients that exercise them."""
 
     name: str
 
     def processes(self) -> Mapping[str, str]:
-        """Name and text of each process that it needs."""
+        """Return the YAML definition of each process, by name."""
 
     def declared(self) -> Mapping[str, DeclaredProcess]:
-        """What the checks may rely on, by the same names."""
+        """Return the behaviour that the checkers may rely on, by process name."""
 
     def demands(self, minutes: float) -> Mapping[str, int]:
-        """What a run of so many minutes has to show of it at least."""
+        """Return the minimum coverage for a run of this duration."""
 
     async def run(self, scene: Scene) -> None:
-        """Ask until `scene.stopping`."""
+        """Send requests until `context.stopping` is set."""
 
 
 @runtime_checkable
 class Keeping(Protocol):
-    """A workload whose effects real servers hold."""
+    """A workload whose effects are stored on real servers."""
 
     async def read(self, site: Site, recording: Recording) -> None:
-        """Write down what they hold when all is over."""
+        """Record the effects that the servers store at the end of the run."""
 
 
 async def together(scene: Scene, play: PlayClient, names: Iterable[str]) -> None:
-    """All clients at the same time, each under its name, until the last one is done."""
+    """Run one client per name concurrently, and wait until all have finished."""
     async with asyncio.TaskGroup() as group:
         for name in names:
             group.create_task(play(scene, name))
 
 
 def head(process: str, *, options: str = "", trigger: str = "{type: manual}") -> str:
-    """The first lines of a process."""
+    """Return the YAML header of a process definition."""
     told = f"options: {options}\n" if options else ""
     return f"molecule: 1\nprocess: {process}\nowner: chaos@example.com\ntrigger: {trigger}\n{told}"
 
 
 def keyed(step: str) -> str:
-    """A step that may be repeated, for the target takes its key."""
+    """Return the YAML of an idempotent step, which the target deduplicates by key."""
     return f"""  - id: {step}
     type: http.request
     connection: target
@@ -132,7 +134,7 @@ def keyed(step: str) -> str:
 
 
 def once(step: str, *, timeout_s: int = STEP_TIMEOUT_S) -> str:
-    """A step that is never repeated, and that can be asked about."""
+    """Return the YAML of a `once` step with a `verify` block."""
     return f"""  - id: {step}
     type: http.request
     connection: target
@@ -155,7 +157,7 @@ def once(step: str, *, timeout_s: int = STEP_TIMEOUT_S) -> str:
 
 
 def exactly_once(step: str, type_: str, **fields: str) -> str:
-    """A step on a real server, which keeps the effect key beside the effect."""
+    """Return the YAML of a step whose server stores the effect key with the effect."""
     lines = [f"    {name}: {value}\n" for name, value in fields.items()]
     return f"""  - id: {step}
     type: {type_}
@@ -167,14 +169,14 @@ def exactly_once(step: str, type_: str, **fields: str) -> str:
 
 
 def declared_keyed(*steps: str) -> tuple[DeclaredStep, ...]:
-    """`keyed` steps as the checks know them."""
+    """Declare steps built by `idempotent_step` for the checkers."""
     return tuple(
         DeclaredStep(step=step, effect=Effect.IDEMPOTENT, takes_key=True) for step in steps
     )
 
 
 def declared_once(*steps: str) -> tuple[DeclaredStep, ...]:
-    """`once` steps as the checks know them."""
+    """Declare steps built by `once_step` for the checkers."""
     return tuple(DeclaredStep(step=step, effect=Effect.ONCE) for step in steps)
 
 
@@ -186,7 +188,7 @@ def repository(
     edition: int = 0,
     triggers_on: bool = True,
 ) -> dict[str, str]:
-    """The files of all workloads; `edition` makes new versions of the same processes."""
+    """Return the files to deploy. A different `edition` creates new process versions."""
     processes = {
         name: text for workload in workloads for name, text in workload.processes().items()
     }

@@ -1,4 +1,4 @@
-"""The scripts by name: one for each kind of file that a node keeps."""
+"""Crash-point scripts by name, one for each kind of file that a node stores."""
 
 from collections.abc import Mapping
 from typing import Final

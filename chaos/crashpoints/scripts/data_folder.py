@@ -1,7 +1,7 @@
-"""A voter's data folder: identity, the way into a cluster, and one generation after the other.
+"""Crash-point script for a voter's data directory: identity, formation and generations.
 
-After a crash the folder opens as the same voter, never further on its way than was begun and never
-back behind what was told to be durable; journal and state belong to one generation.
+After a crash, the directory must open as the same voter. It must contain every acknowledged step
+and no step that had not started. The journal and the state must belong to the same generation.
 """
 
 from pathlib import Path
@@ -25,10 +25,10 @@ STEPS = 8
 
 
 class DataFolderScript:
-    """See above."""
+    """Creates a data directory, forms a cluster and installs snapshots."""
 
     def run(self, folder: Path) -> None:
-        """Make the folder (1), promise (2), be formed (3), then install snapshots (4 and on)."""
+        """Create the directory (1), save formation progress (2, 3), install snapshots (4+)."""
         place = folder / "data"
         place.mkdir()
         sync_folder(folder)
@@ -48,24 +48,28 @@ class DataFolderScript:
             done(step)
 
     def check(self, folder: Path, begun: int, done: int) -> None:
-        """Open it, compare, install once more and open it again."""
+        """Open and verify the directory, then install another snapshot and reopen it."""
         place = folder / "data"
         if not place.is_dir():
-            return  # Whoever starts a node makes its folder first.
+            return  # The directory is created before a node starts.
         data = _opened(place, "b9999999")
         demand(
-            data.identity.birth == BIRTH or not done, f"it was born anew as {data.identity.birth}"
+            data.identity.birth == BIRTH or not done,
+            f"the data directory has a new ID: {data.identity.birth}",
         )
         step = _step_of(data)
-        demand(done <= step <= begun or not begun, f"it is at step {step}")
+        demand(done <= step <= begun or not begun, f"the data directory is at step {step}")
         journal, files = data.open_journal(BOUNDS)
         if step >= _FIRST_INSTALL:
             demand(_state_of(data).read_bytes() == _state(step), "journal and state do not match")
             demand(journal.head.index == step * 10, f"the journal begins at {journal.head.index}")
         files.close()
-        # The newest promise holds for what is installed next, too.
+        # A snapshot that is installed after recovery must be durable too.
         data = _installed(data, place, STEPS + 1)
-        demand(_state_of(data).read_bytes() == _state(STEPS + 1), "a new snapshot is gone")
+        demand(
+            _state_of(data).read_bytes() == _state(STEPS + 1),
+            "a snapshot installed after recovery is missing",
+        )
         data.close()
 
 
@@ -84,7 +88,7 @@ def _state(step: int) -> bytes:
 
 
 def _installed(data: DataFolder, place: Path, step: int) -> DataFolder:
-    """What a node does with a snapshot: fill a generation, put it in use, open the folder anew."""
+    """Install a snapshot as a node does: fill a generation, activate it and reopen."""
     journal, old_files = data.open_journal(BOUNDS)
     generation = data.begin_install()
     replace_file(generation.state, _state(step))
@@ -102,7 +106,7 @@ def _installed(data: DataFolder, place: Path, step: int) -> DataFolder:
 
 
 def _step_of(data: DataFolder) -> int:
-    """How far it is: the generation in use counts from the first install on."""
+    """Return the step that the directory reached, from its formation and generation."""
     formation = data.identity.formation
     if data.generation.number > 1:
         return _FIRST_INSTALL + data.generation.number - 2

@@ -1,7 +1,7 @@
-"""The disk of the document store: small documents in a table, large ones in files beside it.
+"""Crash-point script for the document store: small documents in a table, large in files.
 
-A document that was told to be kept is there with its bytes until its removal began; one that is
-said to be there is never there without its bytes.
+An acknowledged document must exist with its bytes until its removal starts. A document that is
+listed as present must never lack its bytes.
 """
 
 import hashlib
@@ -23,15 +23,15 @@ def _digest(step: int) -> str:
 
 
 def _removed_by(step: int) -> int:
-    """The document that a step removes; 0: it keeps one."""
+    """Return the document that a step removes, or 0 if the step stores one."""
     return step - 4 if step % 5 == 0 else 0
 
 
 class DocumentsScript:
-    """See above."""
+    """Stores and removes small and large documents."""
 
     def run(self, folder: Path) -> None:
-        """Make the store (1), then keep a document in each step or remove an older one."""
+        """Create the store (1), then store or remove one document in each step."""
         begin(1)
         disk = DocumentDisk(folder / _FOLDER)
         done(1)
@@ -47,20 +47,20 @@ class DocumentsScript:
         disk.close()
 
     def check(self, folder: Path, begun: int, done: int) -> None:
-        """Open it, look for every document, sweep, keep all of them again and look again."""
+        """Verify every document, sweep the store, then store and verify them all again."""
         disk = DocumentDisk(folder / _FOLDER)
         gone = {_removed_by(step) for step in range(begun + 1)}
         for step in range(2, STEPS + 1):
             if _removed_by(step):
                 continue
             here = _is_here(disk, step)
-            demand(here or step > done or step in gone, f"document {step} is gone")
-            demand(not here or step <= begun, f"document {step} was never kept")
+            demand(here or step > done or step in gone, f"document {step} is missing")
+            demand(not here or step <= begun, f"document {step} exists but was never stored")
         for prefix in {_digest(step)[:2] for step in range(2, STEPS + 1)}:
             disk.sweep(prefix)
         for step in range(2, STEPS + 1):
             disk.commit([_put(disk, step)], [], 99_000)
-            demand(_is_here(disk, step), f"document {step} cannot be kept again")
+            demand(_is_here(disk, step), f"document {step} cannot be stored again")
         disk.close()
 
 
@@ -75,5 +75,5 @@ def _is_here(disk: DocumentDisk, step: int) -> bool:
     digest = _digest(step)
     if digest not in disk.present([digest]):
         return False
-    demand(disk.read(digest) == _body(step), f"document {step} has other bytes")
+    demand(disk.read(digest) == _body(step), f"document {step} has the wrong contents")
     return True

@@ -1,7 +1,7 @@
-"""The journal of a voter: entries, terms, votes, cuts, segments that begin and go.
+"""Crash-point script for the Raft journal: entries, votes, truncation and segments.
 
-Each step is one record; several steps share a write, as under load. After a crash the journal must
-hold exactly what some number of first steps made of it, no fewer than were told to be durable.
+Each step writes one record, and several steps share a write, as they do under load. After a crash,
+the journal must match a prefix of the steps that includes all acknowledged ones.
 """
 
 from dataclasses import dataclass, field
@@ -23,21 +23,21 @@ _LONG = 200
 
 @dataclass(slots=True)
 class _Model:
-    """What the steps so far come to."""
+    """The expected journal contents after some steps."""
 
     term: int = 1
     vote: str | None = "n1"
     log: dict[int, tuple[int, bytes]] = field(default_factory=dict)
     last: int = 1
     saved: int = 1
-    """A snapshot up to here is durable elsewhere, so entries up to it may be gone."""
+    """The index of the last durable snapshot. Entries up to it may have been compacted."""
 
 
 class JournalScript:
-    """See above."""
+    """Appends, truncates and compacts a journal, and changes its term and vote."""
 
     def run(self, folder: Path) -> None:
-        """All steps in batches of one to four."""
+        """Run all steps in batches of one to four."""
         place = folder / _FOLDER
         place.mkdir()
         sync_folder(folder)
@@ -62,22 +62,23 @@ class JournalScript:
                 journal.allocated()
 
     def check(self, folder: Path, begun: int, done: int) -> None:
-        """Recover, compare, write one more entry and recover again."""
+        """Recover and verify the journal, then append an entry and recover again."""
         place = folder / _FOLDER
         if not done:
-            return  # Nobody relies on a journal before it was made: see the data folder.
+            # A journal is unused until it has been created; see the data directory script.
+            return
         journal = open_journal(DiskFiles(place), bounds=BOUNDS)
         found = next((step for step in range(done, begun + 1) if _is_at(journal, step)), None)
         demand(
             found is not None,
-            f"term {journal.term}, vote {journal.voted_for} and entries up to {journal.last_index}"
-            f" are not what steps {done} to {begun} made",
+            f"term {journal.term}, vote {journal.voted_for} and entries up to "
+            f"{journal.last_index} match no step from {done} to {begun}",
         )
         again = open_journal(DiskFiles(place), bounds=BOUNDS)
         demand(
             (again.term, again.voted_for, again.log.entries, again.is_doubtful)
             == (journal.term, journal.voted_for, journal.log.entries, journal.is_doubtful),
-            "opened twice it is not the same",
+            "opening the journal twice gives different contents",
         )
         _goes_on(again, place)
 
@@ -111,7 +112,7 @@ def _write(journal: Journal) -> None:
 
 
 def _model(step: int) -> _Model:
-    """What the first steps come to, by the same rules as `_do` but without a journal."""
+    """Compute the expected contents after `step`, by the same rules as `_apply_step`."""
     made = _Model()
     batch_end = 1
     for number in range(2, step + 1):
@@ -147,4 +148,4 @@ def _goes_on(journal: Journal, place: Path) -> None:
     journal.add((_command(1), index, journal.term))
     _write(journal)
     last = open_journal(DiskFiles(place), bounds=BOUNDS)
-    demand(last.last_index == index, "an entry that was added after recovery is gone")
+    demand(last.last_index == index, "an entry that was added after recovery is missing")

@@ -1,7 +1,7 @@
-"""`file.write`: the effects of a process on files.
+"""Crash-point script for the `file.write` operation.
 
-A file that was reported as written is there with all its bytes, under its name and in its folder;
-none is ever there in part.
+A file that was reported as written must exist at its path with all of its bytes. A partially
+written file must never be visible.
 """
 
 import asyncio
@@ -21,31 +21,33 @@ _WITHIN_S = 60.0
 
 
 class OutboxScript:
-    """See above."""
+    """Writes files through the file connector."""
 
     def run(self, folder: Path) -> None:
-        """Write a file in each step, some in folders that do not exist yet, some once more."""
+        """Write one file per step, creating some directories and overwriting some files."""
         for step in range(1, STEPS + 1):
             begin(step)
             asyncio.run(_write(folder, step))
             done(step)
 
     def check(self, folder: Path, begun: int, done: int) -> None:
-        """Look for each file; write the one that was under way again, as its step would."""
+        """Verify each file, then repeat the interrupted write as a retried step would."""
         for step in range(1, STEPS + 1):
             place = folder / _ROOT / _name(step)
             there = place.exists()
-            demand(there or step > done, f"{_name(step)} is gone")
+            demand(there or step > done, f"{_name(step)} is missing")
             written = {_name(one) for one in range(1, begun + 1)}
-            demand(not there or _name(step) in written, f"{_name(step)} was never written")
-            demand(not there or place.read_bytes() == _body(step), f"{_name(step)} is not whole")
+            demand(
+                not there or _name(step) in written, f"{_name(step)} exists but was never written"
+            )
+            demand(not there or place.read_bytes() == _body(step), f"{_name(step)} is incomplete")
         asyncio.run(_write(folder, begun or 1))
         place = folder / _ROOT / _name(begun or 1)
-        demand(place.read_bytes() == _body(begun or 1), "a repeat of what was under way fails")
+        demand(place.read_bytes() == _body(begun or 1), "repeating the interrupted write failed")
 
 
 def _name(step: int) -> str:
-    """Each third file is the first one of its folder, the last ones are written again."""
+    """Return a step's path. Every third file opens a directory; the last steps overwrite."""
     number = step if step < STEPS - 1 else 1
     return f"late/{number // 3}/{number}.bin"
 

@@ -1,7 +1,7 @@
-"""`state.db`: what entries changed and the place in the log that it stands at, in one transaction.
+"""Crash-point script for `state.db`, which commits rows and their log position together.
 
-After a crash the rows are exactly those of the mark that stands beside them, and the mark is none
-behind what was told to be on disk.
+After a crash, the rows must match the stored log position exactly. That position must not be older
+than the last acknowledged flush.
 """
 
 import asyncio
@@ -20,14 +20,14 @@ _KEYS = 5
 
 
 class StateScript:
-    """See above."""
+    """Flushes batches to the state store and shrinks it."""
 
     def run(self, folder: Path) -> None:
-        """Make the store (1), then flush in each step; pages are given back on the way."""
+        """Create the store (1), then flush in each step and release free pages periodically."""
         asyncio.run(_run(folder / _FILE))
 
     def check(self, folder: Path, begun: int, done: int) -> None:
-        """Open it, compare, flush once more, open it again."""
+        """Open and verify the store, then flush again and reopen it."""
         if not done and not (folder / _FILE).exists():
             asyncio.run(_made(folder / _FILE))
         else:
@@ -55,12 +55,12 @@ async def _run(path: Path) -> None:
 async def _check(path: Path, begun: int, done: int) -> None:
     async with _opened(path) as store:
         step = max(1, store.mark.index)
-        demand(max(1, done) <= step <= max(1, begun), f"it stands at {step}")
+        demand(max(1, done) <= step <= max(1, begun), f"the store is at step {step}")
         await _compare(store, step)
         store.stage(_batch(STEPS + 1))
         await store.flush()
     async with _opened(path) as again:
-        demand(again.mark == _mark(STEPS + 1), "a flush after recovery is gone")
+        demand(again.mark == _mark(STEPS + 1), "a flush after recovery is missing")
 
 
 @asynccontextmanager
@@ -69,7 +69,7 @@ async def _opened(path: Path) -> AsyncIterator[StateStore]:
     try:
         yield store
     finally:
-        # Left open it would keep its thread, and with it this process, for ever.
+        # An open store keeps its thread running, which would prevent this process from exiting.
         await store.close()
 
 
@@ -78,7 +78,7 @@ async def _compare(store: StateStore, step: int) -> None:
     demand(rows == _rows(step), f"the rows are not those of step {step}")
     for number in range(2, STEPS + 1):
         lines = await store.timeline(_execution(number), limit=10)
-        demand(bool(lines) == (number <= step), f"the timeline does not stand at step {step}")
+        demand(bool(lines) == (number <= step), f"the timeline does not match step {step}")
 
 
 def _mark(step: int) -> Mark:
@@ -90,7 +90,7 @@ def _execution(step: int) -> str:
 
 
 def _changes(step: int) -> dict[bytes, bytes | None]:
-    """One key written, another one removed now and then."""
+    """Return a step's changes: one written key, and sometimes one deleted key."""
     made: dict[bytes, bytes | None] = {f"k{step % _KEYS}".encode(): bytes([step]) * 700}
     if step % 4 == 0:
         made[f"k{(step + 1) % _KEYS}".encode()] = None

@@ -1,7 +1,7 @@
-"""A voter as a node opens and runs it: one data folder with journal, `state.db` and documents.
+"""Crash-point script for a whole voter: its journal, `state.db` and documents together.
 
-After a crash what was accepted has its execution and the bytes of its input, whatever of it stood
-in which of the three; a node whose first start was cut off starts.
+After a crash, every accepted submission must have its execution and its input, whichever of the
+three stores held them. A node whose first start was interrupted must start.
 """
 
 import asyncio
@@ -31,14 +31,14 @@ _LIMITS = Limits(flush_rows_max=12, flush_interval_ms=5, document_small_bytes_ma
 _FOLDER = "data"
 _LARGE_BYTES = 5_000
 _SETUP = 1
-"""The step that makes the folder, forms the cluster and deploys a process."""
+"""The step that creates the data directory, forms the cluster and deploys a process."""
 _ENVIRONMENT, _PROCESS = "test", "orders"
 _AT_MS = 1_700_000_000_000
 
 
 @dataclass
 class _Voter:
-    """One life of it."""
+    """One incarnation of the voter."""
 
     opened: Opened
     replica: Replica
@@ -47,19 +47,19 @@ class _Voter:
     has_saved: asyncio.Event = field(default_factory=asyncio.Event)
 
     async def say(self, **kind: Any) -> object:
-        """Commit one command; its outcome."""
+        """Commit one command and return its outcome."""
         entry = c.Entry(at_ms=_AT_MS, commands=[c.Command(version=1, **kind)])
         applied: Any = await self.driver.propose(entry.SerializeToString())
         return applied[1][0]
 
     async def saves(self) -> None:
-        """Return when the journal was told that all accepted so far is in `state.db`."""
+        """Wait until the journal knows that everything accepted so far is in `state.db`."""
         while self.saved < self.replica.state.index:
             await self.has_saved.wait()
             self.has_saved.clear()
 
     async def flush(self) -> None:
-        """Write the state again and again, and let the journal go below it."""
+        """Flush the state continuously, and let the journal compact up to each flush."""
         async for mark in self.replica.flushes():
             self.driver.saved(SnapshotMark(mark.index, mark.term))
             self.saved = mark.index
@@ -67,24 +67,24 @@ class _Voter:
 
 
 class _Alone:
-    """The transport of a cluster of one: there is nobody to speak to."""
+    """A transport for a single-node cluster, which has no peers."""
 
     def follow(self, addresses: Mapping[str, str]) -> None:
-        """There are no others."""
+        """Ignore peer addresses."""
 
     def send(self, peer: str, connection: int, frame: bytes) -> None:
-        """Nobody hears it."""
+        """Discard the frame."""
 
 
 class VoterScript:
-    """See above."""
+    """Runs a single-node cluster that accepts executions."""
 
     def run(self, folder: Path) -> None:
-        """Start (1), then accept an execution in each step while state is flushed beside it."""
+        """Start the voter (1), then accept one execution per step while flushing the state."""
         asyncio.run(_run(folder))
 
     def check(self, folder: Path, begun: int, done: int) -> None:
-        """Start again, look for each execution and its input, accept one more, start once more."""
+        """Restart, verify each execution and its input, accept another and restart again."""
         asyncio.run(_check(folder, begun, done))
 
 
@@ -114,14 +114,19 @@ async def _check(folder: Path, begun: int, done: int) -> None:
 
 async def _demand_kept(voter: _Voter, step: int, begun: int, done: int) -> None:
     known = voter.replica.state.executions.get(ExecutionId(f"e{step}"))
-    demand(known or step > done, f"the execution of step {step} is gone")
-    demand(not known or step <= begun, f"the execution of step {step} was never submitted")
+    demand(known or step > done, f"the execution of step {step} is missing")
+    demand(
+        not known or step <= begun, f"the execution of step {step} exists but was never submitted"
+    )
     if known:
         row = await voter.opened.store.payload(known.id, "input")
-        demand(row is not None, f"the row of the input of step {step} is gone")
+        demand(row is not None, f"the input row of step {step} is missing")
         for digest in known.input.digests:
             found = await voter.opened.documents.get(digest)
-            demand(found == _body(step), f"the input of step {step} is gone or has other bytes")
+            demand(
+                found == _body(step),
+                f"the input of step {step} is missing or has the wrong contents",
+            )
 
 
 async def _set_up(voter: _Voter) -> None:
@@ -157,7 +162,7 @@ def _body(step: int) -> bytes:
 
 @asynccontextmanager
 async def _started(folder: Path) -> AsyncIterator[_Voter]:
-    """As `node.runtime` does it, without a network."""
+    """Start a voter the way the node runtime does, but without a network."""
     opened = await open_data(_config(folder), bounds=BOUNDS)
     fatal: list[str] = []
     replica = Replica(opened.machine, opened.store, _LIMITS)
@@ -168,8 +173,8 @@ async def _started(folder: Path) -> AsyncIterator[_Voter]:
         snapshot=SnapshotMark(mark.index, mark.term) if mark != EMPTY_MARK else None,
         state_machine=replica,
         transport=_Alone(),
-        snapshot_sender=None,  # type: ignore[arg-type]  # there is nobody to send one to
-        snapshot_store=None,  # type: ignore[arg-type]  # and nobody sends one
+        snapshot_sender=None,  # type: ignore[arg-type]  # no peer receives snapshots
+        snapshot_store=None,  # type: ignore[arg-type]  # no peer sends snapshots
         on_fatal=fatal.append,
         on_installed=lambda _: None,
         bounds=BOUNDS,
@@ -189,7 +194,7 @@ async def _started(folder: Path) -> AsyncIterator[_Voter]:
         await leads.wait()
         await driver.barrier()
         yield voter
-        demand(not fatal, f"it stopped: {fatal}")
+        demand(not fatal, f"the voter stopped with a fatal error: {fatal}")
     finally:
         if flushing is not None:
             flushing.cancel()
@@ -206,6 +211,6 @@ def _config(folder: Path) -> NodeConfig:
         tls=nothing,
         admin_token_file="",
         limits=_LIMITS,
-        # A file as large as a part of the disk says nothing here.
+        # Avoid the disk reserve file, which is large and irrelevant to this test.
         headroom=Headroom(reserve_held_from_percent=95),
     )
