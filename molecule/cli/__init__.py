@@ -1,4 +1,5 @@
-"""The command line: speaks HTTPS to any node of a cluster, and starts or stops local ones.
+"""The `molecule` command line: an HTTPS client for clusters, and a manager of local ones.
 
-Start with `main.py`; `local.py` is `molecule up`, `demo.py` is `molecule demo`.
+Start reading at `main.py`, which registers every command. The `local` package implements `molecule
+up`, and `commands` has one module per resource.
 """

@@ -1,4 +1,4 @@
-"""`molecule alert`: what fires, who works on it, what is silent; the rules for Prometheus."""
+"""The `molecule alert` commands: list, acknowledge and silence alerts, and export rules."""
 
 from typing import Annotated, Final, Literal
 
@@ -9,76 +9,89 @@ from molecule.cli.calls import Call
 from molecule.cli.failures import ExitCode, Failure
 from molecule.cli.options import SHARED, Shared, milliseconds
 
-app = App(name="alert", help="See what fires, take it on, silence it, try whether it arrives.")
+app = App(name="alert", help="List, acknowledge, silence and test alerts.")
 
 _PATH: Final = "/api/v1/alerts"
 COLUMNS: Final = ("id", "name", "severity", "state", "began_at_ms", "text", "acknowledged")
 _SILENCES: Final = ("id", "name", "labels", "until_ms", "actor", "reason")
-Name = Annotated[str, Parameter(help="Id as `alert list` tells it, or the name if one fires.")]
-Reason = Annotated[str, Parameter(help="Kept with the time and who asked.")]
+Name = Annotated[
+    str,
+    Parameter(
+        help=(
+            "Alert ID from `molecule alert list`, or the alert's name if only one with that "
+            "name is firing."
+        )
+    ),
+]
+Reason = Annotated[str, Parameter(help="Reason, recorded with the time and the user.")]
 
 
 @app.command(name="list")
 def list_(
     *,
-    all_: Annotated[bool, Parameter(name="--all", help="Also those that are over.")] = False,
+    all_: Annotated[bool, Parameter(name="--all", help="Include resolved alerts.")] = False,
     shared: Shared = SHARED,
 ) -> None:
-    """List what fires now, pages first, and what is silent."""
+    """List firing alerts, with `page` severity first, and active silences."""
     query = {"all": "true"} if all_ else {}
     with shared.cluster() as cluster:
         told = cluster.ask(Call("list alerts", "GET", _PATH, query=query)).value
     output.show(told, form=shared.output, columns=COLUMNS)
     if shared.output == "table" and told["silences"]:
-        print("\nsilent:")
+        print("\nsilences:")
         output.table(told["silences"], _SILENCES)
 
 
 @app.command
 def show(alert: Name, *, shared: Shared = SHARED) -> None:
-    """Show one: what it means, what to do first, its page."""
+    """Show an alert: what it means, what to do first, and its runbook."""
     shared.tell(Call(f"show {alert}", "GET", f"{_PATH}/{alert}"))
 
 
 @app.command
 def acknowledge(alert: Name, *, reason: Reason = "", shared: Shared = SHARED) -> None:
-    """Say that you work on it: it is not told again while it fires."""
+    """Acknowledge an alert, which stops repeat notifications while it keeps firing."""
     body = {"reason": reason}
     shared.tell(Call(f"acknowledge {alert}", "POST", f"{_PATH}/{alert}/acknowledge", body=body))
 
 
 @app.command
 def silence(
-    alert: Annotated[str, Parameter(help="Name of alerts, or * for all.")],
+    alert: Annotated[str, Parameter(help="Name of the alerts to silence, or * for all.")],
     *,
-    for_: Annotated[str, Parameter(name="--for", help="How long: 2h, 1d.")],
+    for_: Annotated[
+        str, Parameter(name="--for", help="Duration of the silence, such as 2h or 1d.")
+    ],
     label: Annotated[
-        list[str] | None, Parameter(help="Only with this label: process=orders. May be repeated.")
+        list[str] | None,
+        Parameter(
+            help=("Silence only alerts with this label, such as process=orders. Repeatable.")
+        ),
     ] = None,
     reason: Reason = "",
     shared: Shared = SHARED,
 ) -> None:
-    """Tell nobody of these alerts for a while. They are still listed."""
+    """Suppress notifications for matching alerts for a while. The alerts are still listed."""
     pairs = [one.partition("=") for one in label or ()]
     if any(not name or not value for name, _, value in pairs):
-        raise Failure("--label is NAME=VALUE", code=ExitCode.WRONG_USAGE)
+        raise Failure("--label must have the form NAME=VALUE", code=ExitCode.WRONG_USAGE)
     body = {
         "labels": {name: value for name, _, value in pairs},
         "for_ms": milliseconds(for_, "--for"),
         "reason": reason,
     }
-    # Said twice, it makes two: ending the one that was told would leave the other.
+    # Not retried: a retry would create a second silence that outlives the one shown to the user.
     path = f"{_PATH}/{alert}/silence"
     shared.tell(Call(f"silence {alert}", "POST", path, body=body, is_repeatable=False))
 
 
 @app.command
 def unsilence(
-    silence: Annotated[str, Parameter(help="Id of the silence, as `alert list` tells it.")],
+    silence: Annotated[str, Parameter(help="Silence ID from `molecule alert list`.")],
     *,
     shared: Shared = SHARED,
 ) -> None:
-    """End a silence; what still fires is told."""
+    """End a silence. Notifications resume for alerts that are still firing."""
     path = f"{_PATH}/silences/{silence}"
     shared.tell(Call(f"unsilence {silence}", "DELETE", path, is_repeatable=False))
 
@@ -87,12 +100,15 @@ def unsilence(
 def try_(
     *,
     severity: Annotated[
-        Literal["page", "ticket"], Parameter(help="Which way it takes.")
+        Literal["page", "ticket"],
+        Parameter(
+            help=("Severity of the test alert, which determines its route. Default: ticket.")
+        ),
     ] = "ticket",
-    reason: Annotated[str, Parameter(help="What it says.")] = "",
+    reason: Annotated[str, Parameter(help="Text of the test alert.")] = "",
     shared: Shared = SHARED,
 ) -> None:
-    """Let an alert about nothing fire, to see whether it arrives; it is over once it was told."""
+    """Fire a test alert to check that notifications arrive. It resolves once it is sent."""
     body = {"severity": severity, "reason": reason}
     shared.tell(Call("test alerts", "POST", f"{_PATH}/test", body=body, is_repeatable=False))
 
@@ -101,12 +117,15 @@ def try_(
 def rules(
     *,
     faster: Annotated[
-        int, Parameter(help="Divide how long conditions must hold: to try the way, not to keep.")
+        int,
+        Parameter(
+            help=("Divide the time that each condition must hold by this factor. For testing only.")
+        ),
     ] = 1,
 ) -> None:
-    """Print the alerts as rules for Prometheus (2.42 or newer). Asks no cluster."""
+    """Print the built-in alerts as rules for Prometheus 2.42 or newer. No cluster is needed."""
     from molecule.cli import alert_rules
 
     if faster < 1:
-        raise Failure("--faster is 1 or more", code=ExitCode.WRONG_USAGE)
+        raise Failure("--faster must be at least 1", code=ExitCode.WRONG_USAGE)
     print(alert_rules.written(faster=faster), end="")

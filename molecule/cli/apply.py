@@ -1,4 +1,4 @@
-"""`molecule apply`: deploy the files of a repository to one environment."""
+"""The `molecule apply` command: deploy a process repository to one environment."""
 
 import base64
 from pathlib import Path
@@ -21,27 +21,37 @@ def apply(
         Path,
         Parameter(
             name=["--file", "-f"],
-            help="Folder that holds processes/, environments/, connections/, tables/, functions/.",
+            help=(
+                "Repository folder, containing processes/ and environments/, and optionally "
+                "connections/, tables/ and functions/."
+            ),
         ),
     ],
-    environment: Annotated[str, Parameter(help="Which of environments/ to deploy to.")],
+    environment: Annotated[
+        str, Parameter(help="Environment to deploy to, defined by a file in environments/.")
+    ],
     plan: Annotated[
         bool,
         Parameter(
-            help="Only tell what would change, be touched or be missing; ends with 4 when "
-            "something would change, with 0 when nothing would."
+            help=(
+                "Show what would change, which systems would be affected and what is "
+                "missing, without deploying. Exits with 4 if there are changes, and 0 if "
+                "there are none."
+            )
         ),
     ] = False,
     settings_only: Annotated[
         bool,
         Parameter(
-            help="Only values, addresses and triggers of the environment; each process stays on "
-            "its version."
+            help=(
+                "Deploy only the environment's values, addresses and trigger settings. Every "
+                "process stays on its current version."
+            )
         ),
     ] = False,
     shared: Shared = SHARED,
 ) -> int:
-    """Deploy the processes of a folder to one environment."""
+    """Deploy the processes in a folder to one environment."""
     files = collect(file, environment)
     call = Call(
         f"{'plan to ' if plan else ''}apply {file} to {environment}",
@@ -56,14 +66,18 @@ def apply(
             answer = cluster.ask(call)
         except Failure as failure:
             if failure.problem and failure.code is ExitCode.OUTCOME_UNKNOWN:
-                failure.then = "repeat the command: what is applied already stays as it is"
+                failure.then = (
+                    "retry the command; changes that were already applied are not repeated"
+                )
             raise
     if plan:
         return apply_plan.show(answer.value, form=shared.output)
     for warning in answer.value.get("warnings", ()):
         output.talk(f"warning: {warning}")
     if settings_only:
-        output.talk(f"the settings of {environment} are set; each process stays on its version")
+        output.talk(
+            f"updated the settings of {environment}; every process stays on its current version"
+        )
     if shared.output != "table":
         output.show(answer.value, form=shared.output)
     elif answer.value["processes"] or not settings_only:
@@ -80,18 +94,19 @@ def _trigger(process: dict[str, Any]) -> str:
 
 
 def _tell_switches(processes: list[dict[str, Any]], environment: str) -> None:
-    """A trigger that is off looks like a process that does not work."""
+    """Warn about disabled triggers, which are easily mistaken for a broken process."""
     off = [one["process"] for one in processes if one["has_trigger"] and not one["trigger_on"]]
     if off:
         switches = ", ".join(f"{name}: on" for name in off)
         output.talk(
-            f"{output.count(len(off), 'trigger')} off, so nothing begins there by itself; to "
-            f"switch on, write in environments/{environment}.yaml: triggers: {{{switches}}}"
+            f"{output.count(len(off), 'trigger')} off, so no executions start "
+            f"automatically; to enable, add this to environments/{environment}.yaml: "
+            f"triggers: {{{switches}}}"
         )
 
 
 def collect(folder: Path, environment: str) -> dict[str, Any]:
-    """The files that belong to this environment, by their path below the folder."""
+    """Return the files to deploy to an environment, keyed by their path relative to `folder`."""
     settings = [
         path
         for ending in (".yaml", ".yml")
@@ -99,16 +114,16 @@ def collect(folder: Path, environment: str) -> dict[str, Any]:
     ]
     if not folder.is_dir():
         raise Failure(
-            f"{folder} is no folder",
-            then="name the folder that holds processes/ and environments/",
+            f"{folder} is not a folder",
+            then="pass the folder that contains processes/ and environments/",
             code=ExitCode.WRONG_USAGE,
         )
     if not settings:
         there = sorted(path.stem for path in folder.glob("environments/*.y*ml"))
         raise Failure(
             f"{folder} has no environment {environment}",
-            why=f"environments/ has: {', '.join(there) or 'nothing'}",
-            then=f"write {folder / 'environments' / environment}.yaml",
+            why=f"environments/ contains: {', '.join(there) or 'nothing'}",
+            then=f"create {folder / 'environments' / environment}.yaml",
             code=ExitCode.WRONG_USAGE,
         )
     found = settings + [path for name in _FOLDERS for path in repository_files.below(folder, name)]
@@ -119,7 +134,7 @@ def _content(path: Path) -> str | dict[str, str]:
     try:
         content = path.read_bytes()
     except OSError as error:
-        raise Failure(f"{path} cannot be read", why=error.strerror or str(error)) from None
+        raise Failure(f"cannot read {path}", why=error.strerror or str(error)) from None
     try:
         return content.decode()
     except UnicodeDecodeError:

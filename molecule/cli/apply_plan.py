@@ -1,4 +1,4 @@
-"""What `apply --plan` prints: what changes first, then what it means, then what is missing."""
+"""Print the result of `apply --plan`: the changes, their effects, and anything missing."""
 
 from collections.abc import Mapping
 from typing import Any, Final
@@ -11,7 +11,7 @@ _TOUCHES: Final = ("process", "step", "type", "effect", "connection", "address")
 
 
 def show(plan: Mapping[str, Any], *, form: output.Form) -> int:
-    """Print it; the exit code tells scripts whether anything would change."""
+    """Print a plan and return an exit code that indicates whether anything would change."""
     if form == "table":
         _tell(plan)
     else:
@@ -37,7 +37,7 @@ def _tell(plan: Mapping[str, Any]) -> None:
         for process, text in missing:
             print(f"  {process}: {text}")
     if plan["left_alone"]:
-        print(f"\nnot in this folder, stays active: {', '.join(plan['left_alone'])}")
+        print(f"\nnot in this folder, will stay active: {', '.join(plan['left_alone'])}")
     for warning in plan["warnings"]:
         output.talk(f"warning: {warning}")
     what = f"environment {environment}" + (", which is new" if plan["is_new"] else "")

@@ -1,4 +1,4 @@
-"""`molecule process lint` and `schema`: for whoever writes process files; no cluster is asked."""
+"""The `molecule process lint` and `schema` commands, which need no cluster."""
 
 from collections.abc import Iterator
 from dataclasses import asdict
@@ -20,21 +20,26 @@ from molecule.model.errors import Finding
 
 def lint(
     folder: Annotated[
-        Path, Parameter(name=["--folder", "-f"], help="Holds processes/; default: here.")
+        Path,
+        Parameter(
+            name=["--folder", "-f"],
+            help="Repository folder that contains processes/. Default: the current folder.",
+        ),
     ] = Path(),
     *,
-    strict: Annotated[bool, Parameter(help="Fail for warnings, too.")] = False,
+    strict: Annotated[bool, Parameter(help="Treat warnings as errors.")] = False,
     form: Annotated[
-        output.Form, Parameter(name=["--output", "-o"], help="table (default), json or yaml.")
+        output.Form,
+        Parameter(name=["--output", "-o"], help="Output format: table (default), json or yaml."),
     ] = "table",
 ) -> int:
-    """Tell every fault and doubtful place of a repository, with file, line and what to do."""
+    """Check a repository for errors and likely mistakes. No cluster is needed."""
     found = look_at(repository_files.read(folder), discover(), Limits())
     if form == "table":
         for line in told(found, folder):
             print(line)
         faults, warnings = len(found.faults), len(found.warnings)
-        output.talk(f"{output.count(faults, 'fault')}, {output.count(warnings, 'warning')}")
+        output.talk(f"{output.count(faults, 'error')}, {output.count(warnings, 'warning')}")
     else:
         output.show(asdict(found), form=form)
     return ExitCode.FAILED if found.faults or (strict and found.warnings) else ExitCode.DONE
@@ -43,16 +48,17 @@ def lint(
 def schema(
     *,
     of: Annotated[
-        Literal["processes", "tests"], Parameter(help="Of files below which folder.")
+        Literal["processes", "tests"],
+        Parameter(help="Kind of file to describe: processes (default) or tests."),
     ] = "processes",
 ) -> None:
-    """Print the JSON Schema of process files, by which editors complete and check."""
+    """Print the JSON Schema of process or test files, for editor completion and validation."""
     found = case_schema.schema() if of == "tests" else schema_of(discover())
     output.show(found, form="json")
 
 
 def told(found: Linted, folder: Path) -> Iterator[str]:
-    """A line for each, in the form that editors and build servers know from compilers."""
+    """Yield one line per finding, in the compiler format that editors and CI systems parse."""
     marked = [(one, "error") for one in found.faults]
     marked += [(one, "warning") for one in found.warnings]
     marked.sort(key=lambda each: (each[0].file, each[0].line, each[0].column))

@@ -1,4 +1,4 @@
-"""`molecule bulk`: actions for many that the cluster works off: how far they are, stop one."""
+"""The `molecule bulk` commands: monitor and stop bulk actions that run in the cluster."""
 
 from typing import Annotated, Final
 
@@ -9,37 +9,41 @@ from molecule.cli.calls import Call
 from molecule.cli.failures import ExitCode
 from molecule.cli.options import PAGE, SHARED, Page, Shared, given
 
-app = App(name="bulk", help="Follow what is done to many at once, stop it.")
+app = App(name="bulk", help="Monitor and stop bulk actions.")
 
 _COLUMNS: Final = (
     *("id", "action", "state", "items", "done", "refused", "open", "actor", "begun_at_ms"),
 )
 _ITEMS: Final = ("item", "outcome", "execution", "detail")
+_BulkId = Annotated[str, Parameter(help="Bulk action ID from `molecule bulk list`.")]
 
 
 @app.command(name="list")
 def list_(*, page: Page = PAGE, shared: Shared = SHARED) -> None:
-    """List bulk actions that are remembered, the newest first."""
+    """List recent bulk actions, newest first."""
     call = Call("list bulk actions", "GET", many.PATH, query=page.query())
     shared.tell(call, columns=_COLUMNS)
 
 
 @app.command
-def show(bulk: str, *, shared: Shared = SHARED) -> None:
-    """Show how far one is, who began it and why."""
+def show(bulk: _BulkId, *, shared: Shared = SHARED) -> None:
+    """Show a bulk action's progress, who started it, and why."""
     shared.tell(Call(f"show {bulk}", "GET", f"{many.PATH}/{bulk}"))
 
 
 @app.command
-def items(bulk: str, *, page: Page = PAGE, shared: Shared = SHARED) -> None:
-    """Show what became of each item."""
-    call = Call(f"items of {bulk}", "GET", f"{many.PATH}/{bulk}/items", query=page.query())
+def items(bulk: _BulkId, *, page: Page = PAGE, shared: Shared = SHARED) -> None:
+    """Show the outcome for each item of a bulk action."""
+    call = Call(f"list the items of {bulk}", "GET", f"{many.PATH}/{bulk}/items", query=page.query())
     shared.tell(call, columns=_ITEMS)
 
 
 @app.command
-def follow(bulk: str, *, shared: Shared = SHARED) -> int:
-    """Tell how far it is until it is over; ends with 1 when any item was refused."""
+def follow(bulk: _BulkId, *, shared: Shared = SHARED) -> int:
+    """Print a bulk action's progress until it finishes.
+
+    Exits with 1 if any item was rejected.
+    """
     with shared.cluster() as cluster:
         told = many.followed(cluster, bulk)
     output.show(told, form=shared.output)
@@ -48,11 +52,13 @@ def follow(bulk: str, *, shared: Shared = SHARED) -> int:
 
 @app.command
 def stop(
-    bulk: str,
+    bulk: _BulkId,
     *,
-    reason: Annotated[str, Parameter(help="Why; shown in `cluster changes`.")] = "",
+    reason: Annotated[
+        str, Parameter(help="Reason for stopping, shown by `molecule cluster changes`.")
+    ] = "",
     shared: Shared = SHARED,
 ) -> None:
-    """Do nothing more for it; what was done stays done."""
+    """Stop a bulk action. Items that were already processed are not reverted."""
     call = Call(f"stop {bulk}", "POST", f"{many.PATH}/{bulk}/stop", body=given(reason=reason))
     shared.tell(call)

@@ -1,7 +1,7 @@
-"""The files of an authority and of what it signs, on a machine that needs no cluster.
+"""Create and update the files of a certificate authority (CA) without a running cluster.
 
-What must stay true: every file is replaced whole, and a key that exists is never made anew behind
-its owner's back.
+Invariant: every file is replaced atomically, and an existing private key is never regenerated
+implicitly.
 """
 
 from collections.abc import Sequence
@@ -20,7 +20,7 @@ from molecule.rpc.identity import GATEWAY, NODE, Identity
 
 @dataclass(frozen=True, slots=True)
 class Wanted:
-    """Whom a certificate is for, and where people and nodes reach it."""
+    """The cluster, node and network addresses that a certificate is issued for."""
 
     cluster: str
     node: str
@@ -28,25 +28,28 @@ class Wanted:
 
 
 def make_authority(cluster: str, folder: Path) -> tuple[Path, Path]:
-    """A new authority: its certificate and its key. `InvalidConfig` when one is there."""
+    """Create a CA and return the paths of its certificate and key.
+
+    Raises `InvalidConfig` if either file already exists.
+    """
     ca, key = folder / "ca.pem", folder / "ca.key"
     for path in (ca, key):
         if path.exists():
-            raise InvalidConfig(f"{path} is there already; an authority is never overwritten")
+            raise InvalidConfig(f"{path} already exists; an existing CA is never overwritten")
     folder.mkdir(parents=True, exist_ok=True)
     certificates.write(certificates.create_authority(cluster), ca, key)
     return ca, key
 
 
 def authority(ca: Path, key: Path) -> KeyPair:
-    """The authority that signs now, and its key; `InvalidConfig` says what is wrong."""
+    """Load the active CA certificate and its key. Raises `InvalidConfig` if they are unusable."""
     return signing.read_authority(ca, key)
 
 
 def issue_new(
     authority: KeyPair, wanted: Wanted, folder: Path, *, days: int = certificates.LEAF_DAYS
 ) -> list[Path]:
-    """Keys and certificates of a node and its gateway, to be carried there."""
+    """Write new keys and certificates for a node and its gateway, and return their paths."""
     folder.mkdir(parents=True, exist_ok=True)
     written: list[Path] = []
     for role in (NODE, GATEWAY):
@@ -59,7 +62,7 @@ def issue_new(
 def issue_one(
     authority: KeyPair, wanted: Wanted, role: str, certificate: Path, key: Path, *, days: int
 ) -> None:
-    """A new key and its certificate, in these files."""
+    """Generate a key and a certificate for one role and write them to the given files."""
     cluster, node, addresses = wanted.cluster, wanted.node, wanted.addresses
     if role == NODE:
         made = certificates.issue_node(
@@ -73,17 +76,18 @@ def issue_one(
 
 
 def issue_for_request(authority: KeyPair, wanted: Wanted, role: str, request_pem: bytes) -> bytes:
-    """The certificate (PEM) for a key that stays where it is."""
+    """Sign a certificate signing request and return the certificate as PEM."""
     return _signed(authority, wanted, role, request_pem)
 
 
 def issue_in_place(
     authority: KeyPair, config: NodeConfig, addresses: Sequence[str] = ()
 ) -> list[Path]:
-    """New certificates in the files that a node's configuration names; its keys stay.
+    """Reissue the certificates named in a node's configuration, keeping its keys.
 
-    They are good for `addresses`; without any for those of the old ones, and for where it listens.
-    One for HTTPS that another authority made, a public one say, is left as it is.
+    The new certificates are valid for `addresses`. If there are none, the old certificate's
+    addresses are used, or failing that the node's listen addresses. An HTTPS certificate from
+    another CA, such as a public one, is left unchanged.
     """
     written = []
     for role, files in _files(config).items():
@@ -106,12 +110,12 @@ def issue_in_place(
 
 
 def is_of_others(certificate: Path) -> bool:
-    """Whether the file holds a certificate that names no member of a cluster."""
+    """Return whether the file holds a certificate that does not identify a cluster member."""
     try:
         content = certificate.read_bytes()
         certificates.expires_at(content)
     except (OSError, ValueError):
-        return False  # there is none yet, or none that anybody could use
+        return False  # The certificate is missing or unreadable.
     try:
         renewal.read(content, content)
     except InvalidConfig:
@@ -120,9 +124,9 @@ def is_of_others(certificate: Path) -> bool:
 
 
 def mend_expired(config: NodeConfig, key: Path) -> bool:
-    """Before a node of a folder that has the key starts: new certificates for expired ones.
+    """Reissue a node's expired certificates before it starts, if the CA key is available.
 
-    A cluster on a laptop may have been off for months. True when something was written.
+    A cluster on a laptop may have been stopped for months. Returns True if files were written.
     """
     if not key.exists():
         return False
@@ -134,25 +138,25 @@ def mend_expired(config: NodeConfig, key: Path) -> bool:
 
 
 def step(ca: Path, key: Path) -> Step:
-    """The next step of a change of authority; nothing is written."""
+    """Compute the next step of a CA rotation without writing anything."""
     return authorities.following(ca.read_bytes(), key.read_bytes(), now=datetime.now(UTC))
 
 
 def take(step: Step, ca: Path, key: Path) -> None:
-    """Carry it out. In between, the file of keys has every key that the authorities need."""
+    """Write a CA rotation step, in an order that never leaves a CA without its key."""
     files = [(key, step.key_pem, 0o600), (ca, step.authorities_pem, 0o644)]
     for path, content, mode in reversed(files) if step.name == "forget" else files:
         certificates.write_file(path, content, mode=mode)
 
 
 def trust(authorities_pem: bytes, ca: Path) -> None:
-    """Let clients that use this file trust these authorities."""
+    """Validate a CA bundle and write it to the file that clients trust."""
     authorities.parse(authorities_pem)
     certificates.write_file(ca, authorities_pem)
 
 
 def look(config: NodeConfig) -> dict[str, Any]:
-    """The certificates in a node's files, as the node itself would tell."""
+    """Describe the certificates in a node's files, in the same format as the node's API."""
     trusted = Path(config.tls.ca).read_bytes()
     held = [
         certificate_state.held(

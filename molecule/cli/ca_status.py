@@ -1,6 +1,6 @@
-"""What all nodes say of their certificates, in one table, and what is to be done.
+"""Collect the certificate status of all nodes and recommend any action needed.
 
-Each node is asked for itself: with expired certificates none could answer for another.
+Each node is queried directly, because nodes with expired certificates cannot answer for each other.
 """
 
 from collections.abc import Mapping, Sequence
@@ -15,30 +15,31 @@ from molecule.cli.looking import ANYWHERE
 
 View = Mapping[str, Any]
 
-AUTHORITY: Final = Call("read the authorities", "GET", "/api/v1/cluster/authority")
-_OWN: Final = Call("look at certificates", "GET", "/api/v1/certificates")
+AUTHORITY: Final = Call("fetch the CA certificates", "GET", "/api/v1/cluster/authority")
+_OWN: Final = Call("fetch certificate status", "GET", "/api/v1/certificates")
 _NODES: Final = Call("list nodes", "GET", "/api/v1/nodes")
 COLUMNS: Final = ("node", "kind", "state", "expires_at_ms", "renews_at_ms", "signed_by")
 _SHOWN: Final = 12
 _NOBODY_TELLS: Final = (
-    "no node that runs has `ca_key`, so nobody tells the others: set it, and restart that node"
+    "no running node has `ca_key`, so the change cannot reach the others: set it on one "
+    "node and restart that node"
 )
 
 
 @dataclass(frozen=True, slots=True)
 class Answers:
-    """What was heard: `views` of the nodes that answered, and why the others did not."""
+    """The certificate status of each reachable node, and the error for each unreachable one."""
 
     views: tuple[View, ...]
     silent: Mapping[str, str] = field(default_factory=dict)
     workers: tuple[str, ...] = ()
-    """Worker nodes answer nobody; the others saw their certificates."""
+    """IDs of worker nodes. They have no API, so voters report the certificates they have seen."""
     is_all: bool = True
-    """False when only the files of one node were read."""
+    """False if only one node's files were read, instead of querying the cluster."""
 
 
 def ask(context: Context, *, expired_too: bool) -> Answers:
-    """Every node of the context, then every other one that the cluster knows."""
+    """Query every node in the context, then every other node that the cluster lists."""
     views: dict[str, View] = {}
     silent: dict[str, str] = {}
     nodes: Sequence[View] = ()
@@ -65,7 +66,7 @@ def ask(context: Context, *, expired_too: bool) -> Answers:
 
 
 def rows(answers: Answers) -> list[dict[str, Any]]:
-    """One for each certificate; of worker nodes as others saw it."""
+    """Return one table row per certificate, including those that voters saw from worker nodes."""
     never = {"renews_at_ms": 0} if nobody_signs(answers) else {}
     found = [
         {"node": view["node"], **item, **never, "signed_by": item["signed_by"][:_SHOWN]}
@@ -80,58 +81,59 @@ def rows(answers: Answers) -> list[dict[str, Any]]:
 
 
 def advice(answers: Answers) -> list[str]:
-    """What a person should do or know; nothing when all is well."""
+    """Return recommendations for the operator, or an empty list if all is well."""
     told = []
     for view in answers.views:
         if any(item["state"] == "expired" for item in view["items"]):
             told.append(
-                f"{view['node']}: certificates_expired; where its files are, with the key of the"
-                " authority, run: molecule ca issue --offline --config CONFIG --ca-key ca.key"
+                f"{view['node']}: certificates_expired; on that node's machine, with the "
+                "CA key, run: molecule ca issue --offline --config CONFIG --ca-key ca.key"
             )
         if view["problem"]:
             told.append(f"{view['node']}: {view['problem']}")
     told += [
-        f"{name} did not answer: {why.splitlines()[0]}" for name, why in answers.silent.items()
+        f"{name} did not respond: {why.splitlines()[0]}" for name, why in answers.silent.items()
     ]
     if any(len(view["authorities"]) > 1 for view in answers.views):
         told.append(_of_change(answers))
     elif nobody_signs(answers):
         ends_ms = min(item["expires_at_ms"] for view in answers.views for item in view["items"])
         told.append(
-            "no node that runs has the key of the authority (`ca_key`), so nobody renews these:"
-            f" bring new files before {output.instant(ends_ms)[:10]}, or the key to a voter"
+            "no running node has the CA key (`ca_key`), so these certificates will not "
+            f"be renewed: install new ones before {output.instant(ends_ms)[:10]}, or give "
+            "the key to a voter"
         )
     return told
 
 
 def nobody_signs(answers: Answers) -> bool:
-    """Whether it is sure that no node has the key of the authority: all were asked."""
+    """Return True only if all nodes responded and none of them has the CA key."""
     is_sure = bool(answers.views) and answers.is_all and not answers.silent
     return is_sure and not any(view["has_authority_key"] for view in answers.views)
 
 
 def hindrances(answers: Answers, step: str, authorities: Sequence[str]) -> list[str]:
-    """Why a step of a change of authority would lock somebody out; `authorities` by fingerprint.
+    """Return the reasons why a CA rotation step would lock out a node.
 
-    The new one signs only when everybody trusts it, and the old one goes when nobody shows its
-    signature any more.
+    `authorities` are CA fingerprints. The new CA may sign only once every node trusts it. The old
+    CA may be removed only once no node presents a certificate that it signed.
     """
-    found = [f"{name} did not answer" for name in answers.silent]
+    found = [f"{name} did not respond" for name in answers.silent]
     is_told = True
     for view in answers.views:
         trusted = [one["fingerprint"] for one in view["authorities"]]
         if step != "trust" and sorted(trusted) != sorted(authorities):
-            found.append(f"{view['node']} does not trust the same authorities yet")
+            found.append(f"{view['node']} does not trust the same CAs yet")
             is_told = not nobody_signs(answers)
         signers = {item["signed_by"] for item in view["items"]} - {"", authorities[0]}
         if step == "forget" and signers:
-            found.append(f"{view['node']} still shows a certificate of the old authority")
+            found.append(f"{view['node']} still presents a certificate from the old CA")
     if not is_told:
         found.append(_NOBODY_TELLS)
     if step == "forget":
         seen = _seen(answers)
         found += [
-            f"worker node {worker} was not seen with a new certificate yet"
+            f"worker node {worker} has not presented a new certificate yet"
             for worker in answers.workers
             if worker not in seen or seen[worker]["signed_by"] != authorities[0]
         ]
@@ -141,14 +143,17 @@ def hindrances(answers: Answers, step: str, authorities: Sequence[str]) -> list[
 def _of_change(answers: Answers) -> str:
     lists = {tuple(one["fingerprint"] for one in view["authorities"]) for view in answers.views}
     if len(lists) > 1 and nobody_signs(answers):
-        return f"the authority changes: {_NOBODY_TELLS}"
+        return f"CA rotation in progress: {_NOBODY_TELLS}"
     if len(lists) > 1:
-        return "the authority changes: not all nodes trust the same ones yet; it takes some seconds"
-    return "the authority changes: two are trusted; go on with: molecule ca rotate"
+        return (
+            "CA rotation in progress: not all nodes trust the same CAs yet; this takes a few "
+            "seconds"
+        )
+    return "CA rotation in progress: two CAs are trusted; continue with: molecule ca rotate"
 
 
 def _seen(answers: Answers) -> dict[str, dict[str, Any]]:
-    """What worker nodes showed last: the latest end that anybody saw."""
+    """Return the certificate with the latest expiry that any voter saw from each worker node."""
     found: dict[str, dict[str, Any]] = {}
     for view in answers.views:
         for one in view["seen"]:

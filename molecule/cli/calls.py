@@ -1,7 +1,7 @@
-"""Calls to a cluster: to any of its nodes, to the next one when one does not answer.
+"""Send API requests to a cluster, failing over to the next node when one does not respond.
 
-What must stay true: a call that may have been carried out is repeated only when twice is like once;
-otherwise the command ends with exit code 3.
+Invariant: a request that may already have taken effect is retried only if it is idempotent.
+Otherwise the command exits with code 3 (outcome unknown).
 """
 
 from collections.abc import Mapping
@@ -21,44 +21,46 @@ from molecule.cli.failures import ExitCode, Failure, from_problem
 _CONNECT_S: Final = 3.0
 _ANSWER_S: Final = 30.0
 WORK_S: Final = 60.0
-"""More for what a worker has to go through all files of a repository for."""
+"""Extra timeout for requests that make a worker process every file of a repository."""
 _ASK_ANOTHER: Final = frozenset({"no_leader", "unavailable", "draining", "outcome_unknown"})
 _HIDES: Final = frozenset({404, 410, 429, 503, 507})
-"""Refusals of one call that say nothing of another: it may be over, or what it left is gone."""
+"""Statuses that do not prove that an earlier attempt failed. That attempt may have finished, or its
+record may have been purged.
+"""
 _FROM_BEHIND: Final = 500
 _NOT_SERVED: Final = "nothing is served at "
-"""How the detail begins, since 0.1.0, when a node does not know a path."""
+"""Prefix of the problem detail that nodes return for an unknown path, stable since 0.1.0."""
 _KEPT: Final = "/:%"
-"""Of a path; names in it may have signs that would end it."""
+"""Characters left unescaped in a path. Names may contain others that would end the path."""
 _NEVER_SENT: Final = (httpx2.ConnectError, httpx2.ConnectTimeout, httpx2.PoolTimeout)
 
 
 @dataclass(frozen=True, slots=True)
 class Call:
-    """One call, and whether it may be repeated after an unknown outcome."""
+    """An API request, and whether it is safe to retry after an unknown outcome."""
 
     action: str
-    """What the person wanted, for messages: `cancel e1`."""
+    """The user's intent as shown in error messages, such as `cancel e1`."""
     method: str
     path: str
     query: Mapping[str, str] = field(default_factory=dict)
     body: Any = None
     key: str = ""
     wait_s: float = 0.0
-    """So much longer than others it may take."""
+    """Seconds added to the default response timeout."""
     is_repeatable: bool = True
 
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """JSON of an answer, with its status."""
+    """The parsed JSON body and the HTTP status of an API response."""
 
     value: Any
     status: int
 
 
 class Cluster:
-    """A client of all nodes of a context. Use as a context manager."""
+    """An HTTP client for all nodes listed in a context. Use it as a context manager."""
 
     def __init__(
         self,
@@ -67,7 +69,7 @@ class Cluster:
         transport: httpx2.BaseTransport | None = None,
         expired_too: bool = False,
     ) -> None:
-        """`expired_too`: for reading the state of nodes whose certificates have expired."""
+        """Create the client; `allow_expired` accepts nodes whose certificates have expired."""
         self.context = context
         token = context.token()
         headers = {"authorization": f"Bearer {token}"} if token else {}
@@ -90,11 +92,14 @@ class Cluster:
         self._http.close()
 
     def ask(self, call: Call) -> Answer:
-        """The answer of the first node that has one. Raises `Failure` with what to do."""
+        """Send the request to each node in turn and return the first successful response.
+
+        Raises `Failure`, with a suggested fix, if the request is rejected or no node responds.
+        """
         if "" in call.path.split("/")[1:]:
             raise Failure(
-                f"{call.action}: a name is empty",
-                then="name what you mean; a variable of your shell may not be set",
+                f"{call.action}: a required name is empty",
+                then="provide the name; check whether a shell variable is unset",
                 code=ExitCode.WRONG_USAGE,
             )
         silent: list[str] = []
@@ -105,7 +110,7 @@ class Cluster:
                 answer = self._send(url, call)
             except KeyboardInterrupt:
                 if call.key:
-                    output.talk(f"it may have been accepted: repeat with --key {call.key}")
+                    output.talk(f"the request may have been accepted; retry with --key {call.key}")
                 raise
             except _NEVER_SENT as error:
                 silent.append(f"{url}: {_reason(error)}")
@@ -119,7 +124,7 @@ class Cluster:
             if answer.status < httpx2.codes.BAD_REQUEST:
                 return answer
             if str(answer.value.get("detail", "")).startswith(_NOT_SERVED):
-                refused = _too_old(call, url)  # during an upgrade another node may know it
+                refused = _too_old(call, url)  # During an upgrade, a newer node may serve it.
                 continue
             is_safe = answer.value.get("definite") or call.is_repeatable
             is_unsure |= call.method != "GET" and not answer.value.get("definite")
@@ -134,7 +139,10 @@ class Cluster:
         raise refused or self._nobody(call, silent, is_unsure=is_unsure)
 
     def look(self, url: str, path: str, *, within_s: float) -> tuple[int, bytes]:
-        """What this one node answers to a GET, whatever it is. Raises `httpx2.TransportError`."""
+        """Send a GET to one node and return the status and body, whatever the status.
+
+        Raises `httpx2.TransportError` if the node does not respond.
+        """
         timeout = httpx2.Timeout(within_s, connect=min(within_s, _CONNECT_S))
         answer = self._http.get(f"{url}{path}", timeout=timeout)
         return answer.status_code, answer.content
@@ -156,13 +164,13 @@ class Cluster:
         except orjson.JSONDecodeError:
             value = None
         if not isinstance(value, dict):
-            # A proxy that gives up waiting says so: what it passed on may go on.
+            # A proxy returns 5xx when it times out, but the request it forwarded may still succeed.
             is_unsure = call.method != "GET" and answer.status_code >= _FROM_BEHIND
             then = f"check `urls` in {self.context.source}"
             if is_unsure and call.key:
-                then += f"\nthen repeat with --key {call.key}"
+                then += f"\nthen retry with --key {call.key}"
             raise Failure(
-                f"{call.action}: {url} answered something that is not Molecule's",
+                f"{call.action}: the response from {url} is not a Molecule API response",
                 why=f"status {answer.status_code}, {len(answer.content)} bytes",
                 then=then,
                 code=ExitCode.OUTCOME_UNKNOWN if is_unsure else ExitCode.FAILED,
@@ -170,18 +178,21 @@ class Cluster:
         return Answer(value, answer.status_code)
 
     def _nobody(self, call: Call, silent: list[str], *, is_unsure: bool) -> Failure:
-        then = f"{_start(self.context)}, or mend `urls` in {self.context.source}"
+        then = f"{_start(self.context)}, or fix `urls` in {self.context.source}"
         if any("certificate has expired" in reason for reason in silent):
             then = (
-                "see which have expired, and what to do, with:\n"
-                "molecule ca status --expired-certificate-ok"
+                "list the expired certificates and how to renew them with:\nmolecule ca "
+                "status --expired-certificate-ok"
             )
         elif all("CERTIFICATE_VERIFY_FAILED" in reason for reason in silent):
-            then = f"mend `ca` in {self.context.source}: another authority signed these nodes"
+            then = (
+                f"fix `ca` in {self.context.source}: the node certificates were signed by a "
+                "different CA"
+            )
         if call.key:
-            then += f"\nthen repeat with --key {call.key}"
+            then += f"\nthen retry with --key {call.key}"
         return Failure(
-            f"{call.action}: no node answers",
+            f"{call.action}: no node is reachable",
             why="\n".join(silent),
             then=then,
             code=ExitCode.OUTCOME_UNKNOWN if is_unsure else ExitCode.FAILED,
@@ -190,18 +201,21 @@ class Cluster:
 
 def _unknown(call: Call, url: str, error: httpx2.TransportError) -> Failure:
     return Failure(
-        f"{call.action}: it is not known whether it happened",
+        f"{call.action}: the outcome is unknown",
         why=f"{url}: {_reason(error)}",
-        then="look at what is there before you repeat the command",
+        then="check whether the command took effect before you retry it",
         code=ExitCode.OUTCOME_UNKNOWN,
     )
 
 
 def _too_old(call: Call, url: str) -> Failure:
     return Failure(
-        f"{call.action}: the cluster does not know {call.path}",
-        why=f"a name in it has a /, or {url} runs an earlier version, as do all that answer",
-        then="mend the name, or see which node runs what with: molecule node list; then upgrade",
+        f"{call.action}: the cluster does not serve {call.path}",
+        why=(
+            f"either a name contains a /, or {url} and all other reachable nodes run an older "
+            "version"
+        ),
+        then="fix the name, or check node versions with `molecule node list` and upgrade",
     )
 
 

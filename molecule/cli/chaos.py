@@ -1,4 +1,4 @@
-"""`molecule chaos`: break a cluster of one's own on purpose, and tell what that showed."""
+"""The `molecule chaos` commands: inject faults into a cluster and report what held."""
 
 import json
 import secrets
@@ -21,7 +21,10 @@ from molecule.cli.chaos_play import Stage
 from molecule.cli.failures import ExitCode, Failure
 from molecule.cli.options import SHARED, Shared
 
-app = App(name="chaos", help="Break a cluster on purpose and see what holds. Not for production.")
+app = App(
+    name="chaos",
+    help="Inject faults into a test cluster and check its guarantees. Not for production.",
+)
 
 _COLUMNS: Final = ("fault", "possible", "by", "nodes", "is", "why")
 _CODES: Final = {
@@ -31,13 +34,16 @@ _CODES: Final = {
 }
 
 LoseMajority = Annotated[
-    bool, Parameter(help="Harm more voters at once than the cluster can lose, too.")
+    bool,
+    Parameter(
+        help="Also allow faults that take down more voters at once than the cluster can tolerate."
+    ),
 ]
 
 
 @app.command(name="list")
 def list_(*, lose_majority: LoseMajority = False, shared: Shared = SHARED) -> None:
-    """List which faults can be made from here, by what, and why others cannot."""
+    """List the faults that can be injected from this machine, and why others cannot."""
     asked = context.find(shared.context, start=Path.cwd())
     local = chaos_guard.local_cluster(asked)
     found = chaos_guard.here(asked, local, lose_majority=lose_majority)
@@ -61,36 +67,71 @@ def list_(*, lose_majority: LoseMajority = False, shared: Shared = SHARED) -> No
 def run(
     *,
     minutes: Annotated[
-        float, Parameter(help="How long faults are made, each kind once at least. Default: 5.")
+        float,
+        Parameter(
+            help=(
+                "How long to inject faults, in minutes. Each kind is injected at least once. "
+                "Default: 5."
+            )
+        ),
     ] = 5.0,
     seed: Annotated[
-        int | None, Parameter(help="Gives the same order of faults again. Default: a new one.")
+        int | None,
+        Parameter(
+            help=(
+                "Random seed. The same seed repeats the same order of faults. Default: a new seed."
+            )
+        ),
     ] = None,
-    faults: Annotated[str, Parameter(help="Kinds, as `kill,freeze`. Default: all of `list`.")] = "",
-    out: Annotated[Path | None, Parameter(help="For the record. Default: chaos-SEED.")] = None,
-    process: Annotated[
-        str, Parameter(help="What to submit. Default: a process of its own, which is deployed.")
+    faults: Annotated[
+        str,
+        Parameter(
+            help=(
+                "Kinds of fault to inject (comma-separated), such as `kill,freeze`. Default: all "
+                "that `molecule chaos list` shows as possible."
+            )
+        ),
     ] = "",
-    environment: Annotated[str, Parameter(help="Where --process is deployed.")] = "",
+    out: Annotated[
+        Path | None, Parameter(help="Folder for the run's history. Default: chaos-SEED.")
+    ] = None,
+    process: Annotated[
+        str,
+        Parameter(
+            help=(
+                "Process to submit as load. Default: a built-in process, which is deployed for "
+                "the run."
+            )
+        ),
+    ] = "",
+    environment: Annotated[str, Parameter(help="Environment in which --process is deployed.")] = "",
     input_: Annotated[
-        str, Parameter(name="--input", help="JSON, the input of each submission of --process.")
+        str, Parameter(name="--input", help="JSON input for each submission of --process.")
     ] = "",
     lose_majority: LoseMajority = False,
-    production: Annotated[bool, Parameter(help="Break production, too; with --cluster.")] = False,
-    cluster: Annotated[str, Parameter(help="The cluster's name, typed to be sure.")] = "",
+    production: Annotated[
+        bool, Parameter(help="Allow the run on a production cluster. Requires --cluster.")
+    ] = False,
+    cluster: Annotated[
+        str,
+        Parameter(
+            help="Name of the cluster, as confirmation. The run is rejected if it does not match."
+        ),
+    ] = "",
     shared: Shared = SHARED,
 ) -> int:
-    """Submit work, make faults one after another, heal them, and judge what came of it.
+    """Submit work while injecting and healing faults, then check the cluster's guarantees.
 
-    Exit code 0: every promise kept and every fault confirmed; 1: a promise broke, or no run could
-    begin; 3: the run proves nothing, for too little happened or a fault was not seen to work.
+    Exits with 0 if every guarantee held and every fault was confirmed. Exits with 1 if a guarantee
+    was violated or the run could not start. Exits with 3 if the run is inconclusive, because too
+    little happened or a fault could not be confirmed.
     """
     chaos_guard.minutes(minutes)
     work = _work(process, environment, input_)
     asked = context.find(shared.context, start=Path.cwd())
     local = chaos_guard.local_cluster(asked)
     chaos_guard.read_hooks(asked)
-    # Healing comes first: an earlier run may have left a cluster that answers nothing.
+    # Heal first, because an earlier run may have left the cluster unreachable.
     chaos_play.heal_left(asked, local)
     found = chaos_guard.here(asked, local, lose_majority=lose_majority)
     with Cluster(asked) as there:
@@ -107,9 +148,9 @@ def run(
         if not process:
             chaos_play.deploy(there)
     if down := sorted(_down(status)):
-        output.talk(f"down already, and left alone: {', '.join(down)}")
+        output.talk(f"skipping nodes that are already down: {', '.join(down)}")
     order = Order(chosen_seed, minutes, kinds, work)
-    output.talk(f"seed {chosen_seed}; faults {', '.join(kinds)}; the record goes to {folder}")
+    output.talk(f"seed {chosen_seed}; faults {', '.join(kinds)}; writing the history to {folder}")
     stage = Stage(asked, local, found, members, str(status.get("cluster", "")))
     stopped = chaos_play.play(stage, order, folder)
     code = _show(_figures(folder), shared)
@@ -120,10 +161,14 @@ def run(
 
 
 @app.command
-def report(folder: Path, *, shared: Shared = SHARED) -> int:
-    """Write report.json and report.html of a run beside its history, and tell the verdict.
+def report(
+    folder: Annotated[Path, Parameter(help="Folder that contains the run's history.")],
+    *,
+    shared: Shared = SHARED,
+) -> int:
+    """Write report.json and report.html into a run's FOLDER and print the result.
 
-    Exit codes are those of `run`.
+    The exit codes are the same as for `molecule chaos run`.
     """
     told = _figures(folder)
     try:
@@ -132,18 +177,18 @@ def report(folder: Path, *, shared: Shared = SHARED) -> int:
         (folder / "report.html").write_text(page(told), encoding="utf-8")
     except OSError as error:
         raise Failure(
-            f"the report cannot be written to {folder}", why=error.strerror or str(error)
+            f"cannot write the report to {folder}", why=error.strerror or str(error)
         ) from None
-    output.talk(f"written: {folder / 'report.json'}, {folder / 'report.html'}")
+    output.talk(f"wrote {folder / 'report.json'} and {folder / 'report.html'}")
     return _show(told, shared)
 
 
 @app.command
 def heal(*, shared: Shared = SHARED) -> None:
-    """Heal what a run that was killed has left broken."""
+    """Heal the faults left behind by a chaos run that was killed."""
     asked = context.find(shared.context, start=Path.cwd())
     if not chaos_play.heal_left(asked, chaos_guard.local_cluster(asked)):
-        output.talk("nothing is left to heal")
+        output.talk("nothing to heal")
 
 
 def _status(cluster: Cluster) -> dict[str, Any]:
@@ -166,20 +211,20 @@ def _work(process: str, environment: str, given: str) -> Work:
     if not process:
         if environment or given:
             raise chaos_guard.refused(
-                "--environment and --input go with --process",
-                then="name the process, or leave them out",
+                "--environment and --input require --process",
+                then="add --process, or omit these options",
             )
         return Work(chaos_play.PROCESS, chaos_play.ENVIRONMENT, {"from": "molecule chaos"})
     if not environment:
         raise chaos_guard.refused(
-            f"--process {process} names no environment", then="add --environment"
+            f"--process {process} needs an environment", then="add --environment"
         )
     try:
         value = json.loads(given) if given else None
-        # Python reads more than it may send: NaN, numbers without end, halves of characters.
+        # Python parses values that cannot be sent: NaN, infinity and lone surrogates.
         json.dumps(value, allow_nan=False, ensure_ascii=False).encode()
     except (ValueError, RecursionError) as error:
-        raise chaos_guard.refused("--input is not JSON", why=str(error)) from None
+        raise chaos_guard.refused("--input is not valid JSON", why=str(error)) from None
     return Work(process, environment, value)
 
 
@@ -188,20 +233,20 @@ def _figures(folder: Path) -> dict[str, Any]:
         return figures(History.read(folder / FILE))
     except OSError as error:
         raise chaos_guard.refused(
-            f"there is no history of a run in {folder}",
+            f"no chaos run history found in {folder}",
             why=f"{folder / FILE}: {error.strerror}",
-            then="name the folder that `molecule chaos run` told",
+            then="pass the folder that `molecule chaos run` printed",
         ) from None
     except BrokenHistory as error:
         raise chaos_guard.refused(
-            f"the history in {folder} cannot be judged",
+            f"the history in {folder} is damaged",
             why=str(error),
-            then="name the folder that `molecule chaos run` told, with its files as they were",
+            then="pass the folder that `molecule chaos run` printed, with its files unmodified",
         ) from None
 
 
 def _show(told: dict[str, Any], shared: Shared) -> int:
-    """The verdict for people or programs; its exit code."""
+    """Print the result of a run and return the matching exit code."""
     code = _CODES[told["verdict"]]
     if shared.output != "table":
         output.show(told, form=shared.output)
@@ -219,7 +264,7 @@ def _show(told: dict[str, Any], shared: Shared) -> int:
     }
     output.facts(summary)
     for text in told["violations"]:
-        output.talk(f"broken: {text}")
+        output.talk(f"violation: {text}")
     for text in told["lacks"]:
-        output.talk(f"proves nothing: {text}")
+        output.talk(f"coverage gap: {text}")
     return code

@@ -1,6 +1,6 @@
-"""One run of `molecule chaos` from its first line to its last, and healing what one has left.
+"""Execute one `molecule chaos` run, and heal the faults that an earlier run left behind.
 
-What must stay true: whatever ends a run, what it broke is healed before the command returns.
+Invariant: however a run ends, its faults are healed before the command returns.
 """
 
 import asyncio
@@ -39,7 +39,7 @@ _FILES: Final = {
 
 @dataclass(frozen=True, slots=True)
 class Stage:
-    """The cluster that a run breaks, and what it breaks it with."""
+    """The cluster under test and the methods available for injecting faults into it."""
 
     context: Context
     local: LocalCluster | None
@@ -49,7 +49,7 @@ class Stage:
 
 
 def deploy(cluster: Cluster) -> None:
-    """The process of our own, in an environment of its own."""
+    """Deploy the built-in load process to its own environment."""
     cluster.ask(
         Call(
             f"deploy the process {PROCESS}",
@@ -62,8 +62,8 @@ def deploy(cluster: Cluster) -> None:
 
 
 def play(stage: Stage, order: Order, folder: Path) -> int | None:
-    """The signal that ended the run before its time, if one did."""
-    interrupts = Interrupts(lambda: _say("stopping; what is broken is healed first"))
+    """Execute a run, and return the number of the signal that interrupted it, if any."""
+    interrupts = Interrupts(lambda: _say("stopping; healing active faults first"))
 
     async def played(recording: Recording, sheet: Sheet) -> None:
         with interrupts.cancelling():
@@ -94,30 +94,32 @@ def play(stage: Stage, order: Order, folder: Path) -> int | None:
                 return int(interrupts.first or signal.SIGINT)
             recording.close(interrupted=False)
     except Busy as error:
-        raise Failure("no run can begin", why=str(error), then="wait for it to end") from None
+        raise Failure(
+            "cannot start the run", why=str(error), then="wait for the other run to finish"
+        ) from None
     except OSError as error:
         raise _unwritable(folder, error) from None
     except ExceptionGroup as errors:
-        # Of the clients, when the disk is full; all is healed by now.
+        # Raised by the client tasks when the disk is full. All faults are healed by now.
         found, others = errors.split(OSError)
         if found is None or others is not None:
             raise
         raise _unwritable(folder, *found.exceptions) from None
     finally:
         if healing.place(stage.context.source).exists():
-            _say("something is not healed yet; try again with: molecule chaos heal")
+            _say("some faults are not healed yet; try again with: molecule chaos heal")
     return None
 
 
 def _say(text: str) -> None:
-    """To the person, if anybody is there: a terminal that is closed must not end the healing."""
+    """Print a status message, ignoring errors so that a closed terminal cannot abort healing."""
     with contextlib.suppress(OSError):
         output.talk(text)
 
 
 def _unwritable(folder: Path, *errors: BaseException) -> Failure:
     return Failure(
-        f"the record in {folder} cannot be written", why="; ".join(str(error) for error in errors)
+        f"cannot write the history in {folder}", why="; ".join(str(error) for error in errors)
     )
 
 
@@ -137,22 +139,22 @@ def _declare(recording: Recording, order: Order, stage: Stage) -> None:
 
 
 def heal_left(asked: Context, local: LocalCluster | None) -> bool:
-    """Heal what an earlier run left; True when there was something."""
+    """Heal the faults that an earlier run left behind, and return whether there were any."""
     path = healing.place(asked.source)
     try:
         if healing.left(path) is None:
             return False
         with healing.alone(path):
-            # Looked at again: somebody else may have healed it, and begun a run, meanwhile.
+            # Check again under the lock: another process may have healed them and started a run.
             faults = healing.left(path)
             if faults is not None:
                 _heal_each(asked, local, faults, path)
             return bool(faults)
     except Busy as error:
         raise Failure(
-            "another run goes on, or what one left cannot be healed",
+            "another run is in progress, or the faults of an earlier run cannot be healed",
             why=str(error),
-            then=f"wait for it to end; if nothing runs, look into {path} and remove it",
+            then=f"wait for the run to finish; if none is running, inspect {path} and remove it",
         ) from None
 
 
@@ -166,9 +168,9 @@ def _heal_each(
         left += map(str, errors.exceptions)
     if left:
         raise Failure(
-            "what an earlier run left is not healed",
+            "cannot heal the faults left by an earlier run",
             why="\n".join(left),
-            then=f"mend the nodes by hand and remove {path}",
+            then=f"repair the nodes manually, then remove {path}",
         )
     path.unlink(missing_ok=True)
 

@@ -1,4 +1,4 @@
-"""`molecule cluster`: the whole at a glance, and who takes part in it."""
+"""The `molecule cluster` commands: cluster status, membership, backup and recovery."""
 
 from collections.abc import Sequence
 from typing import Annotated, Any, Final
@@ -13,26 +13,70 @@ from molecule.cli.postmortem import postmortem
 from molecule.model.instants import shown
 
 _OF_FILES: Final = (
-    ("inspect", "offline:inspect", "Tell what the data folder of a voter holds."),
-    ("verify-backup", "offline:verify_backup", "Prove that a backup can be restored."),
-    ("restore", "offline:restore", "Fill an empty data folder from a backup; all is held."),
-    ("recover", "offline:recover", "Go on with one survivor when the other disks are lost."),
+    (
+        "inspect",
+        "molecule.cli.offline:inspect",
+        "Summarize the contents of a voter's data directory.",
+    ),
+    (
+        "verify-backup",
+        "molecule.cli.offline:verify_backup",
+        (
+            "Verify that a backup can be restored.\n\n"
+            "The backup is restored into a temporary directory, which is then deleted."
+        ),
+    ),
+    (
+        "restore",
+        "molecule.cli.offline:restore",
+        (
+            "Restore a backup into an empty data directory.\n\n"
+            "The node then starts a new cluster in which all restored work is held until you "
+            "release it. FILE is either the path of a backup stored next to its archived log, "
+            "or the name of a backup in the location given by the `backup` setting."
+        ),
+    ),
+    (
+        "recover",
+        "molecule.cli.offline:recover",
+        (
+            "Rebuild the cluster from one surviving voter.\n\n"
+            "Use this only as a last resort: acknowledged writes that the survivor did not "
+            "receive are lost."
+        ),
+    ),
     (
         "create",
-        "cluster_files:create",
-        "Make the files of a new cluster, one folder for each node.",
+        "molecule.cli.cluster_files:create",
+        (
+            "Generate the files for a new multi-machine cluster.\n\n"
+            "FOLDER gets one subfolder per node, to copy to that node's machine. Keep its "
+            "other files, which include the CA key and the admin token, off the nodes."
+        ),
     ),
-    ("join", "cluster_files:join", "Let a new node on this machine join a cluster."),
-    ("leave", "cluster_files:leave", "Take a node out of the cluster for good."),
+    (
+        "join",
+        "molecule.cli.cluster_files:join",
+        (
+            "Add a new node on this machine to a cluster.\n\n"
+            "ADDRESS is the HTTPS address of a node that has the `ca_key` setting."
+        ),
+    ),
+    ("leave", "molecule.cli.cluster_files:leave", "Remove a node from the cluster permanently."),
 )
-"""Imported when they run: what works with files of this machine takes as long as all others."""
+"""Commands that work on local files. They load lazily, because importing them takes as long as
+importing all the others.
+"""
 
-app = App(name="cluster", help="Look at the whole cluster; let nodes join and leave.")
+app = App(
+    name="cluster", help="Manage the cluster: status, membership, maintenance, backup and recovery."
+)
+_Node = Annotated[str, Parameter(help="Name of the node.")]
 
 
 @app.command
 def status(*, expired_certificate_ok: ExpiredOk = False, shared: Shared = SHARED) -> None:
-    """Show leader, voters, nodes, executions by state, and how many voters may be lost."""
+    """Show the leader, nodes, execution counts, and how many voter failures are tolerated."""
     with shared.cluster(expired_too=expired_certificate_ok) as cluster:
         answer = cluster.ask(Call("show the cluster", "GET", "/api/v1/cluster"))
     if shared.output != "table":
@@ -49,7 +93,7 @@ app.command(generations.backup)
 app.command(generations.held)
 app.command(generations.release)
 for _name, _place, _help in _OF_FILES:
-    app.command(f"molecule.cli.{_place}", name=_name, help=_help)
+    app.command(_place, name=_name, help=_help)
 app.command(operations.changes)
 app.command(operations.maintenance)
 
@@ -57,13 +101,13 @@ app.command(operations.maintenance)
 @app.command
 def token(
     *,
-    lifetime: Annotated[str, Parameter(help="How long the token is good.")] = "1h",
+    lifetime: Annotated[str, Parameter(help="How long the token is valid. Default: 1h.")] = "1h",
     shared: Shared = SHARED,
 ) -> None:
-    """Make a token that lets one node into the cluster, once. It is shown here only."""
+    """Create a single-use join token for a new node. The token is shown only once."""
     body = {"lifetime_ms": milliseconds(lifetime, "--lifetime")}
     with shared.cluster() as cluster:
-        call = Call("make a join token", "POST", "/api/v1/cluster/tokens", body=body)
+        call = Call("create a join token", "POST", "/api/v1/cluster/tokens", body=body)
         answer = cluster.ask(call)
     if shared.output == "table":
         print(answer.value["token"])
@@ -72,28 +116,28 @@ def token(
 
 
 @app.command
-def admit(node: str, *, shared: Shared = SHARED) -> None:
-    """Let NODE join that has a certificate of the cluster already, as pods of Kubernetes have."""
+def admit(node: _Node, *, shared: Shared = SHARED) -> None:
+    """Admit a NODE that already has a cluster certificate, such as a Kubernetes pod."""
     shared.tell(Call(f"admit {node}", "POST", f"/api/v1/cluster/admit/{node}", body={}))
 
 
 @app.command
-def transfer(node: str = "", *, shared: Shared = SHARED) -> None:
-    """Let another voter lead: NODE, or the one that is furthest."""
+def transfer(node: _Node = "", *, shared: Shared = SHARED) -> None:
+    """Transfer leadership to NODE, or by default to the most up-to-date voter."""
     shared.tell(Call("transfer", "POST", "/api/v1/cluster/transfer", body={"to": node}))
 
 
 def _summary(told: dict[str, Any]) -> dict[str, Any]:
     voters = told["may_lose_voters"]
-    # A node of an earlier version says neither why, nor whether the cluster rests.
+    # Nodes of older versions report neither the reason nor the maintenance mode.
     because = f": {told['may_lose_because']}" if told.get("may_lose_because") else ""
     counts = {state: count for state, count in told["counts"].items() if count}
     return {
         "cluster": told["cluster"],
-        "leader": told["leader"] or "none, an election is on",
+        "leader": told["leader"] or "none (election in progress)",
         "voters": told["voters"],
         **({"learners": [_learner(each) for each in told["learners"]]} if told["learners"] else {}),
-        "may lose": f"{output.count(voters, 'voter')}{because}",
+        "can lose": f"{output.count(voters, 'voter')}{because}",
         **_maintenance(told.get("maintenance", {})),
         "epoch": told["epoch"],
         "log index": told["index"],
@@ -126,14 +170,17 @@ def _maintenance(told: dict[str, Any]) -> dict[str, str]:
         return {}
     until = f" until {shown(told['until_ms'])}" if told["until_ms"] else ""
     because = f": {told['reason']}" if told["reason"] else ""
-    does = "nothing is accepted" if told["mode"] == "refuse" else "accepted work waits"
-    return {"maintenance": f"{does}{until}, by {told['actor']}{because}"}
+    does = (
+        "submissions are rejected" if told["mode"] == "refuse" else "accepted work is not started"
+    )
+    return {"maintenance": f"{does}{until}, set by {told['actor']}{because}"}
 
 
 def _learner(told: dict[str, Any]) -> str:
     if not told["waits_for"]:
         return str(told["id"])
     return (
-        f"{told['id']} waits for {told['waits_for']}: entry {told['log_index']} of "
-        f"{told['log_end']}, {told['missing_documents']} documents missing"
+        f"{told['id']} is waiting for {told['waits_for']}: at log entry "
+        f"{told['log_index']} of {told['log_end']}, {told['missing_documents']} documents "
+        "missing"
     )

@@ -1,4 +1,4 @@
-"""Commands of `molecule cluster` that make files of nodes, or start and stop them here."""
+"""The `molecule cluster create`, `join` and `leave` commands, which manage node files."""
 
 import asyncio
 import sys
@@ -19,70 +19,112 @@ from molecule.model.errors import InvalidConfig
 
 _STDIN: Final = "-"
 _TOKEN: Final = Parameter(
-    help="From `molecule cluster token`; - is stdin, which others on this machine do not see.",
+    help=(
+        "Join token from `molecule cluster token`. Use - to read it from stdin, which hides "
+        "it from other users of this machine."
+    ),
     allow_leading_hyphen=True,
 )
 
 
 def create(
-    folder: Path,
+    folder: Annotated[Path, Parameter(help="Folder to create for the cluster's files.")],
     *,
     node: Annotated[
         tuple[str, ...],
-        Parameter(help="NAME=HOST of each voter, as the others reach it; 1, 3 or 5."),
+        Parameter(
+            help=(
+                "A voter as NAME=HOST, where HOST is how the other nodes reach it. Repeat for "
+                "each of the 1, 3, 5 or 7 voters."
+            )
+        ),
     ],
-    name: Annotated[str, Parameter(help="Name of the cluster.")] = "molecule",
-    data: Annotated[str, Parameter(help="Data folder on each machine.")] = "/var/lib/molecule",
-    days: Annotated[int, Parameter(help="How long the certificates of nodes are good.")] = 365,
-    once: Annotated[bool, Parameter(help="Do nothing when it is there.")] = False,
+    name: Annotated[str, Parameter(help="Name of the cluster. Default: molecule.")] = "molecule",
+    data: Annotated[
+        str, Parameter(help="Data directory on each machine. Default: /var/lib/molecule")
+    ] = "/var/lib/molecule",
+    days: Annotated[
+        int, Parameter(help="Validity of the node certificates in days. Default: 365.")
+    ] = 365,
+    once: Annotated[
+        bool, Parameter(help="Do nothing if FOLDER already contains the files of a cluster.")
+    ] = False,
 ) -> None:
-    """Make the files of a new cluster on machines of their own: in FOLDER, one folder for each."""
+    """Generate the files for a new cluster whose nodes run on separate machines."""
     if once and (folder / local_files.CONTEXT_FILE).exists():
-        output.talk(f"{folder} is there already")
+        output.talk(f"{folder} already exists")
         return
     hosts = dict(site_files.host_of(each) for each in node)
     if len(hosts) != len(node) or len(hosts) not in site_files.VOTERS:
         raise Failure(
-            f"create: {len(hosts)} different nodes are named",
-            then="name 1, 3, 5 or 7: an even number adds no safety",
+            f"create: --node names {len(hosts)} distinct nodes",
+            then=(
+                "list 1, 3, 5 or 7 nodes, each once: an even number of voters adds no fault "
+                "tolerance"
+            ),
             code=ExitCode.WRONG_USAGE,
         )
     try:
         site_files.make(folder, cluster=name, hosts=hosts, data=data, days=days)
     except OSError as error:
         why = f"{error.filename}: {error.strerror}"
-        raise Failure("the files were not made", why=why, then="name a new folder") from None
-    output.talk(f"bring {folder}/NODE to each machine, and keep the rest of {folder} off them")
+        raise Failure(
+            "cannot create the cluster files",
+            why=why,
+            then="choose a folder that does not exist yet",
+        ) from None
+    output.talk(
+        f"copy each {folder}/NODE to its machine, and keep the rest of {folder} off the nodes"
+    )
 
 
 def join(
-    address: str,
+    address: Annotated[str, Parameter(help="HTTPS address of a node that has `ca_key`.")],
     *,
     token: Annotated[str, _TOKEN],
-    id_: Annotated[str, Parameter(name="--id", help="The node's name; default: a free one.")] = "",
+    id_: Annotated[
+        str,
+        Parameter(
+            name="--id", help="Name of the new node. Default: the first unused of n1, n2, ..."
+        ),
+    ] = "",
     folder: Annotated[
-        Path, Parameter(help="Where its certificates and data are kept; default: .molecule")
+        Path, Parameter(help="Folder for the node's certificates and data. Default: .molecule")
     ] = FOLDER,
     host: Annotated[
-        str, Parameter(help="This machine, as the other nodes reach it.")
+        str,
+        Parameter(
+            help=(
+                "Host name or address at which the other nodes reach this machine. Default: "
+                "127.0.0.1."
+            )
+        ),
     ] = "127.0.0.1",
     first_port: Annotated[
-        int | None, Parameter(help="HTTPS there, the internal port one above; default: free ones.")
+        int | None,
+        Parameter(
+            help=(
+                "HTTPS port of the node. The internal port is the next one up. Default: any free "
+                "ports."
+            )
+        ),
     ] = None,
-    start: Annotated[bool, Parameter(help="Start it and wait until it takes part.")] = True,
+    start: Annotated[
+        bool, Parameter(help="Start the node and wait until it is a voter (default).")
+    ] = True,
 ) -> None:
-    """Let a new node on this machine join the cluster at ADDRESS (HTTPS, a node with `ca_key`)."""
+    """Add a new node on this machine to the cluster at ADDRESS."""
     known = JoinToken.parse(sys.stdin.read() if token == _STDIN else token)
     try:
         place = local_files.next_node(folder.resolve(), node=id_, host=host, first_port=first_port)
     except ValueError as error:
         raise Failure(
-            "join: this folder has such a node",
+            "join: the folder already contains a node with this name",
             why=str(error),
-            then="give another --id or --folder, or remove it",
+            then="choose another --id or --folder, or remove the existing node's folder",
         ) from None
     joining.obtain(address, known, node=place, folder=folder.resolve())
-    output.talk(f"{place.id} was let in; its files are in {place.folder}")
+    output.talk(f"{place.id} was admitted; its files are in {place.folder}")
     if not start:
         output.talk(f"start it with: molecule serve --config {place.config}")
         return
@@ -90,43 +132,61 @@ def join(
         asyncio.run(local.started(folder.resolve(), place.id, say=output.talk))
     except LocalError as error:
         raise Failure(
-            "the node does not take part yet", why=str(error), then="look at its log"
+            "the node has not finished joining", why=str(error), then="check the node's log"
         ) from None
 
 
 def leave(
-    node: str,
+    node: Annotated[str, Parameter(help="Name of the node to remove.")],
     *,
     dead: Annotated[
-        bool, Parameter(help="The node is lost and will not come back, or never came.")
+        bool,
+        Parameter(help="Remove a node that is lost for good or never joined, without draining it."),
     ] = False,
-    timeout: Annotated[str, Parameter(help="For its drain, as in `node drain`.")] = "60s",
-    yes: Annotated[bool, Parameter(help="Do not ask.")] = False,
+    timeout: Annotated[
+        str, Parameter(help="Timeout for the drain, as in `molecule node drain`. Default: 60s.")
+    ] = "60s",
+    yes: Annotated[bool, Parameter(help="Skip the confirmation prompt.")] = False,
     folder: Annotated[
-        Path, Parameter(help="Of `up`: a node of this folder is stopped too; default: .molecule")
+        Path,
+        Parameter(
+            help=(
+                "Folder of a `molecule up` cluster. If the node is in it, it is also stopped. "
+                "Default: .molecule"
+            )
+        ),
     ] = FOLDER,
     shared: Shared = SHARED,
 ) -> None:
-    """Take a node out of the cluster for good: drain it, hand over, remove it."""
-    confirm(f"Take {node} out of the cluster for good?", is_sure=yes)
+    """Remove a node from the cluster permanently, after draining its work."""
+    confirm(f"Remove {node} from the cluster permanently?", is_sure=yes)
     timeout_ms = milliseconds(timeout, "--timeout")
     with shared.cluster() as cluster:
         if not dead:
             drain_until_empty(cluster, node, timeout_ms=timeout_ms)
         call = Call(
-            f"leave {node}", "POST", f"/api/v1/cluster/leave/{node}", body={"dead": dead}, wait_s=30
+            f"remove {node}",
+            "POST",
+            f"/api/v1/cluster/leave/{node}",
+            body={"dead": dead},
+            wait_s=30,
         )
         answer = cluster.ask(call)
         is_here = _is_of(cluster.context.ca, folder.resolve())
     output.show(answer.value, form=shared.output)
     if is_here and asyncio.run(local.left(folder.resolve(), node)):
-        output.talk(f"{node} is no member any more and was stopped; its files are kept")
+        output.talk(f"{node} was removed from the cluster and stopped; its files are kept")
     else:
-        output.talk(f"{node} is no member any more: stop it; its folder serves no node again")
+        output.talk(
+            f"{node} was removed from the cluster; stop it, and do not reuse its data directory"
+        )
 
 
 def _is_of(ca: Path, folder: Path) -> bool:
-    """A local cluster beside has nodes of the same names, which are none of this one's."""
+    """Return whether the local nodes in `folder` belong to the cluster with this CA.
+
+    An unrelated local cluster has nodes with the same names.
+    """
     if not local_files.exists(folder):
         return False
     try:

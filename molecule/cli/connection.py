@@ -1,4 +1,4 @@
-"""`molecule connection`: how connections stand, and their levers."""
+"""The `molecule connection` commands: inspect and test connections, and set overrides."""
 
 from typing import Annotated, Any, Final
 
@@ -9,7 +9,7 @@ from molecule.cli.calls import Call
 from molecule.cli.failures import Failure
 from molecule.cli.options import PAGE, SHARED, Page, Shared, given, milliseconds
 
-app = App(name="connection", help="Look at connections; hold back their calls.")
+app = App(name="connection", help="Inspect, test, pause and rate-limit connections.")
 
 _PATH: Final = "/api/v1/connections"
 _COLUMNS: Final = (
@@ -21,12 +21,13 @@ _COLUMNS: Final = (
     "let_through",
     "waited_ms",
 )
+_Connection = Annotated[str, Parameter(help="Name of the connection.")]
 
 
 @app.command(name="list")
 def list_(
     *,
-    environment: Annotated[str, Parameter(help="Only in this environment.")] = "",
+    environment: Annotated[str, Parameter(help="Show only connections in this environment.")] = "",
     page: Page = PAGE,
     shared: Shared = SHARED,
 ) -> None:
@@ -39,12 +40,14 @@ def list_(
 
 @app.command
 def show(
-    connection: str,
+    connection: _Connection,
     *,
-    environment: Annotated[str, Parameter(help="The environment.")] = "dev",
+    environment: Annotated[
+        str, Parameter(help="Environment of the connection. Default: dev.")
+    ] = "dev",
     shared: Shared = SHARED,
 ) -> None:
-    """Show one connection: whether it takes calls now, and how many wait before it."""
+    """Show whether a connection accepts calls and how many executions are waiting for it."""
     path = f"{_PATH}/{environment}/{connection}"
     shared.tell(Call(f"show {connection}", "GET", path))
 
@@ -54,12 +57,17 @@ _TESTED: Final = ("node", "result", "duration_us", "seen", "error_code", "error"
 
 @app.command(name="test")
 def ask_target(
-    connection: str,
+    connection: _Connection,
     *,
-    environment: Annotated[str, Parameter(help="The environment.")] = "dev",
+    environment: Annotated[
+        str, Parameter(help="Environment of the connection. Default: dev.")
+    ] = "dev",
     shared: Shared = SHARED,
 ) -> None:
-    """Have every node ask the target whether it is there; ends with 1 when one fails."""
+    """Test whether every node can reach the connection's target system.
+
+    Exits with 1 if the test fails on any node.
+    """
     call = Call(f"test {connection}", "POST", f"{_PATH}/{environment}/{connection}/test", body={})
     with shared.cluster() as cluster:
         answer = cluster.ask(call)
@@ -67,74 +75,87 @@ def ask_target(
     failed = [each["node"] for each in answer.value["items"] if each["result"] != "ok"]
     if failed:
         raise Failure(
-            f"{connection} does not work from {', '.join(failed)}",
-            then="mend what the line of the node says, then test again",
+            f"the test of {connection} failed on {', '.join(failed)}",
+            then="fix the error shown for each node, then test again",
         )
 
 
-_Environment = Annotated[str, Parameter(help="The environment.")]
-_Reason = Annotated[str, Parameter(help="Why; shown with what waits, and in `cluster changes`.")]
+_Environment = Annotated[str, Parameter(help="Environment of the connection. Default: dev.")]
+_Reason = Annotated[
+    str, Parameter(help="Reason, shown on waiting executions and by `molecule cluster changes`.")
+]
 
 
 @app.command
 def pause(
-    connection: str,
+    connection: _Connection,
     *,
     environment: _Environment = "dev",
     reason: _Reason = "",
     shared: Shared = SHARED,
 ) -> None:
-    """Hold back all calls, in the whole cluster; executions wait without a slot."""
+    """Pause all calls through a connection, cluster-wide.
+
+    Executions that need the connection wait without occupying a worker slot.
+    """
     _steer("pause", connection, environment, given(reason=reason), shared)
 
 
 @app.command
 def resume(
-    connection: str,
+    connection: _Connection,
     *,
     environment: _Environment = "dev",
     reason: _Reason = "",
     shared: Shared = SHARED,
 ) -> None:
-    """Let go who waits for a paused connection: in order, few at first."""
+    """Resume a paused connection. Waiting executions continue in order, ramping up gradually."""
     _steer("resume", connection, environment, given(reason=reason), shared)
 
 
 @app.command
 def trip(
-    connection: str,
+    connection: _Connection,
     *,
     environment: _Environment = "dev",
     reason: _Reason = "",
     shared: Shared = SHARED,
 ) -> None:
-    """Open the breaker by hand; it stays open until `reset`."""
+    """Open the connection's circuit breaker manually. It stays open until `reset`."""
     _steer("trip", connection, environment, given(reason=reason), shared)
 
 
 @app.command
 def reset(
-    connection: str,
+    connection: _Connection,
     *,
     environment: _Environment = "dev",
     reason: _Reason = "",
     shared: Shared = SHARED,
 ) -> None:
-    """Close the breaker, whoever opened it: who waits goes on in order, few at first."""
+    """Close the connection's circuit breaker, however it was opened.
+
+    Waiting executions continue in order, ramping up gradually.
+    """
     _steer("reset", connection, environment, given(reason=reason), shared)
 
 
 @app.command
 def limit(
-    connection: str,
-    calls: Annotated[int, Parameter(help="At most so many; 0: as its file says again.")],
+    connection: _Connection,
+    calls: Annotated[
+        int,
+        Parameter(
+            help="Maximum number of calls per --per interval. 0 restores the configured limit."
+        ),
+    ],
     *,
-    per: Annotated[str, Parameter(help="In any such time.")] = "1s",
+    per: Annotated[str, Parameter(help="Length of the interval. Default: 1s.")] = "1s",
     environment: _Environment = "dev",
     reason: _Reason = "",
     shared: Shared = SHARED,
 ) -> None:
-    """Let another rate count than the written one, for now."""
+    """Temporarily override the connection's rate limit."""
     body = {"limit": calls, "per_ms": milliseconds(per, "--per"), **given(reason=reason)}
     _steer("limit", connection, environment, body, shared)
 

@@ -1,4 +1,7 @@
-"""`molecule credential`: secrets of connections. A value is never an argument: others see those."""
+"""The `molecule credential` commands: manage the secrets that connections use.
+
+Values are never passed as arguments, because other users can see a process's arguments.
+"""
 
 import getpass
 import sys
@@ -13,56 +16,63 @@ from molecule.cli.calls import Call
 from molecule.cli.failures import ExitCode, Failure
 from molecule.cli.options import SHARED, Shared, given
 
-app = App(name="credential", help="Set secrets that connections use.")
+app = App(name="credential", help="Manage the credentials that connections use.")
 
 _PATH: Final = "/api/v1/credentials"
 _COLUMNS: Final = ("environment", "credential", "version", "set_at_ms", "actor", "master_key")
-_WHERE: Final = "The environment."
+_WHERE: Final = "Environment of the credential. Default: dev."
 _FILE: Final = Parameter(
-    help="Take the value from here; - is stdin. Without it you are asked.",
+    help="Read the value from this file, or from stdin with -. By default, you are prompted.",
     allow_leading_hyphen=True,
 )
+_Name = Annotated[str, Parameter(help="Name of the credential.")]
 
 
 @app.command(name="list")
 def list_(
     *,
-    environment: Annotated[str, Parameter(help="Only in this environment.")] = "",
+    environment: Annotated[str, Parameter(help="Show only credentials in this environment.")] = "",
     shared: Shared = SHARED,
 ) -> None:
-    """List credentials, without their values."""
+    """List credentials. Their values are never shown."""
     query = given(environment=environment)
     shared.tell(Call("list credentials", "GET", _PATH, query=query), columns=_COLUMNS)
 
 
 @app.command(name="set")
 def set_(
-    name: str,
+    name: _Name,
     *,
     file: Annotated[Path | None, _FILE] = None,
     environment: Annotated[str, Parameter(help=_WHERE)] = "dev",
     shared: Shared = SHARED,
 ) -> None:
-    """Set the value of a credential, whether there is one or not."""
+    """Create a credential, or replace its value."""
     _put(name, file, environment, shared, condition="always")
 
 
 @app.command
 def rotate(
-    name: str = "",
+    name: _Name = "",
     *,
     master_key: Annotated[
         bool,
-        Parameter(name="--master", help="Seal all credentials with the newest master key instead."),
+        Parameter(
+            name="--master",
+            help=(
+                "Re-encrypt all credentials with the newest master key, instead of changing one "
+                "value."
+            ),
+        ),
     ] = False,
     file: Annotated[Path | None, _FILE] = None,
     environment: Annotated[str, Parameter(help=_WHERE)] = "dev",
     shared: Shared = SHARED,
 ) -> None:
-    """Give a credential that is there a new value; what starts from now on uses it."""
+    """Replace the value of an existing credential. Work that starts afterwards uses it."""
     if master_key == bool(name):
         raise Failure(
-            "name one credential, or say --master",
+            "pass either one credential name or --master",
             then="molecule credential rotate crm-token, or molecule credential rotate --master",
             code=ExitCode.WRONG_USAGE,
         )
@@ -74,14 +84,14 @@ def rotate(
 
 @app.command
 def delete(
-    name: str,
+    name: _Name,
     *,
-    yes: Annotated[bool, Parameter(help="Do not ask.")] = False,
+    yes: Annotated[bool, Parameter(help="Skip the confirmation prompt.")] = False,
     environment: Annotated[str, Parameter(help=_WHERE)] = "dev",
     shared: Shared = SHARED,
 ) -> None:
-    """Forget a credential."""
-    options.confirm(f"Forget the credential {name} of {environment}?", is_sure=yes)
+    """Delete a credential."""
+    options.confirm(f"Delete the credential {name} from {environment}?", is_sure=yes)
     path = _path(environment, name)
     shared.tell(Call(f"delete {name}", "DELETE", path, is_repeatable=False))
 
@@ -93,23 +103,25 @@ def _put(name: str, file: Path | None, environment: str, shared: Shared, *, cond
 
 
 def _value(name: str, file: Path | None, environment: str) -> str:
-    """From a file or stdin, without the end of its last line; else from a prompt without echo."""
+    """Read the value from a file or stdin, minus its final newline, or from a hidden prompt."""
     if file is not None:
         try:
             value = inputs.content(file).decode().removesuffix("\n").removesuffix("\r")
         except UnicodeDecodeError:
             raise Failure(
-                f"{file} is no text",
-                then="write what it holds in base64, if the connection takes that",
+                f"{file} is not UTF-8 text",
+                then="encode the content as base64, if the connection accepts that",
                 code=ExitCode.WRONG_USAGE,
             ) from None
     elif sys.stdin.isatty():
         value = getpass.getpass(f"{name}: ")
     else:
         raise Failure(
-            f"no value was given for {name}, and nobody can be asked here",
-            then=f"molecule credential set {name} --environment {environment} --file -, "
-            "and write the value to its stdin",
+            f"no value was given for {name}, and stdin is not a terminal",
+            then=(
+                f"pipe the value into: molecule credential set {name} --environment "
+                f"{environment} --file -"
+            ),
             code=ExitCode.WRONG_USAGE,
         )
     if not value:

@@ -1,4 +1,4 @@
-"""`molecule deadletter`: documents that failed, and what became of them."""
+"""The `molecule deadletter list` and `show` commands, and the dead letter filters."""
 
 from dataclasses import dataclass
 from typing import Annotated, Final
@@ -9,7 +9,9 @@ from molecule.cli.calls import Call
 from molecule.cli.options import PAGE, SHARED, Page, Shared, chosen, given, instant_ms
 from molecule.model.effect import ErrorClass
 
-app = App(name="deadletter", help="Look at documents that failed; re-drive or discard them.")
+app = App(
+    name="deadletter", help="Inspect, redrive and discard dead letters (documents that failed)."
+)
 
 PATH: Final = "/api/v1/deadletters"
 _COLUMNS: Final = (
@@ -20,25 +22,25 @@ _COLUMNS: Final = (
 @Parameter(name="*")
 @dataclass(frozen=True, slots=True)
 class Which:
-    """Which letters; nothing given means all."""
+    """Filters that select dead letters. Without any, all dead letters match."""
 
     process: str | None = None
-    """Only of this process."""
+    """Select dead letters of this process."""
     environment: str | None = None
-    """Only in this environment."""
+    """Select dead letters in this environment."""
     execution: str | None = None
-    """Only of this execution."""
+    """Select dead letters of this execution."""
     cause: str | None = None
-    """Only with this class or code of error: `data`, `http_503`."""
+    """Select dead letters with this error class or error code, such as `data` or `http_503`."""
     key: str | None = None
-    """Only of executions with this concurrency key or business key."""
+    """Select dead letters of executions with this concurrency key or business key."""
     since: str | None = None
-    """Only since then: `2h` (ago) or 2026-01-31T12:00:00Z."""
+    """Select dead letters created since this time: `2h` (ago) or 2026-01-31T12:00:00Z."""
     until: str | None = None
-    """Only before then."""
+    """Select dead letters created before this time: `2h` (ago) or 2026-01-31T12:00:00Z."""
 
     def query(self, *, to_look: bool = False) -> dict[str, str]:
-        """As query parameters; an empty one is refused unless it is only `to_look`."""
+        """Return the filters as query parameters, rejecting empty values unless `read_only`."""
         told = (given if to_look else chosen)(
             process=self.process,
             environment=self.environment,
@@ -60,8 +62,13 @@ ALL: Final = Which()
 def list_(
     *,
     which: Which = ALL,
-    error_class: Annotated[str, Parameter(help="Only with this class of error, like `data`.")] = "",
-    state: Annotated[str, Parameter(help="Only `open`, `redriven` or `discarded` ones.")] = "",
+    error_class: Annotated[
+        str, Parameter(help="Show only dead letters with this error class, such as `data`.")
+    ] = "",
+    state: Annotated[
+        str,
+        Parameter(help="Show only dead letters in this state: `open`, `redriven` or `discarded`."),
+    ] = "",
     page: Page = PAGE,
     shared: Shared = SHARED,
 ) -> None:
@@ -71,6 +78,8 @@ def list_(
 
 
 @app.command
-def show(dead_letter: str, *, shared: Shared = SHARED) -> None:
-    """Show one dead letter with its document, and what became of it."""
+def show(
+    dead_letter: Annotated[str, Parameter(help="Dead letter ID.")], *, shared: Shared = SHARED
+) -> None:
+    """Show a dead letter, its document, and how it was resolved."""
     shared.tell(Call(f"show {dead_letter}", "GET", f"{PATH}/{dead_letter}"))

@@ -1,6 +1,7 @@
-"""`molecule deadletter`: re-drive or discard one letter, or all that a filter finds.
+"""The `molecule deadletter redrive` and `discard` commands.
 
-Many are settled by the cluster as a bulk action (`many.py`), the oldest first, each of them once.
+When filters are given instead of an ID, the cluster runs a bulk action that resolves each matching
+dead letter once, oldest first.
 """
 
 from collections import Counter
@@ -24,19 +25,22 @@ _KIND: Final = ("process", "step", "error_class", "error_code")
 _PLANNED: Final = (*_KIND, "letters", "begins_at", "refused")
 
 Letter = Annotated[
-    str, Parameter(help="Id of one letter; without it all open ones that the options find.")
+    str,
+    Parameter(
+        help="Dead letter ID. Omit it to act on all open dead letters that match the filters."
+    ),
 ]
 
 
 @dataclass(frozen=True, slots=True)
 class _Asked:
-    """What is to become of each letter."""
+    """The action to apply to each dead letter, and its request body."""
 
     action: str
     body: Mapping[str, Any]
 
     def of(self, letter: str) -> Call:
-        """The call for one of them; twice it is like once."""
+        """Return the idempotent request that resolves one dead letter."""
         path = f"{PATH}/{letter}/{self.action}"
         return Call(f"{self.action} {letter}", "POST", path, body=dict(self.body))
 
@@ -45,12 +49,16 @@ class _Asked:
 def discard(
     dead_letter: Letter = "",
     *,
-    reason: Annotated[str, Parameter(help="Why; kept with the letter.")],
+    reason: Annotated[str, Parameter(help="Reason for discarding, stored with the dead letter.")],
     which: Which = ALL,
     many: Many = MANY,
     shared: Shared = SHARED,
 ) -> int:
-    """Let nothing come of a letter any more. It is kept for its time, and frees its key."""
+    """Discard one dead letter, or all that match the filters.
+
+    A discarded dead letter can no longer be redriven, and releases its concurrency key. It is
+    stored until its retention period ends.
+    """
     return _settle(dead_letter, _Asked("discard", {"reason": reason}), which, many, shared)
 
 
@@ -59,35 +67,41 @@ def redrive(
     dead_letter: Letter = "",
     *,
     document: Annotated[
-        str | None, Parameter(name="--input", help="The document as it should be, as JSON.")
+        str | None, Parameter(name="--input", help="Replacement document as JSON.")
     ] = None,
     file: Annotated[
         Path | None,
         Parameter(
             name=["--file", "-f"],
             allow_leading_hyphen=True,
-            help="The same from a file, `-` for standard input.",
+            help=("Read the replacement document from this file, or from standard input with `-`."),
         ),
     ] = None,
     from_: Annotated[
         str,
         Parameter(
             name="--from",
-            help="Step at which it begins, `/` for the first; default: where it failed.",
+            help="Step to start at, or `/` for the first step. Default: the step that failed.",
         ),
     ] = "",
     version: Annotated[
-        str, Parameter(help="Content hash of a version; default: the active one.")
+        str,
+        Parameter(help="Content hash of the process version to run. Default: the active version."),
     ] = "",
     repeat: Annotated[
-        bool, Parameter(help="Effects that must not happen twice may happen again.")
+        bool, Parameter(help="Allow `once` effects, which normally never repeat, to happen again.")
     ] = False,
-    reason: Annotated[str, Parameter(help="Why; kept with the letter.")] = "",
+    reason: Annotated[
+        str, Parameter(help="Reason for the redrive, stored with the dead letter.")
+    ] = "",
     which: Which = ALL,
     many: Many = MANY,
     shared: Shared = SHARED,
 ) -> int:
-    """Let the document of a letter go on, as it is or edited, as a new execution."""
+    """Reprocess one dead letter, or all that match the filters, as new executions.
+
+    For a single dead letter, --input or --file can supply a corrected document.
+    """
     body: dict[str, Any] = given(version=version, reason=reason)
     if from_:
         body["from"] = from_
@@ -96,8 +110,8 @@ def redrive(
     if document is not None or file is not None:
         if not dead_letter:
             raise Failure(
-                "an edited document is for one letter",
-                then="name the letter, or leave --input and --file out",
+                "a replacement document can be used with only one dead letter",
+                then="pass a dead letter ID, or omit --input and --file",
                 code=ExitCode.WRONG_USAGE,
             )
         body["document"] = inputs.value(document, file)
@@ -108,7 +122,7 @@ def _settle(letter: str, asked: _Asked, which: Which, many: Many, shared: Shared
     query, action = which.query(), asked.action
     if bool(letter) == bool(query):
         raise Failure(
-            f"{action} takes one letter, or options that say which",
+            f"{action} needs either one dead letter ID or filter options",
             then=f"see: molecule deadletter {action} --help",
             code=ExitCode.WRONG_USAGE,
         )
@@ -135,7 +149,7 @@ def _one(cluster: Cluster, letter: str) -> dict[str, Any]:
 
 
 def _open(cluster: Cluster, query: Mapping[str, str]) -> list[dict[str, Any]]:
-    """All open letters that are asked for, the oldest first: so their keys keep their order."""
+    """Return all matching open dead letters, oldest first to preserve the order per key."""
     found: list[dict[str, Any]] = []
     asked = {**query, "state": "open", "limit": _PAGE, "fresh": "true"}
     while True:
@@ -147,7 +161,7 @@ def _open(cluster: Cluster, query: Mapping[str, str]) -> list[dict[str, Any]]:
 
 
 def _kinds(cluster: Cluster, asked: _Asked, letters: list[dict[str, Any]]) -> list[dict[str, Any]]:
-    """How many there are of each kind, and what would become of its oldest one."""
+    """Count dead letters by process, step and error, with the redrive plan of each oldest one."""
     count: Counter[tuple[str, ...]] = Counter()
     oldest: dict[tuple[str, ...], str] = {}
     for one in letters:

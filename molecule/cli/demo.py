@@ -1,4 +1,4 @@
-"""`molecule demo`: run it, tell how it went, end with 1 when anything was lost or doubled."""
+"""The `molecule demo` command: run the demo and fail if work was lost or duplicated."""
 
 import asyncio
 import contextlib
@@ -25,18 +25,27 @@ FOLDER: Final = Path(".molecule/demo")
 
 def demo(
     *,
-    folder: Annotated[Path, Parameter(help="Where it runs; an earlier run there goes.")] = FOLDER,
-    report: Annotated[Path | None, Parameter(help="JSON file for the counts.")] = None,
-    plain: Annotated[bool, Parameter(help="Sentences instead of the live picture.")] = False,
+    folder: Annotated[
+        Path,
+        Parameter(
+            help="Working folder. An earlier demo run there is deleted. Default: .molecule/demo"
+        ),
+    ] = FOLDER,
+    report: Annotated[
+        Path | None, Parameter(help="Also write the final counts to this JSON file.")
+    ] = None,
+    plain: Annotated[
+        bool, Parameter(help="Print plain progress lines instead of the live display.")
+    ] = False,
 ) -> int:
-    """Run the demo in `folder`, write the JSON file `report`; exit code 0 for a clean run."""
+    """Run a failover demo on a temporary local cluster."""
     if report is not None and not _may_be_written(report, folder):
-        # Said before the minutes that it takes, not after them.
-        then = "name a file in a folder that is there and may be written"
-        raise Failure(f"{report} cannot be written", then=then, code=ExitCode.WRONG_USAGE)
+        # Fail now instead of after a run that takes minutes.
+        then = "choose a file in an existing, writable folder"
+        raise Failure(f"cannot write {report}", then=then, code=ExitCode.WRONG_USAGE)
     talk = Console(stderr=True)
     view = View(plain=plain, console=talk)
-    interrupts = Interrupts(lambda: view.say("stopping all that the demo started"))
+    interrupts = Interrupts(lambda: view.say("stopping everything that the demo started"))
     try:
         with view:
             told, against, seconds = asyncio.run(_run(Demo(folder, view), interrupts))
@@ -56,14 +65,18 @@ def demo(
     for sentence in reports.sentences(told, seconds=seconds):
         talk.print(sentence, highlight=False, soft_wrap=True)
     for objection in against:
-        talk.print(f"not clean: {objection}", style="red", highlight=False)
+        talk.print(f"failed: {objection}", style="red", highlight=False)
     if not against:
-        talk.print("clean: every execution finished exactly once", style="green")
+        talk.print("passed: every execution finished exactly once", style="green")
     return 1 if against else 0
 
 
 def _may_be_written(report: Path, folder: Path) -> bool:
-    """Also what is there in a closed folder, as /dev/stdout is; the demo makes its own folder."""
+    """Return whether the report can be written.
+
+    An existing file such as /dev/stdout may be writable in a read-only folder. The demo creates its
+    own folder, so paths inside it always pass.
+    """
     if report.resolve().is_relative_to(folder.resolve()):
         return True
     return not report.is_dir() and os.access(report if report.exists() else report.parent, os.W_OK)
@@ -75,7 +88,7 @@ async def _run(run: Demo, interrupts: Interrupts) -> tuple[Report, list[str], fl
 
 
 def _each(error: Exception) -> Iterator[Exception]:
-    """The errors of a group, however deep, or the error itself."""
+    """Yield the leaf exceptions of a nested exception group, or the error itself."""
     if isinstance(error, ExceptionGroup):
         for inner in error.exceptions:
             yield from _each(inner)

@@ -1,4 +1,4 @@
-"""`molecule doctor`: looks at everything through every node, and says what to do."""
+"""The `molecule doctor` command: run health checks through every node and suggest fixes."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -27,18 +27,18 @@ _MARKS: Final = {"fault": "FAULT", "note": "note", "ok": "ok"}
 def doctor(
     *,
     no_targets: Annotated[
-        bool, Parameter(help="Do not have the nodes ask the targets of connections.")
+        bool,
+        Parameter(
+            help="Skip testing whether each node can reach the target system of each connection."
+        ),
     ] = False,
     shared: Shared = SHARED,
 ) -> int:
-    """Check everything, from outside and through every node; say what is wrong and what to do.
-
-    Ends with 1 when there is a fault.
-    """
+    """Check the health of the cluster and suggest a fix for each problem."""
     with shared.cluster() as cluster:
         seen = looking.look(cluster, _LISTS)
         tests: Mapping[str, Sequence[Mapping[str, Any]]] = {}
-        # Without a leader workers have no lease, and both need them.
+        # Both steps need workers, which have no lease while there is no leader.
         if seen.leader is not None:
             seen = _with_files(cluster, seen)
             tests = {} if no_targets else _tested(cluster, seen)
@@ -51,7 +51,7 @@ def doctor(
 
 
 def examined(seen: Seen, tests: Mapping[str, Sequence[Mapping[str, Any]]]) -> list[Finding]:
-    """Everything that can be said of what was seen: faults first."""
+    """Run all checks on a snapshot and return the findings, most severe first."""
     found = [
         *doctor_nodes.findings(seen),
         *doctor_disks.findings(seen),
@@ -62,21 +62,21 @@ def examined(seen: Seen, tests: Mapping[str, Sequence[Mapping[str, Any]]]) -> li
 
 
 def _with_files(cluster: Cluster, seen: Seen) -> Seen:
-    """The process files of each environment, for what they need."""
+    """Add each environment's process files to the snapshot, for the missing-library check."""
     environments = sorted({one["environment"] for one in seen.items("processes")})
     paths = [f"environments/{quote(name)}/files" for name in environments]
     return replace(seen, cluster={**seen.cluster, **looking.ask(cluster, seen, paths)})
 
 
 def _tested(cluster: Cluster, seen: Seen) -> dict[str, Sequence[Mapping[str, Any]]]:
-    """All connections side by side: a target that is not there takes its time."""
+    """Test all connections concurrently, because an unreachable target is slow to time out."""
 
     def test(name: str) -> Sequence[Mapping[str, Any]]:
         call = Call(f"test {name}", "POST", f"/api/v1/connections/{name}/test", body={})
         try:
             found: Sequence[Mapping[str, Any]] = cluster.ask(call).value["items"]
         except Failure:
-            return ()  # what keeps it from being asked is among the findings
+            return ()  # Another finding reports why the test could not run.
         return found
 
     names = [f"{one['environment']}/{one['connection']}" for one in seen.items("connections")]

@@ -1,4 +1,4 @@
-"""What `doctor` says of disks: will they last the night, and which process fills them? Pure."""
+"""The `doctor` checks of disk space, data growth and backups. This module does no I/O."""
 
 from collections.abc import Iterator
 from typing import Final, NamedTuple
@@ -8,7 +8,7 @@ from molecule.cli.looking import NodeSeen, Seen
 
 _NIGHT_MS: Final = 24 * HOUR_MS
 _KEPT_PART: Final = 0.05
-"""From 95 % on nothing new is accepted."""
+"""Fraction of a disk held in reserve: submissions are rejected once it is 95% full."""
 _BACKUP_MS: Final = 26 * HOUR_MS
 _LOG_MS: Final = HOUR_MS // 4
 _SPAN_MIN_MS: Final = 60_000
@@ -16,7 +16,7 @@ _FULL_LEVEL: Final = 2
 
 
 class _Filling(NamedTuple):
-    """How fast ended executions fill the disk, and the process that leaves most."""
+    """The rate at which finished executions fill the disk, and the largest contributor."""
 
     bytes_per_ms: float
     most: str
@@ -24,7 +24,7 @@ class _Filling(NamedTuple):
 
 
 def findings(seen: Seen) -> Iterator[Finding]:
-    """One line for each node that told of its disk, or that others know."""
+    """Yield a finding for each node's disk, and one for the rate of data growth."""
     disks = {disk["node"]: disk for disk in seen.cluster.get("retention", {}).get("disks", ())}
     filling = next((found for node in seen.nodes if (found := _filling(node, seen.at_ms))), None)
     for node in seen.nodes:
@@ -37,12 +37,12 @@ def findings(seen: Seen) -> Iterator[Finding]:
         yield _disk(node.id, room, node.metrics.sum("storage_level"), filling)
     if filling is not None:
         rate = size(filling.bytes_per_ms * DAY_MS)
-        told = f"executions leave {rate} a day, {filling.most} {filling.part:.0%} of it"
+        told = f"executions add {rate} per day; {filling.most} accounts for {filling.part:.0%}"
         yield Finding("ok", "growth", told, "molecule retention show")
 
 
 def backups(seen: Seen) -> Iterator[Finding]:
-    """Whether there is a backup that was read back, and how much is lost with all disks."""
+    """Check that a recent, verified backup exists and that log archiving keeps up."""
     if all(node.fault for node in seen.nodes):
         return
     made, proved, archived = (
@@ -50,44 +50,52 @@ def backups(seen: Seen) -> Iterator[Finding]:
         for what in ("last_success", "last_verified", "log_archived")
     )
     if not made:
-        then = "set `backup` in the configuration of every voter, then: molecule cluster backup"
-        yield Finding("note", "backup", "there is none that the cluster knows", then)
+        then = "set `backup` in the configuration of every voter, then run: molecule cluster backup"
+        yield Finding("note", "backup", "no backup has been recorded", then)
         return
     ages = [seen.at_ms - at_s * 1_000 for at_s in (made, proved, archived)]
-    told = f"the last one was made {lasting(ages[0])} ago"
+    told = f"the last backup was taken {lasting(ages[0])} ago"
     if archived:
-        told += f", the log behind it is archived up to {lasting(max(0, ages[2]))} ago"
+        told += f", the log is archived up to {lasting(max(0, ages[2]))} ago"
     if ages[0] > _BACKUP_MS:
-        yield Finding("fault", "backup", told, "molecule cluster backup, and see why it fails")
+        yield Finding(
+            "fault", "backup", told, "run `molecule cluster backup` to see why backups fail"
+        )
     elif not proved:
         yield Finding(
-            "note", "backup", f"{told}, none was read back", "molecule cluster verify-backup"
+            "note",
+            "backup",
+            f"{told}, no backup has been verified",
+            "molecule cluster verify-backup",
         )
     elif archived and ages[2] > max(_LOG_MS, 2 * _log_every_ms(seen)):
-        yield Finding("fault", "backup", told, "look for `log_not_archived` in the voters' logs")
+        yield Finding("fault", "backup", told, "search the voters' logs for `log_not_archived`")
     else:
-        yield Finding("ok", "backup", f"{told}, the last one read back is {lasting(ages[1])} old")
+        yield Finding("ok", "backup", f"{told}, the last verified backup is {lasting(ages[1])} old")
 
 
 def _log_every_ms(seen: Seen) -> int:
-    """How often it is to be archived."""
+    """Return the configured interval of log archiving."""
     return max(int(node.told("checkup").get("log_every_ms", 0)) for node in seen.nodes)
 
 
 def _disk(node: str, room: float, level: float, filling: _Filling | None) -> Finding:
     left_ms = room / filling.bytes_per_ms if filling is not None else float("inf")
     lasts = "more than a year" if left_ms > 365 * DAY_MS else lasting(left_ms)
-    told = f"its disk has room for {size(room)}"
-    told += f" and lasts {lasts} as it goes now" if filling is not None else ""
-    most = f"; {filling.most} fills it" if filling is not None else ""
-    then = "molecule retention purge --older-than 1d --plan, or a larger disk"
+    told = f"{size(room)} of disk space available"
+    told += f", enough for {lasts} at the current rate" if filling is not None else ""
+    most = f"; {filling.most} writes the most" if filling is not None else ""
+    then = (
+        "preview a purge with `molecule retention purge --older-than 1d --plan`, or enlarge "
+        "the disk"
+    )
     if level >= _FULL_LEVEL or left_ms < _NIGHT_MS:
         return Finding("fault", node, f"{told}{most}", then)
     return Finding("note", node, f"{told}{most}", then) if level else Finding("ok", node, told)
 
 
 def _filling(node: NodeSeen, now_ms: int) -> _Filling | None:
-    """None when too little ended to tell."""
+    """Estimate the disk growth, or return None if too few executions have finished."""
     told = node.told("checkup")
     span_ms = now_ms - (told.get("ended_from_ms") or now_ms)
     total = sum(one["bytes"] for one in told.get("fills", ()))

@@ -1,4 +1,7 @@
-"""What `doctor` says of work: triggers that stand still, what waits for a person, targets. Pure."""
+"""The `doctor` checks of triggers, executions, dead letters and connections.
+
+This module does no I/O.
+"""
 
 import re
 from collections import defaultdict
@@ -13,16 +16,19 @@ View = Mapping[str, Any]
 
 _WAITS_LONG_S: Final = 300
 _PARKED: Final = {
-    "IN_DOUBT": "have effects of which a person must say whether they happened",
-    "QUARANTINED": "are in quarantine: their workers died too often",
-    "COMPENSATION_FAILED": "could not be undone",
-    "HELD": "are held until their node is back, or since a restore",
+    "IN_DOUBT": "in doubt: an operator must confirm whether an effect happened",
+    "QUARANTINED": "quarantined after crashing workers too often",
+    "COMPENSATION_FAILED": "with a failed compensation",
+    "HELD": "held after a restore, or until their node returns",
 }
 _WORDS: Final = re.compile(r"\b(?:type|connector|format):\s*[\"']?([\w.]+)")
 
 
 def findings(seen: Seen, tests: Mapping[str, Sequence[View]]) -> Iterator[Finding]:
-    """`tests`: by `ENVIRONMENT/CONNECTION`, what each node saw of its target."""
+    """Yield the findings of all workload checks.
+
+    `tests` maps `ENVIRONMENT/CONNECTION` to each node's connection test result.
+    """
     yield from _triggers(seen)
     yield from _held_back(seen)
     yield from _waiting(seen)
@@ -36,15 +42,20 @@ def _triggers(seen: Seen) -> Iterator[Finding]:
         name = f"{trigger['environment']}/{trigger['process']}"
         told, state, node = f"trigger {name}", trigger["state"], trigger["node"]
         last_ms = trigger["last_success_at_ms"]
-        ago = f"{lasting(seen.at_ms - last_ms)} ago" if last_ms else "not yet"
+        ago = f"{lasting(seen.at_ms - last_ms)} ago" if last_ms else "never"
         show = f"molecule trigger show {trigger['process']} --environment {trigger['environment']}"
         match state:
             case "failing":
-                because = f"fails on {node}, {trigger['failures']} times in a row, last well: {ago}"
+                because = (
+                    f"failed {trigger['failures']} times in a row on {node} (last success: {ago})"
+                )
                 yield Finding("fault", told, f"{because}: {trigger['last_error']}", show)
             case "waiting":
-                then = "molecule node list: is one up, with the labels and zone that it needs?"
-                yield Finding("fault", told, "dead: no node takes it", then)
+                then = (
+                    "check with `molecule node list` that a node with the required labels "
+                    "and zone is up"
+                )
+                yield Finding("fault", told, "not running: no node can run it", then)
             case "paused":
                 why = trigger["pause_reason"] or "no reason given"
                 then = show.replace("show", "resume", 1)
@@ -53,11 +64,11 @@ def _triggers(seen: Seen) -> Iterator[Finding]:
                 because = "held since the cluster was restored"
                 yield Finding("note", told, because, "molecule cluster held")
             case "running" | "listening":
-                where = f"runs on {node}" if node else "listens on every node"
-                lag = f", {trigger['lag']} messages wait" if trigger["lag"] else ""
-                yield Finding("ok", told, f"{where}, last well: {ago}{lag}")
+                where = f"running on {node}" if node else "listening on every node"
+                lag = f", {trigger['lag']} messages waiting" if trigger["lag"] else ""
+                yield Finding("ok", told, f"{where}, last success: {ago}{lag}")
             case "off":
-                yield Finding("ok", told, "off, as its environment says")
+                yield Finding("ok", told, "disabled in its environment")
             case _:
                 yield Finding("note", told, f"{state} on {node or 'no node'}", show)
 
@@ -65,7 +76,7 @@ def _triggers(seen: Seen) -> Iterator[Finding]:
 def _held_back(seen: Seen) -> Iterator[Finding]:
     maintenance = seen.cluster["cluster"].get("maintenance", {})
     if maintenance.get("mode", "off") != "off":
-        told = f"maintenance ({maintenance['mode']}) by {maintenance['actor']}"
+        told = f"maintenance mode ({maintenance['mode']}) set by {maintenance['actor']}"
         yield Finding("note", "cluster", told, "molecule cluster maintenance off")
     for one in seen.items("processes"):
         if one["paused"]:
@@ -79,10 +90,10 @@ def _held_back(seen: Seen) -> Iterator[Finding]:
         name = f"connection {one['environment']}/{one['connection']}"
         where = f"{one['connection']} --environment {one['environment']}"
         if one["steered"]:
-            told = f"held back by a person ({one['steered']}), {one['waiting']} wait"
+            told = f"operator override ({one['steered']}), {one['waiting']} waiting"
             yield Finding("note", name, told, f"molecule connection show {where}")
         elif one["breaker_state"] not in ("none", "closed"):
-            told = f"its breaker is {one['breaker_state']}, {one['waiting']} wait"
+            told = f"circuit breaker is {one['breaker_state']}, {one['waiting']} waiting"
             yield Finding("fault", name, told, f"molecule connection test {where}")
 
 
@@ -94,8 +105,10 @@ def _waiting(seen: Seen) -> Iterator[Finding]:
             then = f"molecule execution list --state {state}, then molecule why ID"
             yield Finding("fault", "executions", f"{counts[state]} {told}", then)
     if cluster.get("conservation_gap"):
-        told = f"{cluster['conservation_gap']} accepted ones are unaccounted for"
-        yield Finding("fault", "executions", told, "molecule support bundle, and report it")
+        told = f"{cluster['conservation_gap']} accepted executions are unaccounted for"
+        yield Finding(
+            "fault", "executions", told, "run `molecule support bundle` and report this as a bug"
+        )
     oldest: Mapping[str, float] = {}
     if seen.leader is not None:
         samples = seen.leader.metrics.all("pending_oldest_seconds")
@@ -103,27 +116,29 @@ def _waiting(seen: Seen) -> Iterator[Finding]:
     for process, seconds in oldest.items():
         if seconds > _WAITS_LONG_S:
             told = f"an execution has been pending for {lasting(seconds * 1_000)}"
-            then = f"molecule execution list --process {process} --state PENDING, molecule why ID"
+            then = (
+                f"molecule execution list --process {process} --state PENDING, then molecule why ID"
+            )
             yield Finding("fault", f"process {process}", told, then)
     if counts and not any(counts.get(state) for state in _PARKED):
-        told = f"{counts['PENDING']} pending, {counts['ASSIGNED']} running, none waits for a person"
+        told = f"{counts['PENDING']} pending, {counts['ASSIGNED']} running, none needs an operator"
         yield Finding("ok", "executions", told)
 
 
 def _letters(seen: Seen) -> Iterator[Finding]:
-    """Those of the last hour are what grows; older ones wait for somebody."""
+    """Report dead letters from the last hour as faults, and an older backlog as a note."""
     fresh: dict[str, int] = defaultdict(int)
     open_ones = seen.items("deadletters?state=open&limit=1000")
     for letter in open_ones:
         if letter["at_ms"] > seen.at_ms - HOUR_MS:
             fresh[letter["process"]] += 1
     for process, count in fresh.items():
-        told = f"{count} dead letters more within the last hour"
+        told = f"{count} new dead letters in the last hour"
         yield Finding(
             "fault", f"process {process}", told, f"molecule deadletter list --process {process}"
         )
     if open_ones and not fresh:
-        told = f"{len(open_ones)} dead letters wait for somebody, none is new"
+        told = f"{len(open_ones)} unresolved dead letters, none from the last hour"
         yield Finding("note", "documents", told, "molecule deadletter list")
 
 
@@ -135,12 +150,18 @@ def _targets(tests: Mapping[str, Sequence[View]]) -> Iterator[Finding]:
             continue
         nodes = ", ".join(one["node"] for one in failed)
         is_nowhere = len(failed) == len(told)
-        what = "no node reaches its target" if is_nowhere else f"not reached from {nodes}"
+        what = (
+            "no node can reach the target system"
+            if is_nowhere
+            else f"target system unreachable from {nodes}"
+        )
         why = failed[0]["error"]
         then = f"molecule connection test {connection} --environment {environment}"
         yield Finding("fault", f"connection {name}", f"{what}: {why}", then)
     if tests and all(one["result"] == "ok" for told in tests.values() for one in told):
-        yield Finding("ok", "targets", f"every node reaches those of {len(tests)} connections")
+        yield Finding(
+            "ok", "targets", f"every node can reach the target systems of {len(tests)} connections"
+        )
 
 
 def _libraries(seen: Seen) -> Iterator[Finding]:
@@ -152,6 +173,9 @@ def _libraries(seen: Seen) -> Iterator[Finding]:
         needed = extras.needed(words)
         for node in seen.nodes:
             for extra in sorted(needed & set(node.told("checkup").get("extras_missing", ()))):
-                told = f"lacks the libraries of `{extra}`, which processes of {environment} need"
-                then = f"on its machine: pip install 'molecule-runtime[{extra}]', restart it"
+                told = f"missing the `{extra}` libraries, which processes in {environment} need"
+                then = (
+                    f"on that machine, run pip install 'molecule-runtime[{extra}]', then "
+                    "restart the node"
+                )
                 yield Finding("fault", node.id, told, then)

@@ -1,4 +1,4 @@
-"""`molecule process dry-run`: what a version would send, listed, kept and compared."""
+"""The `molecule process dry-run` command: list, save and compare what a version would send."""
 
 import difflib
 from collections.abc import Mapping
@@ -18,7 +18,7 @@ from molecule.definition.findings import Findings
 from molecule.model.execution import ExecutionState
 
 _ASKED: Final = "asked"
-"""What a kept list has beside the answer of the cluster: what it was asked with."""
+"""The key under which a saved result stores the request that produced it."""
 _COMPARED: Final = ("state", "error", "effects", "documents", "dead_letters", "answer")
 _SENT_MAX: Final = 2_000
 _LINE_MAX: Final = 100
@@ -32,38 +32,53 @@ def dry_run(
         Parameter(
             name=["--input", "-f"],
             allow_leading_hyphen=True,
-            help="A file with documents (`-`: standard input), or one document as JSON.",
+            help=(
+                "Input documents: a file, `-` for standard input, or one document as inline JSON."
+            ),
         ),
     ] = "",
     answers: Annotated[
         Path | None,
-        Parameter(help="A YAML file with `answers`, `signals`, `trigger`, `at` as in a case."),
+        Parameter(
+            help=(
+                "YAML file with `answers` (mock responses), `signals`, `trigger` and `at`, as in "
+                "a test case."
+            )
+        ),
     ] = None,
     environment: Annotated[
-        str, Parameter(help="Where it is deployed; needed when that is more than one place.")
+        str,
+        Parameter(
+            help="Environment to run in. Required if the process is deployed to more than one."
+        ),
     ] = "",
     version: Annotated[
         str,
         Parameter(
-            help="The beginning of a version, or an environment where it is active; "
-            "default: the active one."
+            help=(
+                "Version to run: a hash prefix, or an environment where it is active. "
+                "Default: the active version."
+            )
         ),
     ] = "",
-    save: Annotated[Path | None, Parameter(help="Keep the list in this file, as JSON.")] = None,
+    save: Annotated[
+        Path | None, Parameter(help="Save the result to this file as JSON, for a later --compare.")
+    ] = None,
     compare: Annotated[
         Path | None,
         Parameter(
-            help="A list that was kept: show what is different now. Input, answers and time are "
-            "those of that list unless they are given."
+            help=(
+                "Show the differences from a result saved with --save. Its input, answers "
+                "and time are reused unless you override them."
+            )
         ),
     ] = None,
-    wait: Annotated[str, Parameter(help="How long it may take, at most a minute.")] = "30s",
+    wait: Annotated[
+        str, Parameter(help="Time limit for the run, at most one minute. Default: 30s.")
+    ] = "30s",
     shared: Shared = SHARED,
 ) -> int:
-    """Run a process on real systems, and list what it would leave there instead of sending it.
-
-    Ends with 4 when --compare finds a difference.
-    """
+    """Run a process against real systems, listing its writes instead of sending them."""
     before = _kept(compare) if compare is not None else None
     asked = _asked(document, answers, before)
     wait_ms = milliseconds(wait, "--wait")
@@ -77,7 +92,7 @@ def dry_run(
         _keep(save, {**told, _ASKED: repeated | {"at": told["at_ms"]}})
     if before is not None:
         changes = differences(before, told)
-        _show({**told, "differences": changes}, changes or ["nothing is different"], shared.output)
+        _show({**told, "differences": changes}, changes or ["no differences"], shared.output)
         return ExitCode.DIFFERENT if changes else ExitCode.DONE
     _show(told, lines(told), shared.output)
     has_ended = told["state"] in (ExecutionState.COMPLETED, ExecutionState.WAITING)
@@ -107,7 +122,7 @@ def _show(told: Mapping[str, Any], for_people: list[str], form: output.Form) -> 
 
 
 def lines(told: Mapping[str, Any]) -> list[str]:
-    """The list for people: how it ended, then each effect with what it would send."""
+    """Format a result for display: its outcome, then each effect with its payload."""
     version = told["version"][: output.VERSION_SHOWN]
     where = f"{told['process']} {version} in {told['environment']}"
     found = [f"{where}: {_ending(told)}; nothing was sent"]
@@ -122,12 +137,12 @@ def lines(told: Mapping[str, Any]) -> list[str]:
     found.append(output.count(len(told["effects"]), "effect"))
     if told["assumed"]:
         steps = ", ".join(told["assumed"])
-        found.append(f"went on with an answer that nobody gave: {steps} (see --answers)")
+        found.append(f"continued with an assumed response for: {steps} (see --answers)")
     return found
 
 
 def differences(before: Mapping[str, Any], after: Mapping[str, Any]) -> list[str]:
-    """What differs, as lines of a diff below what it is about; empty when nothing does."""
+    """Return the differences between two results as diff lines, grouped by field."""
     found: list[str] = []
     for name in _COMPARED:
         changes = list(
@@ -139,7 +154,7 @@ def differences(before: Mapping[str, Any], after: Mapping[str, Any]) -> list[str
 
 
 def _text(value: Any) -> list[str]:
-    """As lines, an item of a list for each where it is short."""
+    """Serialize a value into lines for diffing, with one line per list item if it is short."""
     found: list[str] = []
     for item in value if isinstance(value, list) else [value]:
         line = orjson.dumps(item, option=orjson.OPT_SORT_KEYS).decode()
@@ -176,8 +191,11 @@ def _answers(path: Path) -> dict[str, Any]:
     root = yaml_guard.load(inputs.content(path), findings, limits)
     value = root.plain() if root is not None else None
     if not isinstance(value, dict):
-        why = "\n".join(str(each) for each in findings.in_order()) or "it holds no fields"
-        raise Failure(f"{path} cannot be used", why=why, code=ExitCode.WRONG_USAGE)
+        why = (
+            "\n".join(str(each) for each in findings.in_order())
+            or "the file must contain a YAML mapping"
+        )
+        raise Failure(f"cannot load {path}", why=why, code=ExitCode.WRONG_USAGE)
     return value
 
 
@@ -185,8 +203,8 @@ def _kept(path: Path) -> dict[str, Any]:
     value = inputs.value(None, path)
     if not isinstance(value, dict) or not {*_COMPARED, _ASKED} <= set(value):
         raise Failure(
-            f"{path} is not the list of a dry run",
-            then="make one with: molecule process dry-run NAME --save FILE",
+            f"{path} is not a saved dry-run result",
+            then="create one with: molecule process dry-run NAME --save FILE",
             code=ExitCode.WRONG_USAGE,
         )
     return value
@@ -196,4 +214,4 @@ def _keep(path: Path, told: Mapping[str, Any]) -> None:
     try:
         path.write_bytes(orjson.dumps(told, option=orjson.OPT_INDENT_2) + b"\n")
     except OSError as error:
-        raise Failure(f"{path} cannot be written", why=error.strerror or str(error)) from None
+        raise Failure(f"cannot write {path}", why=error.strerror or str(error)) from None

@@ -1,4 +1,4 @@
-"""`molecule execution`: submit, find, watch, signal, cancel, resolve."""
+"""The `molecule execution` commands that submit, list, show, follow and signal executions."""
 
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -21,7 +21,7 @@ from molecule.cli.options import (
 )
 from molecule.model.execution import ACTIVE, ExecutionState
 
-app = App(name="execution", help="Submit, find, watch, signal, cancel and resolve executions.")
+app = App(name="execution", help="Submit, inspect, signal, cancel and retry executions.")
 
 PATH: Final = "/api/v1/executions"
 _COLUMNS: Final = (
@@ -29,48 +29,94 @@ _COLUMNS: Final = (
     "track",
 )
 _WAIT_MS_MAX: Final = 30_000
-"""Of one call; longer waits are made of several."""
+"""Longest wait in a single request. Longer waits use several requests."""
 _BATCH: Final = 500
 _BATCH_BYTES: Final = 4 * 1024 * 1024
-"""Half of what nodes take unless they are told otherwise (`submission_body_bytes_max`)."""
+"""Half of the default `submission_body_bytes_max`, the largest body that nodes accept."""
 _DONE: Final = ExecutionState.COMPLETED
+_ExecutionId = Annotated[str, Parameter(help="Execution ID.")]
 
 
 @app.command
 def submit(
     process: Annotated[str, Parameter(help="Name of the process.")],
     *,
-    document: Annotated[str | None, Parameter(name="--input", help="One document as JSON.")] = None,
+    document: Annotated[
+        str | None, Parameter(name="--input", help="Input document as JSON.")
+    ] = None,
     file: Annotated[
         Path | None,
         Parameter(
             name=["--file", "-f"],
             allow_leading_hyphen=True,
-            help="Documents from a file, `-` for standard input: a JSON value, a JSON list "
-            "of documents, or one JSON value per line.",
+            help=(
+                "Read the input from this file, or from standard input with `-`. It "
+                "may contain one JSON value, a JSON array of documents, or JSON "
+                "Lines."
+            ),
         ),
     ] = None,
     each: Annotated[
-        bool, Parameter(help="One execution for each document instead of one for all.")
+        bool,
+        Parameter(
+            help=("Submit one execution per document, instead of one execution for all documents.")
+        ),
     ] = False,
     key: Annotated[
         str | None,
-        Parameter(help="Idempotency key; submitting again with it gives the same execution."),
+        Parameter(
+            help=(
+                "Idempotency key. Submitting again with the same key returns the same "
+                "execution. Default: a new key."
+            )
+        ),
     ] = None,
     environment: Annotated[
-        str, Parameter(help="Where it is deployed; needed when that is more than one place.")
+        str,
+        Parameter(
+            help=("Environment to run in. Required if the process is deployed to more than one.")
+        ),
     ] = "",
     version: Annotated[
-        str, Parameter(help="Content hash of a version; default: the active one.")
+        str,
+        Parameter(
+            help=("Content hash of the process version to run. Default: the active version.")
+        ),
     ] = "",
-    priority: Annotated[int, Parameter(help="1 to 9, higher first; 0: that of the process.")] = 0,
-    expires: Annotated[str, Parameter(help="Not begun by then, it fails: `10m`, an instant.")] = "",
+    priority: Annotated[
+        int,
+        Parameter(
+            help=(
+                "Priority from 1 to 9, where higher runs first. Default: the priority of the "
+                "process."
+            )
+        ),
+    ] = 0,
+    expires: Annotated[
+        str,
+        Parameter(
+            help=(
+                "Fail the execution if it has not started by then: a duration such as `10m`, "
+                "or a timestamp."
+            )
+        ),
+    ] = "",
     wait: Annotated[
-        str, Parameter(help="Wait for the end and print the result: `30s`, `5m`.")
+        str,
+        Parameter(
+            help=(
+                "Wait up to this long for the execution to finish, then print its "
+                "result: `30s`, `5m`."
+            )
+        ),
     ] = "",
     shared: Shared = SHARED,
 ) -> int:
-    """Submit an execution of a process."""
+    """Submit an execution of a process.
+
+    By default, the command returns as soon as the cluster has accepted the execution. With --wait,
+    it exits with 0 if the execution completed, 3 if it is still active, and 1 otherwise.
+    """
     documents = inputs.documents(document, file)
     target: dict[str, Any] = given(process=process, environment=environment, version=version)
     if priority:
@@ -80,7 +126,9 @@ def submit(
     with shared.cluster() as cluster:
         if each:
             if wait:
-                output.talk("not waited: that is for one execution, and --each makes many")
+                output.talk(
+                    "--wait is ignored with --each, because it applies to a single execution"
+                )
             items = [{"input": item, **given(expires=expires)} for item in documents]
             return _submit_each(cluster, target, items, key=key, form=shared.output)
         answer = cluster.ask(
@@ -102,20 +150,45 @@ def submit(
 @app.command(name="list")
 def list_(
     *,
-    process: Annotated[str, Parameter(help="Only of this process.")] = "",
+    process: Annotated[str, Parameter(help="Show only executions of this process.")] = "",
     state: Annotated[
-        str, Parameter(help="Only in these states, separated by commas: `IN_DOUBT,QUARANTINED`.")
+        str,
+        Parameter(
+            help=(
+                "Show only executions in these states (comma-separated), such as "
+                "`IN_DOUBT,QUARANTINED`."
+            )
+        ),
     ] = "",
-    environment: Annotated[str, Parameter(help="Only in this environment.")] = "",
-    key: Annotated[str, Parameter(help="Only the one submitted with this idempotency key.")] = "",
-    track: Annotated[str, Parameter(help="Only with this business key: `plane=N14228`.")] = "",
+    environment: Annotated[str, Parameter(help="Show only executions in this environment.")] = "",
+    key: Annotated[
+        str,
+        Parameter(help=("Show only the execution that was submitted with this idempotency key.")),
+    ] = "",
+    track: Annotated[
+        str,
+        Parameter(help=("Show only executions with this business key, such as `plane=N14228`.")),
+    ] = "",
     part_of: Annotated[
-        str, Parameter(help="The parts of this execution, which are left out else.")
+        str,
+        Parameter(
+            help=(
+                "Show the child executions (parts) of this execution, which are hidden by default."
+            )
+        ),
     ] = "",
     since: Annotated[
-        str, Parameter(help="Only since then: `2h` (ago) or 2026-01-31T12:00:00Z.")
+        str,
+        Parameter(
+            help=("Show only executions since this time: `2h` (ago) or 2026-01-31T12:00:00Z.")
+        ),
     ] = "",
-    until: Annotated[str, Parameter(help="Only before then.")] = "",
+    until: Annotated[
+        str,
+        Parameter(
+            help=("Show only executions before this time: `2h` (ago) or 2026-01-31T12:00:00Z.")
+        ),
+    ] = "",
     page: Page = PAGE,
     shared: Shared = SHARED,
 ) -> None:
@@ -126,8 +199,8 @@ def list_(
         name, equals, value = track.partition("=")
         if not equals or not name:
             raise Failure(
-                f"--track {track} names no value",
-                then="write it like --track plane=N14228",
+                f"--track {track} is not in the form NAME=VALUE",
+                then="use a value such as --track plane=N14228",
                 code=ExitCode.WRONG_USAGE,
             )
         query[f"track.{name}"] = value
@@ -135,8 +208,8 @@ def list_(
 
 
 @app.command
-def show(execution: str, *, shared: Shared = SHARED) -> None:
-    """Show one execution: state, place, attempts, effects in doubt."""
+def show(execution: _ExecutionId, *, shared: Shared = SHARED) -> None:
+    """Show an execution's state, position, attempts and in-doubt effects."""
     with shared.cluster() as cluster:
         told = cluster.ask(Call(f"show {execution}", "GET", f"{PATH}/{execution}")).value
     if shared.output == "table":
@@ -145,8 +218,8 @@ def show(execution: str, *, shared: Shared = SHARED) -> None:
 
 
 @app.command
-def timeline(execution: str, *, page: Page = PAGE, shared: Shared = SHARED) -> None:
-    """Show what happened to an execution, oldest first, also what was refused."""
+def timeline(execution: _ExecutionId, *, page: Page = PAGE, shared: Shared = SHARED) -> None:
+    """Show an execution's events, oldest first, including rejected worker commands."""
     with shared.cluster() as cluster:
         answer = _timeline(cluster, execution, page.query())
     if shared.output != "table":
@@ -154,14 +227,14 @@ def timeline(execution: str, *, page: Page = PAGE, shared: Shared = SHARED) -> N
         return
     _print_rows(answer.value["items"], "table")
     if answer.value.get("next"):
-        output.talk(f"there is more: add --cursor {answer.value['next']}")
+        output.talk(f"more results are available; add --cursor {answer.value['next']}")
 
 
 @app.command
-def follow(execution: str, *, shared: Shared = SHARED) -> int:
-    """Print the timeline as it grows, until the execution has ended or is parked.
+def follow(execution: _ExecutionId, *, shared: Shared = SHARED) -> int:
+    """Stream an execution's timeline until it finishes or needs an operator.
 
-    As JSON it is a line for each.
+    With -o json, each event is printed as one line. Exits with 0 only if the execution completed.
     """
     with shared.cluster() as cluster:
         seen = (0, -1)
@@ -176,27 +249,39 @@ def follow(execution: str, *, shared: Shared = SHARED) -> int:
 
 @app.command
 def signal(
-    execution: Annotated[str, Parameter(help="Id of the execution.")],
-    name: Annotated[str, Parameter(help="Name of the signal, as its `await` says.")],
+    execution: Annotated[str, Parameter(help="Execution ID.")],
+    name: Annotated[str, Parameter(help="Name of the signal, as set in the `await` step.")],
     *,
-    value: Annotated[str | None, Parameter(name="--input", help="The payload as JSON.")] = None,
+    value: Annotated[str | None, Parameter(name="--input", help="Payload as JSON.")] = None,
     file: Annotated[
         Path | None,
         Parameter(
             name=["--file", "-f"],
             allow_leading_hyphen=True,
-            help="The payload from a JSON file; `-`: standard input.",
+            help=("Read the payload from this JSON file, or from standard input with `-`."),
         ),
     ] = None,
     correlation: Annotated[
-        str, Parameter(help="Which of several documents it is for, as its `await` says.")
+        str,
+        Parameter(
+            help=(
+                "Correlation value that selects one of several waiting documents, as set "
+                "in the `await` step."
+            )
+        ),
     ] = "",
     key: Annotated[
-        str | None, Parameter(help="Idempotency key; telling it again with it changes nothing.")
+        str | None,
+        Parameter(
+            help=("Idempotency key. Sending the signal again with the same key has no effect.")
+        ),
     ] = None,
     shared: Shared = SHARED,
 ) -> None:
-    """Tell an execution something: what its `await` waits for, now or later."""
+    """Send a signal to an execution's `await` step.
+
+    If the execution has not reached the step yet, the signal is stored until it does.
+    """
     call = Call(
         f"signal {execution}",
         "POST",
@@ -216,7 +301,10 @@ def _submit_each(
     key: str,
     form: output.Form,
 ) -> int:
-    """One execution per document, in batches whose keys follow from one: all may be repeated."""
+    """Submit one execution per document, in batches.
+
+    Each execution's idempotency key is derived from `key`, so the whole command is safe to retry.
+    """
     results: list[dict[str, Any]] = []
     for part in _batches(items):
         start = len(results)
@@ -233,7 +321,9 @@ def _submit_each(
                 )
             )
         except (Failure, KeyboardInterrupt):
-            output.talk(f"{start} of {len(items)} were sent; repeat all with --key {key}")
+            output.talk(
+                f"{start} of {len(items)} were sent; retry the whole command with --key {key}"
+            )
             raise
         results += answer.value["results"]
     refused = [result for result in results if "problem" in result]
@@ -253,7 +343,7 @@ def _submit_each(
 
 
 def _batches(items: Sequence[dict[str, Any]]) -> Iterator[Sequence[dict[str, Any]]]:
-    """Parts that a node takes in one request: few enough, and together not too large."""
+    """Split items into batches that fit a single request's count and size limits."""
     begin = size = 0
     for place, item in enumerate(items):
         more = len(output.json_line(item).encode())
@@ -314,7 +404,7 @@ def _print_new(
 def _print_rows(rows: list[dict[str, Any]], form: output.Form) -> None:
     for row in rows:
         if form != "table":
-            # One after the other they are JSON lines, or one list of YAML.
+            # Printed in sequence, the rows form JSON Lines or one YAML list.
             output.show_one_of_many(row, form=form)
             continue
         facts = dict(row.get("facts") or {})
@@ -322,7 +412,7 @@ def _print_rows(rows: list[dict[str, Any]], form: output.Form) -> None:
         place = f"{row['node'] or '-'}#{row['attempt']} token={row['token']}"
         when = output.instant(row["at_ms"])
         line = f"{when}  {row['index']:>6} {place:<18} {row['kind']:<12} {told}"
-        print(line.rstrip(), flush=True)  # whoever reads it from a pipe follows, too
+        print(line.rstrip(), flush=True)  # Flush so that a pipe reader sees rows at once.
 
 
 def _code(result: dict[str, Any], *, has_waited: bool) -> ExitCode:
@@ -330,6 +420,8 @@ def _code(result: dict[str, Any], *, has_waited: bool) -> ExitCode:
     if state == _DONE:
         return ExitCode.DONE
     if state in ACTIVE and has_waited:
-        output.talk(f"still {state}: molecule execution follow {result['execution']}")
+        output.talk(
+            f"still {state}; keep waiting with: molecule execution follow {result['execution']}"
+        )
         return ExitCode.OUTCOME_UNKNOWN
     return ExitCode.FAILED

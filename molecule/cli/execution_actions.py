@@ -1,4 +1,4 @@
-"""`molecule execution`: what people do to one or many: cancel, resolve, release, fail, retry."""
+"""The `molecule execution` operator actions: cancel, resolve, release, fail and retry."""
 
 from collections.abc import Mapping
 from typing import Annotated, Any
@@ -11,8 +11,10 @@ from molecule.cli.execution import PATH, app
 from molecule.cli.failures import ExitCode, Failure
 from molecule.cli.options import SHARED, Shared, confirm, given, idempotency_key
 
-Id = Annotated[str, Parameter(help="Id of one execution; without it all that the options find.")]
-Reason = Annotated[str, Parameter(help="Why; shown in its timeline.")]
+Id = Annotated[
+    str, Parameter(help="Execution ID. Omit it to act on all executions that match the filters.")
+]
+Reason = Annotated[str, Parameter(help="Reason, recorded in the execution's timeline.")]
 
 
 @app.command
@@ -24,10 +26,10 @@ def cancel(
     how: many.Many = many.MANY,
     shared: Shared = SHARED,
 ) -> int:
-    """Cancel an execution that has not ended, or all that the options find."""
+    """Cancel one unfinished execution, or all that match the filters."""
     if many.is_for_many(execution, which, "cancel"):
         return many.do("cancel", which.filter(), how, shared, reason=reason)
-    confirm(f"Cancel {execution}? What it has done outside stays done.", is_sure=how.yes)
+    confirm(f"Cancel {execution}? Effects that already happened are not reverted.", is_sure=how.yes)
     return _act(execution, "cancel", {"reason": reason}, shared)
 
 
@@ -38,18 +40,31 @@ def resolve(
     answer: Annotated[
         tuple[str, ...],
         Parameter(
-            help="`EFFECT=ANSWER`, once for each effect; answers are done, not_done, fail, ask."
+            help=(
+                "The outcome of one effect as `EFFECT=ANSWER`, where ANSWER is done, "
+                "not_done, fail or ask. Repeat for each effect."
+            )
         ),
     ] = (),
     all_: Annotated[
-        str, Parameter(name="--all", help="The same answer for every effect in doubt.")
+        str,
+        Parameter(
+            name="--all",
+            help="Apply this answer to every in-doubt effect: done, not_done, fail or ask.",
+        ),
     ] = "",
-    reason: Annotated[str, Parameter(help="How you know; shown in its timeline.")] = "",
+    reason: Annotated[
+        str, Parameter(help="How you determined the outcome, recorded in the execution's timeline.")
+    ] = "",
     which: many.Which = many.NONE,
     how: many.Many = many.MANY,
     shared: Shared = SHARED,
 ) -> int:
-    """Say what became of effects in doubt, so that the execution goes on; of many with --all."""
+    """Record the outcome of in-doubt effects so that the execution can continue.
+
+    An effect is in doubt when it was started but its result is unknown. To resolve many executions
+    at once, combine filters with --all.
+    """
     if many.is_for_many(execution, which, "resolve"):
         options = {"answer": all_}
         return many.do("resolve", which.filter(), how, shared, reason=reason, options=options)
@@ -58,8 +73,11 @@ def resolve(
         body["answers"] = [_answer(text) for text in answer]
     if all_:
         body["all"] = all_
-    told = all_ or f"{len(answer)} effects one by one"
-    confirm(f"Resolve {execution}: {told}? A wrong answer does harm outside.", is_sure=how.yes)
+    told = all_ or f"{len(answer)} individual answers"
+    confirm(
+        f"Resolve {execution} with {told}? A wrong answer can duplicate or skip an effect.",
+        is_sure=how.yes,
+    )
     return _act(execution, "resolve", body, shared)
 
 
@@ -72,10 +90,12 @@ def release(
     how: many.Many = many.MANY,
     shared: Shared = SHARED,
 ) -> int:
-    """Let quarantined or held executions go on where they stopped, their crashes forgiven."""
+    """Resume quarantined or held executions where they stopped, resetting their crash count."""
     if many.is_for_many(execution, which, "release"):
         return many.do("release", which.filter(), how, shared, reason=reason)
-    confirm(f"Release {execution}? If it kills workers, it will do so again.", is_sure=how.yes)
+    confirm(
+        f"Release {execution}? If it crashed workers before, it may do so again.", is_sure=how.yes
+    )
     return _act(execution, "release", {"reason": reason}, shared)
 
 
@@ -88,10 +108,10 @@ def fail(
     how: many.Many = many.MANY,
     shared: Shared = SHARED,
 ) -> int:
-    """Give up parked executions: they end FAILED."""
+    """Mark parked executions (those waiting for an operator) as FAILED."""
     if many.is_for_many(execution, which, "fail"):
         return many.do("fail", which.filter(), how, shared, reason=reason)
-    confirm(f"Fail {execution}? What it has done outside stays done.", is_sure=how.yes)
+    confirm(f"Fail {execution}? Effects that already happened are not reverted.", is_sure=how.yes)
     return _act(execution, "fail", {"reason": reason}, shared)
 
 
@@ -101,17 +121,27 @@ def retry(
     *,
     key: Annotated[
         str | None,
-        Parameter(help="Idempotency key; retrying again with it gives the same execution."),
+        Parameter(
+            help=(
+                "Idempotency key. Retrying again with the same key returns the same new execution."
+            )
+        ),
     ] = None,
     version: Annotated[
-        str, Parameter(help="Content hash of a version; default: the active one.")
+        str,
+        Parameter(help="Content hash of the process version to run. Default: the active version."),
     ] = "",
-    reason: Annotated[str, Parameter(help="Of many: why; shown with the bulk action.")] = "",
+    reason: Annotated[
+        str, Parameter(help="Reason for a bulk retry, shown with the bulk action.")
+    ] = "",
     which: many.Which = many.NONE,
     how: many.Many = many.MANY,
     shared: Shared = SHARED,
 ) -> int:
-    """Submit the input of executions that have ended again, as new ones; of many the failed."""
+    """Resubmit the input of a finished execution as a new execution.
+
+    With filters instead of an ID, the matching failed executions are retried.
+    """
     if many.is_for_many(execution, which, "retry"):
         options = given(version=version)
         return many.do("retry", which.filter(), how, shared, reason=reason, options=options)
@@ -142,8 +172,8 @@ def _answer(text: str) -> dict[str, str]:
     effect, equals, answer = text.rpartition("=")
     if not equals or not effect:
         raise Failure(
-            f"--answer {text} is not EFFECT=ANSWER",
-            then="take the effect key from: molecule execution show",
+            f"--answer {text} is not in the form EFFECT=ANSWER",
+            then="find the effect key with: molecule execution show",
             code=ExitCode.WRONG_USAGE,
         )
     return {"effect": effect, "answer": answer}

@@ -1,7 +1,7 @@
-"""`molecule export`: what an environment runs, as files that `apply` takes back.
+"""The `molecule export` command: write an environment's active sources to a folder.
 
-What must stay true: nothing is written unless applying it would change nothing, and no file that
-says something else is overwritten without being told.
+Invariant: files are written only if applying them would change nothing. A file with different
+content is overwritten only with `--overwrite`.
 """
 
 from pathlib import Path
@@ -19,13 +19,17 @@ from molecule.cli.options import SHARED, Shared
 def export(
     *,
     file: Annotated[
-        Path, Parameter(name=["--file", "-f"], help="Folder to write to; made when it is missing.")
+        Path, Parameter(name=["--file", "-f"], help="Folder to write to. It is created if needed.")
     ],
-    environment: Annotated[str, Parameter(help="Whose active processes and settings.")],
-    overwrite: Annotated[bool, Parameter(help="Also files that say something else now.")] = False,
+    environment: Annotated[
+        str, Parameter(help="Environment whose active processes and settings are exported.")
+    ],
+    overwrite: Annotated[
+        bool, Parameter(help="Replace existing files that have different content.")
+    ] = False,
     shared: Shared = SHARED,
 ) -> None:
-    """Write the sources of what is active in an environment, so that `apply` changes nothing."""
+    """Export an environment's active processes and settings to a folder."""
     path = f"/api/v1/environments/{environment}/files"
     read = Call(f"export {environment}", "GET", path, query={"fresh": "true"}, wait_s=WORK_S)
     with shared.cluster() as cluster:
@@ -41,8 +45,9 @@ def export(
         plan = cluster.ask(again).value
     if plan["changes"]:
         raise Failure(
-            f"export {environment}: nothing was written, because it was changed meanwhile",
-            then="repeat the command",
+            f"export {environment}: nothing was written, because the environment changed "
+            "during the export",
+            then="retry the command",
         )
     written = {file / name: text.encode() for name, text in files.items()}
     _refuse_others(written, overwrite=overwrite)
@@ -65,15 +70,17 @@ def _refuse_others(written: dict[Path, bytes], *, overwrite: bool) -> None:
         raise Failure(
             f"nothing was written: {output.count(len(other), 'file')} would be overwritten",
             why="\n".join(other),
-            then="name another folder, or add --overwrite",
+            then="choose another folder, or add --overwrite",
         )
 
 
 def _tell_others(folder: Path, environment: str, files: dict[str, str]) -> None:
-    """What was there before goes along with the next `apply` of this folder."""
+    """Warn about existing files that the next `apply` of this folder would also deploy."""
     more = sorted(collect(folder, environment).keys() - files.keys())
     if more:
-        output.talk(f"{folder} also holds what is not active in {environment}: {', '.join(more)}")
+        output.talk(
+            f"{folder} also contains files that are not active in {environment}: {', '.join(more)}"
+        )
 
 
 def _write(place: Path, content: bytes) -> None:
@@ -85,4 +92,4 @@ def _write(place: Path, content: bytes) -> None:
 
 
 def _unwritable(place: Path, error: OSError) -> Failure:
-    return Failure(f"{place} cannot be written", why=error.strerror or str(error))
+    return Failure(f"cannot write {place}", why=error.strerror or str(error))

@@ -1,6 +1,6 @@
-"""Failures as people read them: what happened, why, what to do next; and the exit codes.
+"""Exit codes and user-facing errors that say what failed, why, and what to do next.
 
-What must stay true: 3 is said whenever something may have happened that we do not know of.
+Invariant: the exit code is 3 whenever an operation may have taken effect without confirmation.
 """
 
 from enum import IntEnum
@@ -10,19 +10,22 @@ from molecule.model.errors import MoleculeError
 
 
 class ExitCode(IntEnum):
-    """What a command ends with."""
+    """The exit status of a command."""
 
     DONE = 0
     FAILED = 1
     WRONG_USAGE = 2
     OUTCOME_UNKNOWN = 3
     DIFFERENT = 4
-    """Nothing went wrong: a plan would change something, or two versions differ."""
+    """Not an error: a plan contains changes, or two versions differ."""
     INTERRUPTED = 130
 
 
 class Failure(Exception):
-    """Ends a command. Each part is one sentence or several lines; `then` says what to do."""
+    """An error that ends a command, with what failed, why, and a hint on what to do next.
+
+    Each part is one sentence or several lines.
+    """
 
     def __init__(
         self, what: str, *, why: str = "", then: str = "", code: ExitCode = ExitCode.FAILED
@@ -33,10 +36,10 @@ class Failure(Exception):
         self.then = then
         self.code = code
         self.problem = ""
-        """Code of the problem that a node answered with, if one did."""
+        """The error code that the node returned, or an empty string for local errors."""
 
     def text(self) -> str:
-        """For stderr."""
+        """Format the error for stderr."""
         parts = [f"error: {self.what}"]
         if self.why:
             parts.append(_part("why", self.why))
@@ -46,20 +49,20 @@ class Failure(Exception):
 
 
 _ADVICE: Final = {
-    "unauthenticated": "check the token file that {context} names",
-    "forbidden": "ask for this right, or use a token that has it",
-    "not_found": "{elsewhere}look up what there is with: {list}",
-    "key_conflict": "use another --key for another input, or send the same input",
-    "too_old": "look for the first execution in its history before you submit with a new --key",
-    "wrong_state": "look at it with: {show}",
-    "invalid_process": "mend the files at these places and apply again",
-    "overloaded": "wait and repeat the command",
-    "draining": "repeat the command; another node answers",
-    "storage_full": "free disk on the voters, then repeat the command",
-    "no_leader": "check with: molecule cluster status; nothing happened, so repeat the command",
-    "internal": "look into the log of the gateway for request {request}",
+    "unauthenticated": "check the token file configured in {context}",
+    "forbidden": "ask an administrator for this permission, or use a token that has it",
+    "not_found": "{elsewhere}see what exists with: {list}",
+    "key_conflict": "use a new --key for different input, or send the original input again",
+    "too_old": "search the history for the original execution before you submit with a new --key",
+    "wrong_state": "check its current state with: {show}",
+    "invalid_process": "fix the listed errors and apply again",
+    "overloaded": "wait, then retry the command",
+    "draining": "retry the command; another node will handle it",
+    "storage_full": "free disk space on the voters, then retry the command",
+    "no_leader": "nothing was changed; check `molecule cluster status`, then retry the command",
+    "internal": "search the gateway log for request {request}",
 }
-"""Only where something better can be said than what follows from the problem's own flags."""
+"""Hints by error code. Other codes get a generic hint derived from the problem's flags."""
 
 _API: Final = "/api/v1/"
 _NOUNS: Final = {
@@ -79,28 +82,31 @@ _NOUNS: Final = {
     "alerts": "alert",
     "bulk-actions": "bulk",
 }
-"""Of the command line, by the first part of a path."""
+"""The CLI command group for the first segment of each API path."""
 
 _IN_ENVIRONMENTS: Final = (
     *("connections", "triggers", "queues", "tables", "credentials", "routes"),
 )
-"""Paths that go on with an environment and a name."""
+"""Resources whose paths continue with an environment and a name."""
 
 _JOINING: Final = dict.fromkeys(
-    ("unauthenticated", "forbidden"), "make one for this node with: molecule cluster token"
+    ("unauthenticated", "forbidden"),
+    "create a join token for this node with: molecule cluster token",
 )
-"""What is wrong with the token that lets a node in, not with the one of the context."""
+"""Hints for a join request, where these errors refer to the join token and not the API token."""
 
 
 _MOVING: Final = {
-    "invalid_process": "add what is missing, set it with: molecule apply --settings-only; then "
-    "repeat the command",
+    "invalid_process": (
+        "add the missing settings, deploy them with `molecule apply --settings-only`, then "
+        "retry the command"
+    ),
 }
-"""What an environment lacks for a version that shall become active there."""
+"""Hints for a promotion or rollback into an environment that lacks required settings."""
 
 
 def from_problem(action: str, problem: dict[str, Any], *, context: str, path: str = "") -> Failure:
-    """The failure of an action at a path that a node answered with this problem document."""
+    """Convert the problem document that a node returned for `path` into a `Failure`."""
     findings = problem.get("findings") or ()
     why = "\n".join(_finding(finding) for finding in findings) or str(problem.get("detail", ""))
     is_definite = problem.get("definite", False)
@@ -110,13 +116,13 @@ def from_problem(action: str, problem: dict[str, Any], *, context: str, path: st
         told = _ADVICE | _MOVING
     advice = told.get(str(problem.get("code")), "")
     if not is_definite and key:
-        advice = f"repeat with --key {key}: if it was accepted you get the same execution"
+        advice = f"retry with --key {key}; if the request was accepted, you get the same execution"
     elif not advice and problem.get("limit"):
-        advice = f"stay within {problem['limit']}, or raise it in the configuration of the nodes"
+        advice = f"stay within {problem['limit']}, or raise that limit in the node configuration"
     elif not advice and not is_definite:
-        advice = "look at what is there before you repeat the command"
+        advice = "check whether the command took effect before you retry it"
     elif not advice and problem.get("retryable"):
-        advice = "wait and repeat the command; nothing happened"
+        advice = "nothing was changed; wait, then retry the command"
     failure = Failure(
         f"{action}: {problem.get('title', 'refused')}",
         why=why,
@@ -128,25 +134,26 @@ def from_problem(action: str, problem: dict[str, Any], *, context: str, path: st
 
 
 def from_error(error: MoleculeError) -> Failure:
-    """An error of the tree that arose in this process."""
+    """Convert a `MoleculeError` raised in this process into a `Failure`."""
     code = ExitCode.FAILED if error.definite else ExitCode.OUTCOME_UNKNOWN
     return Failure(error.code.replace("_", " "), why=error.message, code=code)
 
 
 def _looking(path: str) -> dict[str, str]:
-    """The commands that list what a path is about, and show the one that it names."""
+    """Return hint placeholders: the commands that list and show the resource at `path`."""
     first, _, rest = path.removeprefix(_API).partition("/")
     noun = _NOUNS.get(first, "execution")
     if rest.startswith("postmortems"):
         look = "molecule cluster postmortem"
         return {"list": look, "show": look, "elsewhere": ""}
-    if first == "executions" and not rest:  # A submission: what is not there is the process.
+    # A submission: the missing resource is the process.
+    if first == "executions" and not rest:
         noun = "process"
     parts, elsewhere = rest.split("/"), ""
     name = parts[-1 if first == "cluster" else 0]
     if first in _IN_ENVIRONMENTS and len(parts) > 1:
         name = f"{parts[1]} --environment {parts[0]}"
-        elsewhere = f"if it is not in {parts[0]}, name its --environment; "
+        elsewhere = f"if it is not in {parts[0]}, pass its --environment; "
     show = f"molecule {noun} show {name}".rstrip()
     return {"list": f"molecule {noun} list", "show": show, "elsewhere": elsewhere}
 

@@ -1,4 +1,4 @@
-"""One line of `molecule doctor`."""
+"""The result of one `molecule doctor` check, and helpers that format durations and sizes."""
 
 from typing import Final, Literal, NamedTuple
 
@@ -11,17 +11,20 @@ DAY_MS: Final = 24 * HOUR_MS
 
 
 class Finding(NamedTuple):
-    """`ok`: it was looked at and is well; `note`: somebody may want to know; `fault`: act."""
+    """The result of one check: `ok` (healthy), `note` (worth knowing) or `fault` (needs action).
+
+    The field names are JSON keys of `molecule doctor -o json`. `told` holds the message.
+    """
 
     level: Level
     about: str
     told: str
     then: str = ""
-    """What to do: a command, if there is one."""
+    """The suggested fix, as a command where one exists."""
 
 
 def lasting(ms: float) -> str:
-    """A length of time in its greatest unit: `3 days`, `40 s`."""
+    """Format a duration in its largest suitable unit, such as `3 days` or `40 s`."""
     for unit_ms, unit in ((DAY_MS, "days"), (HOUR_MS, "h"), (MINUTE_MS, "min")):
         if ms >= 2 * unit_ms:
             return f"{ms / unit_ms:.0f} {unit}"
@@ -29,7 +32,7 @@ def lasting(ms: float) -> str:
 
 
 def size(count: float) -> str:
-    """Bytes in their greatest unit."""
+    """Format a byte count in its largest decimal unit, such as `1.5 GB`."""
     for factor, unit in ((1e12, "TB"), (1e9, "GB"), (1e6, "MB"), (1e3, "kB")):
         if count >= factor:
             return f"{count / factor:.1f} {unit}"

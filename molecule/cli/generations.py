@@ -1,4 +1,4 @@
-"""`molecule cluster backup`, `held` and `release`: backups, and life after a restore."""
+"""The `molecule cluster backup` command, and `held` and `release` for use after a restore."""
 
 import asyncio
 from typing import Annotated, Any, Final, Literal
@@ -18,18 +18,24 @@ _BACKUP: Final = "/api/v1/cluster/backup"
 _SHOW: Final = Call("show the last backup", "GET", _BACKUP)
 _PAUSE_S: Final = 0.5
 _IDLE_LOOKS_MAX: Final = 60
-"""Each node tells of itself alone, and behind one address there may be several."""
+"""Polls without a running backup before it counts as failed. Each node reports only on itself, and
+several nodes may share one address.
+"""
 _LOOK_S: Final = 5.0
 _COLUMNS: Final = ("environment", "process", "count", "trigger", "missed")
 
 
 def backup(
     *,
-    last: Annotated[bool, Parameter(help="Only show the last one.")] = False,
-    timeout: Annotated[str, Parameter(help="How long to wait for its end.")] = "1h",
+    last: Annotated[
+        bool, Parameter(help="Show the most recent backup instead of taking a new one.")
+    ] = False,
+    timeout: Annotated[
+        str, Parameter(help="How long to wait for the backup to finish. Default: 1h.")
+    ] = "1h",
     shared: Shared = SHARED,
 ) -> None:
-    """Make a backup now, where the setting `backup` of the nodes says."""
+    """Take a backup now and store it where the nodes' `backup` setting specifies."""
     within_s = milliseconds(timeout, "--timeout") / 1000
     with shared.cluster() as cluster:
         told = cluster.ask(_SHOW).value
@@ -52,13 +58,13 @@ def _made(cluster: Cluster, before: dict[str, Any], *, within_s: float) -> dict[
             told = (await asyncio.to_thread(cluster.ask, _SHOW)).value
         if told["name"] != before["name"]:
             return dict(told)
-        # Its end may be known a moment later than that nobody makes it any more.
+        # A finished backup may become visible slightly after it stops being reported as running.
         idle = 0 if await asyncio.to_thread(_is_made_somewhere, cluster) else idle + 1
         if idle > _IDLE_LOOKS_MAX:
             raise Failure(
                 "the backup failed",
-                why="no node makes one any more, and there is no new one",
-                then="look for `backup_failed` in the logs of the voters",
+                why="no node is running a backup, and no new backup has appeared",
+                then="search the voters' logs for `backup_failed`",
             )
         return None
 
@@ -68,14 +74,14 @@ def _made(cluster: Cluster, before: dict[str, Any], *, within_s: float) -> dict[
         return asyncio.run(until(look, what="the backup", within_s=within_s, pause_s=_PAUSE_S))
     except NotInTime:
         raise Failure(
-            "the backup is not complete yet",
-            why="it goes on at the node that makes it",
-            then="look with: molecule cluster backup --last",
+            "the backup has not finished yet",
+            why="it is still running on the node that started it",
+            then="check again with: molecule cluster backup --last",
         ) from None
 
 
 def _is_made_somewhere(cluster: Cluster) -> bool:
-    """True also when a node does not answer: it may be the one."""
+    """Return whether any node is running a backup. An unreachable node counts as running one."""
     for url in cluster.context.urls:
         try:
             status, content = cluster.look(url, _BACKUP, within_s=_LOOK_S)
@@ -87,45 +93,64 @@ def _is_made_somewhere(cluster: Cluster) -> bool:
 
 
 def held(*, shared: Shared = SHARED) -> None:
-    """Show what a restored cluster holds, and what may have happened in the forgotten time."""
+    """Show the work that is held after a restore, and the data-loss window.
+
+    Effects may have happened during that window without being recorded in the restored state.
+    """
     with shared.cluster() as cluster:
-        told = cluster.ask(Call("show what is held", "GET", "/api/v1/cluster/held")).value
+        told = cluster.ask(Call("show held work", "GET", "/api/v1/cluster/held")).value
     if shared.output != "table":
         output.show(told, form=shared.output)
         return
     if not told["generation"]:
-        output.talk("this cluster was never restored")
+        output.talk("this cluster has never been restored")
         return
     gap = f"{output.instant(told['gap_from_ms'])} to {output.instant(told['gap_to_ms'])}"
-    output.talk(f"forgotten ({told['cause']}): {gap}")
+    output.talk(f"data-loss window ({told['cause']}): {gap}")
     rows = [
         {**one, "trigger": "off" if one["trigger_on"] else "", "missed": len(one["missed"])}
         for one in told["items"]
     ]
     output.table(rows, _COLUMNS)
     if rows:
-        output.talk("let one go with: molecule cluster release --process P --assume verify")
+        output.talk("release a process with: molecule cluster release --process P --assume verify")
 
 
 def release(
     *,
-    process: Annotated[str, Parameter(help="Which one.")],
+    process: Annotated[str, Parameter(help="Process to release.")],
     assume: Annotated[
         Literal["done", "verify", "repeat"],
         Parameter(
-            help="Of `once` effects that may have happened since the backup. done: they have; "
-            "verify: ask the target, or a person; repeat: do them again."
+            help=(
+                "How to treat `once` effects that may have happened since the backup. done: "
+                "assume that they happened. verify: check with the target system, or ask an "
+                "operator. repeat: perform them again."
+            )
         ),
     ],
     triggers: Annotated[
-        bool, Parameter(help="Its trigger runs again, too, and may find things anew.")
+        bool,
+        Parameter(
+            help=(
+                "Also restart the process's trigger, which may pick up items that were already "
+                "processed."
+            )
+        ),
     ] = False,
-    environment: Annotated[str, Parameter(help="Needed when it is deployed in several.")] = "",
-    reason: Annotated[str, Parameter(help="Kept in the timelines.")] = "",
+    environment: Annotated[
+        str,
+        Parameter(help="Environment of the process. Required if it is deployed to more than one."),
+    ] = "",
+    reason: Annotated[
+        str, Parameter(help="Reason, recorded in the timelines of the released executions.")
+    ] = "",
     shared: Shared = SHARED,
 ) -> None:
-    """Let a process go on that a restore holds."""
+    """Resume a process that has been held since a restore."""
     body = {"assume": assume, "triggers": triggers, "environment": environment, "reason": reason}
     shared.tell(Call(f"release {process}", "POST", f"/api/v1/cluster/release/{process}", body=body))
     if not triggers:
-        output.talk("its trigger, if it has one, stays off until you say --triggers")
+        output.talk(
+            "the process's trigger, if it has one, stays off until you release it with --triggers"
+        )

@@ -1,4 +1,4 @@
-"""Documents that a person hands to a command: as text, as a file, on standard input."""
+"""Read a command's input documents from `--input`, a file or standard input."""
 
 import codecs
 import sys
@@ -12,7 +12,7 @@ from molecule.model import json_numbers
 
 
 def documents(text: str | None, file: Path | None) -> list[Any]:
-    """The documents given, in order. No input at all is one execution without documents."""
+    """Return the input documents in order, or an empty list if there is no input."""
     _check_one_way(text, file)
     if text is not None:
         return [_typed(text)]
@@ -24,7 +24,7 @@ def documents(text: str | None, file: Path | None) -> list[Any]:
 
 
 def value(text: str | None, file: Path | None) -> Any:
-    """One JSON value, a list included; nothing given is None."""
+    """Return the input as a single JSON value, which may be a list, or None without input."""
     _check_one_way(text, file)
     if text is not None:
         return _typed(text)
@@ -32,7 +32,7 @@ def value(text: str | None, file: Path | None) -> Any:
 
 
 def _are_lines(content: bytes) -> bool:
-    """More behind a first line that is a value already: standard input has no name to say so."""
+    """Detect JSON Lines by content, because standard input has no file extension."""
     first, _, others = content.strip().partition(b"\n")
     if not others:
         return False
@@ -47,15 +47,15 @@ def _typed(text: str) -> Any:
     if not text.strip():
         raise Failure(
             "--input is empty",
-            why="a variable of your shell may not be set",
-            then="give the JSON, or leave --input out when there is none",
+            why="a shell variable may be unset",
+            then="pass a JSON value, or omit --input",
             code=ExitCode.WRONG_USAGE,
         )
     if text.startswith("@"):
         raise Failure(
-            "--input takes the JSON itself",
-            why=f"{text} looks like the name of a file",
-            then=f"read it with: --file {text[1:]}",
+            "--input expects JSON, not a file name",
+            why=f"{text} looks like a file reference",
+            then=f"read the file with: --file {text[1:]}",
             code=ExitCode.WRONG_USAGE,
         )
     return _parsed(text.encode(), "--input")
@@ -64,8 +64,8 @@ def _typed(text: str) -> Any:
 def _check_one_way(text: str | None, file: Path | None) -> None:
     if text is not None and file is not None:
         raise Failure(
-            "--input and --file were both given",
-            then="give the documents in one way",
+            "--input and --file cannot be used together",
+            then="pass only one of them",
             code=ExitCode.WRONG_USAGE,
         )
 
@@ -75,14 +75,14 @@ def _source(file: Path) -> str:
 
 
 def content(file: Path) -> bytes:
-    """The bytes of a file, `-` for standard input; without the mark that Windows begins with."""
+    """Read a file, or standard input for `-`, and strip any UTF-8 byte order mark."""
     if str(file) == "-":
         return sys.stdin.buffer.read().removeprefix(codecs.BOM_UTF8)
     try:
         return file.read_bytes().removeprefix(codecs.BOM_UTF8)
     except OSError as error:
         raise Failure(
-            f"{file} cannot be read", why=error.strerror or str(error), code=ExitCode.WRONG_USAGE
+            f"cannot read {file}", why=error.strerror or str(error), code=ExitCode.WRONG_USAGE
         ) from None
 
 
@@ -102,16 +102,16 @@ def _parsed(content: bytes, source: str, *, first_line: int = 1) -> Any:
         return json_numbers.loads(content, json_numbers.refuse)
     except json_numbers.LosesDigits as error:
         raise Failure(
-            f"a number in {source} cannot be kept",
+            f"a number in {source} would lose precision",
             why=str(error),
-            then="put it into double quotes",
+            then="put the number in double quotes to send it as a string",
             code=ExitCode.WRONG_USAGE,
         ) from None
     except orjson.JSONDecodeError as error:
         line = first_line + error.lineno - 1
         raise Failure(
-            f"{source} is not JSON",
+            f"{source} is not valid JSON",
             why=f"line {line}, column {error.colno}: {error.msg}",
-            then="mend it; texts need double quotes",
+            then="fix the syntax; strings need double quotes",
             code=ExitCode.WRONG_USAGE,
         ) from None

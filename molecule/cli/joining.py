@@ -1,7 +1,7 @@
-"""`molecule cluster join`: the files of a newcomer, with certificates that the cluster signed.
+"""Obtain certificates from a cluster and write a joining node's files, for `cluster join`.
 
-What must stay true: nothing secret is sent before the authority's certificate has the fingerprint
-that the token names, and private keys never leave this machine.
+Invariant: no secret is sent until the cluster's CA certificate matches the fingerprint in the join
+token. Private keys never leave this machine.
 """
 
 import contextlib
@@ -37,7 +37,7 @@ _TRIES: Final = 3
 
 @dataclass(frozen=True, slots=True)
 class JoinToken:
-    """What a token says: the cluster, its authority's fingerprint, and the secret."""
+    """The parts of a join token: cluster name, CA fingerprint and secret."""
 
     cluster: str
     fingerprint: str
@@ -45,7 +45,7 @@ class JoinToken:
 
     @classmethod
     def parse(cls, text: str) -> "JoinToken":
-        """Wrong usage when it is no join token."""
+        """Parse a join token, or raise a usage `Failure`."""
         parts = text.strip().split("_", _PARTS - 1)
         if (
             len(parts) != _PARTS
@@ -53,20 +53,26 @@ class JoinToken:
             or len(parts[2]) != hashlib.sha256().digest_size * 2
         ):
             raise Failure(
-                "this is not a join token",
-                then="make one with: molecule cluster token",
+                "the token is not a valid join token",
+                then="create one with: molecule cluster token",
                 code=ExitCode.WRONG_USAGE,
             )
         return cls(*parts[1:])
 
 
 def obtain(address: str, token: JoinToken, *, node: NodePlace, folder: Path) -> None:
-    """Let the cluster sign for this node and write all its files; `Failure` says what is wrong."""
+    """Have the cluster sign this node's certificates, then write the node's files.
+
+    Raises `Failure` if the cluster cannot be verified or rejects the request.
+    """
     if not re.fullmatch(NODE_NAME, node.id):
         raise Failure(
-            f"join: {node.id!r} cannot be the name of a node",
-            why="a name has lower-case letters, digits and, between them, hyphens; 63 at most",
-            then="give another --id",
+            f"join: {node.id!r} is not a valid node name",
+            why=(
+                "a node name has at most 63 lower-case letters, digits and hyphens, and "
+                "cannot start or end with a hyphen"
+            ),
+            then="pass a different --id",
             code=ExitCode.WRONG_USAGE,
         )
     url = address if address.startswith("https://") else f"https://{address}"
@@ -84,7 +90,8 @@ def obtain(address: str, token: JoinToken, *, node: NodePlace, folder: Path) -> 
         "node_request": wanted["node"].request_pem.decode(),
         "gateway_request": wanted["gateway"].request_pem.decode(),
     }
-    # The same bytes again when the answer is lost: with other keys the token would be used up.
+    # If the response is lost, retry with the same request. The token cannot be reused with new
+    # keys.
     asked = context.Context(url, (url.rstrip("/"),) * _TRIES, trusted, None)
     try:
         with Cluster(asked) as cluster:
@@ -98,54 +105,66 @@ def obtain(address: str, token: JoinToken, *, node: NodePlace, folder: Path) -> 
 
 
 def may_hold(folder: Path, ca: bytes) -> bool:
-    """Whether the nodes of this folder may be of the cluster with this authority, or there is none.
+    """Return whether `folder` has no nodes, or has nodes that trust this CA.
 
-    Names say nothing: those of local clusters are all the same.
+    Cluster names cannot be compared instead, because all local clusters have the same name.
     """
     known: set[object] = set()
     for node in local_files.load(folder).nodes if local_files.exists(folder) else ():
-        with contextlib.suppress(Failure, InvalidConfig, OSError):  # its files may be gone
+        # The node's files may have been deleted.
+        with contextlib.suppress(Failure, InvalidConfig, OSError):
             known.update(authorities.parse(Path(serve.read(node.config, {}).tls.ca).read_bytes()))
     return not known or not known.isdisjoint(authorities.parse(ca))
 
 
 def _refuse_mixture(folder: Path, ca: str) -> None:
-    """Nodes of one folder share their master key, the key of their authority, and `down`."""
+    """Reject a folder that holds another cluster's nodes.
+
+    Nodes in one folder share a master key and a CA key, and `down` stops them all.
+    """
     if not may_hold(folder, ca.encode()):
         raise Failure(
-            f"join: {folder} holds nodes of another cluster",
-            why="they trust another authority",
-            then="give another --folder",
+            f"join: {folder} contains nodes of another cluster",
+            why="those nodes trust a different CA",
+            then="pass a different --folder",
         )
 
 
 def _authority(url: str, token: JoinToken) -> str:
-    # Not verified: whoever answers, only the certificate that the token names is believed.
+    # TLS verification is off here. The returned CA is trusted only if it matches the token's
+    # fingerprint.
     blind = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     blind.check_hostname = False
     blind.verify_mode = ssl.CERT_NONE
     try:
         with httpx2.Client(verify=blind, trust_env=False, timeout=_TIMEOUT_S) as client:
             told: Any = client.get(f"{url}/api/v1/cluster/authority").json()
-            # Only what the fingerprint is of: OpenSSL would trust more kinds of entries than these.
+            # Keep only the entries that the fingerprint covers. OpenSSL would trust other PEM types
+            # too.
             ca = authorities.pem(authorities.parse(str(told["ca"]).encode())).decode()
             cluster = str(told["cluster"])
             found = authorities.fingerprint(ca.encode())
     except _NO_ANSWER as error:
         raise Failure(
-            f"join: {url} does not answer as a node of a cluster",
+            f"join: {url} did not respond as a Molecule node",
             why=str(error) or type(error).__name__,
-            then="give the HTTPS address of a node that runs",
+            then="pass the HTTPS address of a running node",
         ) from None
     if cluster != token.cluster:
         raise Failure(
-            f"join: the token is of cluster {token.cluster!r}, {url} belongs to {cluster!r}",
-            then="give the address of a node of the token's cluster",
+            f"join: the token is for cluster {token.cluster!r}, but {url} belongs to {cluster!r}",
+            then="pass the address of a node in the cluster that issued the token",
         )
     if found != token.fingerprint:
         raise Failure(
-            f"join: {url} has another authority than the token names",
-            why=f"its fingerprint is {found[:16]}…, the token has {token.fingerprint[:16]}…",
-            then="do not trust this address, or make a new token on the cluster that you mean",
+            f"join: the CA of {url} does not match the token",
+            why=(
+                f"the CA's fingerprint is {found[:16]}…, but the token expects "
+                f"{token.fingerprint[:16]}…"
+            ),
+            then=(
+                "do not trust this address, or create a new token on the cluster that you "
+                "want to join"
+            ),
         )
     return ca

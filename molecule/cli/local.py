@@ -1,8 +1,9 @@
-"""`molecule up` and `molecule down`: a cluster of several nodes on this machine.
+"""Start and stop a multi-node cluster on this machine, for `molecule up` and `down`.
 
-Each node has a session and a data folder of its own. It is started as `molecule serve` does it on a
-server, from the same file, but that is read here: a command for each node would take a third of a
-second of a processor for it. `down` keeps all data; `up` in the same folder goes on with it.
+Each node has its own process session and data directory. Nodes start from the same configuration
+file as `molecule serve` on a server. The file is parsed here, because running that command would
+cost a third of a CPU second per node. `down` keeps all data, and `up` in the same folder resumes
+with it.
 """
 
 import asyncio
@@ -26,31 +27,31 @@ from molecule.cli.waiting import NotInTime, until
 from molecule.model.errors import InvalidConfig
 
 READY_WITHIN_S: Final = 120.0
-"""One that cannot run says so at once; a busy machine takes its time for the others."""
+"""Generous, to suit a busy machine. A node that cannot run at all is detected immediately."""
 STOP_WITHIN_S: Final = 25.0
 _OF_SESSIONS: Final = "/run/user/"
-"""Folders there go when their user logs out, and with them the sockets of nodes that stay."""
+"""Folders under this path are removed at logout, along with the sockets of running nodes."""
 _MISSED_WITHIN_S: Final = 20.0
 
 
 class LocalError(Exception):
-    """A local cluster could not be started or stopped; the message says what to do."""
+    """Raised when a local cluster cannot be started or stopped. The message suggests a fix."""
 
 
 def _silent(_line: str) -> None: ...
 
 
 class LocalCluster:
-    """The nodes of one folder: start, stop, find again. Keeps no state but the files."""
+    """Starts, stops and locates the nodes of a cluster folder. All state is stored in files."""
 
     def __init__(self, place: ClusterPlace) -> None:
         self.place = place
         self._log_begins: dict[str, int] = {}
-        """Where in its log each node was started from here."""
+        """The log offset of each node at the time this object started it."""
 
     @classmethod
     def at(cls, folder: Path, layout: Layout | None = None) -> "LocalCluster":
-        """The cluster of this folder; made by `layout` when there is none yet."""
+        """Open the cluster in `folder`, creating it from `layout` if it does not exist."""
         folder = folder.resolve()
         if local_files.exists(folder):
             return cls(local_files.load(folder))
@@ -59,14 +60,14 @@ class LocalCluster:
         return cls(local_files.make(folder, layout))
 
     def node(self, node_id: str) -> NodePlace:
-        """One node by its id."""
+        """Return the node with this ID, or raise `LocalClusterError`."""
         for node in self.place.nodes:
             if node.id == node_id:
                 return node
         raise LocalError(f"there is no node {node_id} in {self.place.folder}")
 
     def mark(self, node: NodePlace) -> ProcessMark | None:
-        """The supervisor of a node, if any of the node's processes lives."""
+        """Return the identity of a node's supervisor if any of the node's processes is running."""
         try:
             kept = json.loads(_mark_file(node).read_text(encoding="utf-8"))
         except (OSError, ValueError):
@@ -75,16 +76,17 @@ class LocalCluster:
         return mark if local_process.members(mark) else None
 
     def start(self, node: NodePlace) -> ProcessMark:
-        """Start a node that is not running; does not wait for it.
+        """Start a node unless it is already running, without waiting for it to be ready.
 
-        `Failure`: its configuration cannot be used.
+        Raises `Failure` if the node's configuration is invalid.
         """
         with _alone(node):
             return self.mark(node) or self._start(node)
 
     def _start(self, node: NodePlace) -> ProcessMark:
         config = serve.read(node.config, dict(os.environ))
-        with contextlib.suppress(OSError, InvalidConfig):  # the node says what is wrong with them
+        # The node reports the problem at startup.
+        with contextlib.suppress(OSError, InvalidConfig):
             ca_files.mend_expired(config, self.place.folder / "ca.key")
         command, environ = supervisor.program(config.model_dump_json())
         environ[serve.FILE_VARIABLE] = str(node.config)
@@ -95,36 +97,36 @@ class LocalCluster:
         try:
             remember(node, mark)
         except OSError:
-            # A disk that is full: nobody would find it again, to stop it say.
+            # The disk may be full. Without the PID file, the node could never be found and stopped.
             local_process.signal_all(mark, signal.SIGKILL)
             raise
         return mark
 
     async def stop(self, node: NodePlace) -> bool:
-        """Stop a node, gracefully if it can; True when it was running."""
+        """Stop a node, gracefully if possible, and return whether it was running."""
         mark = self.mark(node)
         if mark is None:
             return False
         await local_process.stop(mark, grace_s=STOP_WITHIN_S)
-        if self.mark(node) is None:  # else somebody has started it again already
+        if self.mark(node) is None:  # Otherwise another command has already restarted it.
             _mark_file(node).unlink(missing_ok=True)
         return True
 
     async def ready(self, node: NodePlace, *, within_s: float = READY_WITHIN_S) -> None:
-        """Wait until a node takes work; `LocalError` with the end of its log when it does not."""
+        """Wait until a node accepts work, or raise `LocalClusterError` with a log excerpt."""
         if node.role == "worker":
             await self._registered(node, within_s=within_s)
             return
         begun = local_log.size(node.log)
         async with self.client() as client:
-            reasons = "it does not answer"
+            reasons = "the node does not respond"
 
             async def look() -> bool | None:
                 nonlocal reasons
                 if self.mark(node) is None:
-                    raise LocalError(f"node {node.id} ended at once.\n{self._told(node)}")
+                    raise LocalError(f"node {node.id} exited during startup.\n{self._told(node)}")
                 if local_log.ends_again(node.log, since=begun):
-                    raise LocalError(f"node {node.id} cannot run.\n{self._told(node)}")
+                    raise LocalError(f"node {node.id} keeps crashing.\n{self._told(node)}")
                 try:
                     answer = await client.get(f"{node.url}/readyz")
                 except httpx2.TransportError as error:
@@ -133,7 +135,7 @@ class LocalCluster:
                 if answer.status_code == httpx2.codes.OK:
                     return True
                 if answer.json().get("draining"):
-                    # It stays so until a person undrains it; all else is in order.
+                    # The node is healthy, and stays drained until an operator undrains it.
                     return True
                 reasons = ", ".join(answer.json().get("reasons", ())) or answer.text
                 return None
@@ -144,13 +146,13 @@ class LocalCluster:
                 raise LocalError(f"{error}: {reasons}\n{self._told(node)}") from None
 
     async def _registered(self, node: NodePlace, *, within_s: float) -> None:
-        """The voters must say it of a worker node: that answers nobody."""
+        """Wait until a voter reports the worker node as up. Worker nodes have no API to ask."""
         voters = [each for each in self.place.nodes if each.role == "voter"]
         async with self.client() as client:
 
             async def look() -> bool | None:
                 if self.mark(node) is None:
-                    raise LocalError(f"node {node.id} ended at once.\n{self._told(node)}")
+                    raise LocalError(f"node {node.id} exited during startup.\n{self._told(node)}")
                 for voter in voters:
                     try:
                         answer = await client.get(f"{voter.url}/api/v1/nodes/{node.id}")
@@ -166,7 +168,7 @@ class LocalCluster:
                 raise LocalError(f"{error}\n{self._told(node)}") from None
 
     async def missed(self, node: NodePlace, *, by: NodePlace) -> None:
-        """Wait a while until a voter calls a node lost: only then can that leave as dead."""
+        """Wait briefly for a voter to declare a node lost, which `leave --dead` requires."""
         async with self.client() as client:
 
             async def look() -> bool | None:
@@ -176,15 +178,15 @@ class LocalCluster:
                 return None
 
             with contextlib.suppress(NotInTime):
-                await until(look, what=f"{node.id} to be missed", within_s=_MISSED_WITHIN_S)
+                await until(look, what=f"{node.id} to be declared lost", within_s=_MISSED_WITHIN_S)
 
     def _told(self, node: NodePlace) -> str:
         return local_log.told(node.log, since=self._log_begins.get(node.id, 0))
 
     def client(self, *, timeout_s: float = 5.0) -> httpx2.AsyncClient:
-        """A client that trusts this cluster's authority and carries the admin token."""
+        """Return an HTTP client that trusts this cluster's CA and sends the admin token."""
         context = ssl.create_default_context(cafile=str(self.place.ca))
-        context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # see `Context.trust`
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # See `Context.ssl_context`.
         return httpx2.AsyncClient(
             verify=context,
             timeout=timeout_s,
@@ -195,14 +197,14 @@ class LocalCluster:
 
 @contextlib.contextmanager
 def _alone(node: NodePlace) -> Iterator[None]:
-    """Wait for whoever is starting this node: of two supervisors nobody would find the first."""
+    """Lock a node against concurrent starts, which would orphan the first supervisor."""
     with (node.folder / "starting").open("w") as file:
         fcntl.flock(file, fcntl.LOCK_EX)
         yield
 
 
 def remember(node: NodePlace, mark: ProcessMark) -> None:
-    """Note which process is the supervisor of a node, to find it again."""
+    """Write the supervisor's identity to the node's PID file, so later commands can find it."""
     kept = {"pid": mark.pid, "started_ticks": mark.started_ticks}
     _mark_file(node).write_text(json.dumps(kept), encoding="utf-8")
 
@@ -217,9 +219,9 @@ async def up(
     without: Collection[str] = (),
     say: Callable[[str], None] = _silent,
 ) -> LocalCluster:
-    """Start the cluster of this folder, making it first if need be; returns when it takes work.
+    """Start the cluster in `folder`, creating it if needed, and wait until it accepts work.
 
-    `without`: nodes that are not started; the others have to be a majority.
+    `without` lists nodes to leave stopped. The remaining voters must form a majority.
     """
     layout = Layout(
         nodes=nodes,
@@ -230,12 +232,14 @@ async def up(
     is_new = not local_files.exists(folder)
     cluster = LocalCluster.at(folder, layout)
     count = len(cluster.place.nodes)
-    say(f"{'making' if is_new else 'continuing'} a cluster of {count} in {folder}")
+    say(f"{'creating' if is_new else 'starting'} a {count}-node cluster in {folder}")
     left_out = [cluster.node(node_id) for node_id in without]
     wanted = [node for node in cluster.place.nodes if node not in left_out]
     voters = [node for node in cluster.place.nodes if node.role == "voter"]
     if 2 * sum(node in wanted for node in voters) <= len(voters):
-        raise LocalError(f"without {', '.join(without)} no majority of the voters is left")
+        raise LocalError(
+            f"without {', '.join(without)}, the remaining voters do not form a majority"
+        )
     for node in wanted:
         cluster.start(node)
     late = ""
@@ -244,7 +248,7 @@ async def up(
             for node in wanted:
                 group.create_task(cluster.ready(node))
     except* LocalError as errors:
-        # Told below: what is raised here would come out as a group.
+        # Raise it below, because an exception raised here would be wrapped in a group.
         late = str(errors.exceptions[0])
     if late:
         await down(folder)
@@ -260,12 +264,12 @@ async def up(
 async def started(
     folder: Path, node_id: str, *, say: Callable[[str], None] = _silent
 ) -> LocalCluster:
-    """Start a node that was let in; returns when it is a voter and takes work."""
+    """Start a node that has been admitted, and wait until it is a voter and accepts work."""
     cluster = LocalCluster.at(folder)
     node = cluster.node(node_id)
     cluster.start(node)
     await cluster.ready(node)
-    say(f"{node_id} receives the log and the documents")
+    say(f"{node_id} is receiving the log and the documents")
     async with cluster.client() as client:
 
         async def look() -> bool | None:
@@ -284,7 +288,7 @@ async def started(
 
 
 async def left(folder: Path, node_id: str) -> bool:
-    """Stop a node that is no member any more and take it off this folder's list, if it is there."""
+    """Stop a former member and remove it from the folder's node list, if it is listed."""
     if not local_files.exists(folder):
         return False
     cluster = LocalCluster.at(folder)
@@ -296,9 +300,9 @@ async def left(folder: Path, node_id: str) -> bool:
 
 
 async def down(folder: Path, *, say: Callable[[str], None] = _silent) -> int:
-    """Stop all nodes of this folder and keep their data; the number that was running."""
+    """Stop all nodes in `folder`, keeping their data, and return how many were running."""
     cluster = LocalCluster.at(folder)
-    say("stopping; nodes give back their work first, which may take some seconds")
+    say("stopping; nodes hand over their work first, which may take a few seconds")
     async with asyncio.TaskGroup() as group:
         stopping = [group.create_task(cluster.stop(node)) for node in cluster.place.nodes]
     stopped = sum(task.result() for task in stopping)

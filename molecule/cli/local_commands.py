@@ -1,4 +1,4 @@
-"""`molecule up` and `molecule down`: the commands; `local.py` does the work."""
+"""The `molecule up` and `molecule down` commands, implemented by `local_cluster`."""
 
 import asyncio
 from pathlib import Path
@@ -11,14 +11,14 @@ from molecule.cli.failures import ExitCode, Failure
 from molecule.cli.local import LocalError
 
 FOLDER: Final = Path(".molecule")
-"""Where commands look for a context by themselves."""
+"""The default cluster folder, where other commands find the context automatically."""
 
 _NODES: Final = 3
 _VOTERS: Final = (1, 3, 5, 7)
 _PORTS: Final = range(1, 65_536)
 _REPLACING: Final = (
-    "\nor go on without a node whose data is beyond mending: molecule up --without NODE"
-    "\nand then: molecule cluster leave NODE --dead"
+    "\nor, if a node's data cannot be repaired, start without it: molecule up --without "
+    "NODE\nand then remove it: molecule cluster leave NODE --dead"
 )
 
 
@@ -27,36 +27,57 @@ def up(
     folder: Annotated[
         Path,
         Parameter(
-            help="Where certificates and data are kept; a cluster found there goes on. "
-            "Default: .molecule"
+            help=(
+                "Folder for the cluster's certificates and data. An existing cluster there "
+                "is resumed. Default: .molecule"
+            )
         ),
     ] = FOLDER,
     nodes: Annotated[
-        int | None, Parameter(help="Nodes of a new cluster: 1, 3 (default), 5 or 7.")
+        int | None, Parameter(help="Number of voters in a new cluster: 1, 3 (default), 5 or 7.")
     ] = None,
     worker_nodes: Annotated[
-        int, Parameter(help="Nodes without a vote beside them; default 0.")
+        int,
+        Parameter(
+            help="Number of additional non-voting worker nodes in a new cluster. Default: 0."
+        ),
     ] = 0,
     first_port: Annotated[
         int | None,
-        Parameter(help="Ports of a new cluster are counted from here; default: free ones."),
+        Parameter(
+            help="First of the consecutive ports that a new cluster uses. Default: any free ports."
+        ),
     ] = None,
     timing_profile: Annotated[
         Literal["normal", "relaxed"],
-        Parameter(help="`relaxed` for slow machines: all time-outs four times as long."),
+        Parameter(
+            help=(
+                "Timing profile of a new cluster. `relaxed` makes all timeouts four times "
+                "longer, for slow machines."
+            )
+        ),
     ] = "normal",
     without: Annotated[
-        str, Parameter(help="Nodes that are not started, as `n1`: to replace one that is broken.")
+        str,
+        Parameter(
+            help=(
+                "Nodes to leave stopped (comma-separated), such as `n1`. Use it to replace a "
+                "broken node."
+            )
+        ),
     ] = "",
 ) -> None:
-    """Start a cluster on this machine and leave it running."""
+    """Start a local cluster in the background."""
     _check(nodes, worker_nodes, first_port)
     if nodes is not None and local_files.exists(folder):
-        output.talk(f"--nodes is for a new cluster; that in {folder} grows by: cluster join")
+        output.talk(
+            f"--nodes is ignored because a cluster already exists in {folder}; add nodes with "
+            "`molecule cluster join`"
+        )
     if first_port is not None and local_files.exists(folder):
         output.talk(
-            f"--first-port is for a new cluster; that in {folder} keeps its ports,"
-            " which stand in each node's config.yaml"
+            f"--first-port is ignored because a cluster already exists in {folder}; its "
+            "ports are set in each node's config.yaml"
         )
     try:
         asyncio.run(
@@ -78,29 +99,35 @@ def up(
         raise _failed("the cluster did not start", why) from None
 
 
-def down(*, folder: Annotated[Path, Parameter(help="The folder given to `up`.")] = FOLDER) -> None:
-    """Stop the cluster of this machine; its data is kept."""
+def down(
+    *,
+    folder: Annotated[
+        Path,
+        Parameter(help="Folder of the cluster, as passed to `molecule up`. Default: .molecule"),
+    ] = FOLDER,
+) -> None:
+    """Stop the local cluster and keep its data."""
     try:
         asyncio.run(local.down(folder, say=output.talk))
     except LocalError as error:
-        raise _failed("the cluster was not stopped", str(error)) from None
+        raise _failed("cannot stop the cluster", str(error)) from None
 
 
 def _check(nodes: int | None, worker_nodes: int, first_port: int | None) -> None:
-    """Before anything is made: a folder with wrong settings would be taken for a cluster."""
+    """Validate options before creating files, so that no misconfigured cluster is left behind."""
     count = _NODES if nodes is None else nodes
     last_port = (first_port or 1) + 2 * (count + worker_nodes) - 1
     if count not in _VOTERS:
         wrong = (
-            f"--nodes {nodes} is not possible",
-            "use 1, 3, 5 or 7: an even number adds no safety",
+            f"invalid value {nodes} for --nodes",
+            "use 1, 3, 5 or 7: an even number of voters adds no fault tolerance",
         )
     elif worker_nodes < 0:
-        wrong = f"--worker-nodes {worker_nodes} is not possible", "use 0 or more"
+        wrong = f"invalid value {worker_nodes} for --worker-nodes", "use 0 or more"
     elif first_port is not None and (first_port not in _PORTS or last_port not in _PORTS):
         wrong = (
-            f"--first-port {first_port} is not possible",
-            f"each node takes two ports, and all are from 1 to {_PORTS[-1]}",
+            f"invalid value {first_port} for --first-port",
+            f"each node needs two ports, and all ports must be between 1 and {_PORTS[-1]}",
         )
     else:
         return
@@ -108,4 +135,4 @@ def _check(nodes: int | None, worker_nodes: int, first_port: int | None) -> None
 
 
 def _failed(what: str, why: str, more: str = "") -> Failure:
-    return Failure(what, why=why, then=f"mend that and repeat the command{more}")
+    return Failure(what, why=why, then=f"fix the problem and retry the command{more}")

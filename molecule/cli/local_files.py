@@ -1,7 +1,9 @@
-"""The folder of a local cluster: authority, certificates, admin token, one configuration per node.
+"""Create and read a local cluster's folder: CA, certificates, tokens and node configurations.
 
-Everything is made once and kept, so that `down` and `up` again give the same cluster with its data.
-What must stay true: keys and the token are readable by their owner alone.
+The files are created once and reused, so `down` followed by `up` restores the same cluster with its
+data.
+
+Invariant: private keys and the admin token are readable only by their owner.
 """
 
 import base64
@@ -29,15 +31,15 @@ HOST: Final = "127.0.0.1"
 _LOOPBACK: Final = frozenset({HOST, "localhost", "[::1]"})
 CONTEXT_FILE: Final = "context.json"
 _PORTS: Final = range(20_000, 30_000)
-"""Below all that the kernel gives to whoever asks for any port, or calls somebody."""
+"""Candidate ports, below the range from which the kernel assigns ephemeral ports."""
 _NODES_FILE: Final = "cluster.json"
 MASTER_KEY_FILE: Final = "master.key"
-"""Seals the credentials of the cluster; every node has the same one."""
+"""File with the key that encrypts the cluster's credentials. All nodes share this key."""
 
 
 @dataclass(frozen=True, slots=True)
 class Layout:
-    """What a new local cluster should look like."""
+    """The size and settings of a new local cluster."""
 
     nodes: int = 3
     worker_nodes: int = 0
@@ -46,70 +48,70 @@ class Layout:
     timing_profile: str = "normal"
     slots: int = 128
     peers: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
-    """Instead of the real address: where a node dials a peer. For tests that sit in between."""
+    """Address overrides by dialling node and peer, so that tests can insert a proxy."""
     labels: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
-    """What `placement` finds, by node."""
+    """The labels of each node, which `placement` rules match against."""
 
 
 @dataclass(frozen=True, slots=True)
 class NodePlace:
-    """Where one node lives."""
+    """The folder, addresses and role of one local node."""
 
     id: str
     folder: Path
     http: str
     rpc: str
     role: str = "voter"
-    """A worker node listens nowhere: `http` and `rpc` are not used."""
+    """`voter` or `worker`. A worker node opens no ports, so its `http` and `rpc` are unused."""
 
     @property
     def config(self) -> Path:
-        """Its configuration file."""
+        """The path of the node's configuration file."""
         return self.folder / "config.yaml"
 
     @property
     def data(self) -> Path:
-        """Its data folder."""
+        """The path of the node's data directory."""
         return self.folder / "data"
 
     @property
     def log(self) -> Path:
-        """Where its processes write."""
+        """The path of the log file that all of the node's processes write to."""
         return self.folder / "log.jsonl"
 
     @property
     def url(self) -> str:
-        """Its HTTPS address."""
+        """The node's HTTPS URL."""
         return f"https://{self.http}"
 
 
 @dataclass(frozen=True, slots=True)
 class ClusterPlace:
-    """A folder that holds a local cluster."""
+    """The folder of a local cluster and the nodes in it."""
 
     folder: Path
     nodes: tuple[NodePlace, ...]
 
     @property
     def ca(self) -> Path:
-        """The certificate that clients trust."""
+        """The path of the CA certificate that clients trust."""
         return self.folder / "ca.pem"
 
     @property
     def token(self) -> str:
-        """The admin token; empty when it is not kept here."""
+        """The admin token, or an empty string if this folder does not have it."""
         if not (self.folder / "admin-token").exists():
             return ""
         return (self.folder / "admin-token").read_text(encoding="ascii").strip()
 
 
 def exists(folder: Path) -> bool:
-    """True when a cluster was made here."""
+    """Return whether `folder` contains a local cluster."""
     return (folder / _NODES_FILE).is_file()
 
 
 def make(folder: Path, layout: Layout) -> ClusterPlace:
-    """Make all files of a new cluster. The file that `exists` looks for comes last."""
+    """Create all files of a new cluster, writing the one that `exists` checks for last."""
     count = layout.nodes + layout.worker_nodes
     ports = free_ports(2 * count, first=layout.first_port)
     _refuse_taken(ports)
@@ -138,7 +140,7 @@ def make(folder: Path, layout: Layout) -> ClusterPlace:
 
 
 def load(folder: Path) -> ClusterPlace:
-    """The cluster that was made in this folder."""
+    """Load the cluster in `folder`."""
     listed = json.loads((folder / _NODES_FILE).read_text(encoding="utf-8"))
     nodes = tuple(
         NodePlace(
@@ -154,13 +156,16 @@ def load(folder: Path) -> ClusterPlace:
 
 
 def next_node(folder: Path, *, node: str, host: str, first_port: int | None) -> NodePlace:
-    """Where a newcomer will live in this folder; `ValueError` when its name is taken there."""
+    """Choose a name, folder and ports for a joining node.
+
+    Raises `ValueError` if the name is already used in this folder.
+    """
     known = [each.id for each in load(folder).nodes] if exists(folder) else []
-    # The folder of a node that left may still be there.
+    # A removed node may have left its folder behind.
     free = (f"n{number}" for number in range(1, 10_000))
     name = node or next(one for one in free if one not in known and not (folder / one).exists())
     if name in known or (folder / name).exists():
-        message = f"{folder / name} is there already"
+        message = f"{folder / name} already exists"
         raise ValueError(message)
     http, rpc = free_ports(2, first=first_port)
     return NodePlace(name, folder / name, http=f"{host}:{http}", rpc=f"{host}:{rpc}")
@@ -169,7 +174,7 @@ def next_node(folder: Path, *, node: str, host: str, first_port: int | None) -> 
 def write_joined(
     folder: Path, node: NodePlace, told: Mapping[str, Any], *, keys: Mapping[str, bytes]
 ) -> None:
-    """All files of a node that the cluster let in, and its line in the list of this folder."""
+    """Write the files of a newly admitted node and add it to the folder's node list."""
     node.folder.mkdir(parents=True)
     node.folder.chmod(0o700)
     (node.folder / "ca.pem").write_text(told["ca"], encoding="ascii")
@@ -203,7 +208,10 @@ def write_joined(
 
 
 def _listening(node: NodePlace) -> dict[str, str]:
-    """Everywhere, where others reach this machine by a name: that may mean 127.0.1.1 here."""
+    """Return wildcard listen addresses for a node that is not on loopback.
+
+    The node's own host name may resolve to 127.0.1.1 locally, which other machines cannot reach.
+    """
     host = node.http.rpartition(":")[0]
     if host in _LOOPBACK:
         return {}
@@ -215,7 +223,7 @@ def _listening(node: NodePlace) -> dict[str, str]:
 
 
 def forget(folder: Path, node: str) -> None:
-    """Take a node out of the list of this folder; its files stay."""
+    """Remove a node from the folder's node list, leaving its files in place."""
     _write_list(folder, tuple(each for each in load(folder).nodes if each.id != node))
 
 
@@ -229,14 +237,15 @@ def _write_list(folder: Path, nodes: Sequence[NodePlace]) -> None:
     listed = [
         {"id": node.id, "http": node.http, "rpc": node.rpc, "role": node.role} for node in nodes
     ]
-    # Replaced whole: on a full disk the old ones stay, without which nobody finds the nodes.
+    # Replace atomically: if the disk is full, the old files remain and the nodes can still be
+    # found.
     for name, content in ((CONTEXT_FILE, told), (_NODES_FILE, listed)):
         text = json.dumps(content, indent=2) + "\n"
         certificates.write_file(folder / name, text.encode())
 
 
 def _kept_of_context(path: Path) -> dict[str, Any]:
-    """What people added to a context, `production` above all, outlives a change of members."""
+    """Read the current context so that user additions, notably `production`, are preserved."""
     try:
         told = json.loads(path.read_text(encoding="utf-8"))
     except (OSError, ValueError):
@@ -245,25 +254,26 @@ def _kept_of_context(path: Path) -> dict[str, Any]:
 
 
 def new_token() -> str:
-    """A fresh admin token; its last part is a checksum, by which a cut or mistyped one shows."""
+    """Generate an admin token, ending in a checksum that reveals truncation or typos."""
     body = secrets.token_urlsafe(32)
     return f"mol_{body}_{zlib.crc32(body.encode()):08x}"
 
 
 def digest_of(token: str) -> str:
-    """What nodes have of an admin token."""
+    """Return the SHA-256 digest that nodes store instead of the admin token."""
     return hashlib.sha256(token.encode()).hexdigest()
 
 
 def new_master_key() -> str:
-    """A fresh master key, as a line of its file."""
+    """Generate a master key, formatted as the content of a key file."""
     return f"{base64.b64encode(secrets.token_bytes(32)).decode()}\n"
 
 
 def free_ports(count: int, *, first: int | None) -> list[int]:
-    """Ports counted from `first`, whoever has them; without it some that nobody listens on.
+    """Return `count` consecutive ports from `first` (unchecked), or else random free ports.
 
-    Those are not given to others either while a node is down that has them.
+    Random ports lie outside the ephemeral range, so the kernel does not reassign them while a node
+    is down.
     """
     if first is not None:
         return list(range(first, first + count))
@@ -284,7 +294,10 @@ def free_ports(count: int, *, first: int | None) -> list[int]:
 
 
 def _refuse_taken(ports: Sequence[int]) -> None:
-    """Before anything is made: a cluster keeps its ports, so another try would not help it."""
+    """Raise `OSError` if a port is in use.
+
+    This runs before any file is created, because a cluster's ports are fixed once it exists.
+    """
     for port in ports:
         try:
             socket.create_server((HOST, port)).close()
@@ -329,7 +342,7 @@ def _make_node(
 
 
 def write_private(path: Path, text: str) -> None:
-    """A file that its owner alone can read."""
+    """Write a file that only its owner can read."""
     descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
     with os.fdopen(descriptor, "w", encoding="ascii") as file:
         file.write(text)

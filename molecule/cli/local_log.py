@@ -1,4 +1,4 @@
-"""What the log of a node on this machine says about why it does not run, for a person to read."""
+"""Read a local node's log to explain why the node does not start."""
 
 import json
 from collections.abc import Iterator, Sequence
@@ -7,11 +7,11 @@ from typing import Final
 
 _LINES: Final = 12
 _ENDS_MAX: Final = 3
-"""A node process that has ended so often by itself does not come up by another try."""
+"""Number of crashes after which another restart of the node process is unlikely to help."""
 
 
 def size(log: Path) -> int:
-    """Bytes so far: all starts of a node write into one log."""
+    """Return the log's size in bytes. Every run of a node appends to the same log."""
     try:
         return log.stat().st_size
     except OSError:
@@ -19,25 +19,27 @@ def size(log: Path) -> int:
 
 
 def told(log: Path, *, since: int = 0) -> str:
-    """The errors at its end, each once; its last lines as they are when none of them is one.
+    """Return the distinct errors at the end of the log, or its last lines if there are none.
 
-    `since`: what the log had before counts no more.
+    Content before the byte offset `since` is ignored.
     """
     try:
         last = _lines(log, since)[-_LINES:]
     except OSError:
-        return f"It left no log in {log}."
+        return f"The node wrote no log to {log}."
     errors = list(dict.fromkeys(_errors(last)))
-    return "\n".join([*errors, f"More is in {log}"] if errors else [f"The end of {log}:", *last])
+    return "\n".join(
+        [*errors, f"For details, see {log}"] if errors else [f"Last lines of {log}:", *last]
+    )
 
 
 def ends_again(log: Path, *, since: int) -> bool:
-    """Whether the node process ended by itself again and again since then."""
+    """Return whether the node process has crashed repeatedly after the byte offset `since`."""
     try:
         ends = [line for line in _lines(log, since) if '"node_process_ended"' in line]
     except OSError:
         return False
-    # A signal came from outside: whoever sent it may let the next one live.
+    # Ignore exits by signal: those are external, so the next start may succeed.
     return sum('"exit": "exit code' in line for line in ends) >= _ENDS_MAX
 
 
@@ -52,7 +54,8 @@ def _errors(lines: Sequence[str]) -> Iterator[str]:
         try:
             said = json.loads(line)
         except ValueError:
-            # Said to a person, or by an interpreter that did not come as far as the log.
+            # Plain text: a message for the user, or an interpreter error from before logging
+            # started.
             yield line
             continue
         if isinstance(said, dict) and said.get("level") in {"error", "critical"}:

@@ -1,7 +1,9 @@
-"""Processes of local nodes: started in a session each, found again later, signalled as a whole.
+"""Start each local node in its own process session, then find and signal that session.
 
-A node is a session: its supervisor and every process that one started. What must stay true: a
-signal only goes to a session whose leader was started by us, which its pid alone does not prove.
+A node's session consists of its supervisor and every process that the supervisor started.
+
+Invariant: signals go only to sessions whose leader was started by Molecule. A PID alone does not
+prove this, because PIDs are reused.
 """
 
 import contextlib
@@ -19,12 +21,12 @@ from molecule.cli.waiting import NotInTime, until
 
 _PROCESSES: Final = Path("/proc")
 _KILLED_WITHIN_S: Final = 60.0
-"""A process that was killed needs a processor to end, and a busy machine has none for a while."""
+"""A killed process needs CPU time to exit, which can take a while on a busy machine."""
 
 
 @dataclass(frozen=True, slots=True)
 class ProcessMark:
-    """A process beyond doubt: its pid, and when it began in ticks since the machine started."""
+    """Identifies a process despite PID reuse: its PID and its start time in ticks since boot."""
 
     pid: int
     started_ticks: int
@@ -32,7 +34,7 @@ class ProcessMark:
 
 @dataclass(frozen=True, slots=True)
 class Member:
-    """A living process of a session."""
+    """A live process in a node's session."""
 
     pid: int
     command: str
@@ -47,13 +49,13 @@ class _Stat:
 
 
 def start(command: Sequence[str], *, log: Path, environ: Mapping[str, str]) -> ProcessMark:
-    """Start a process as leader of its own session, its output appended to `log`."""
+    """Start a process as the leader of a new session, appending its output to `log`."""
     log.parent.mkdir(parents=True, exist_ok=True)
     handle = os.open(log, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
     try:
         pid = nurseries.start(command, log=handle, environ=environ)
     except nurseries.NoNursery:
-        started = subprocess.Popen(  # noqa: S603  # ourselves
+        started = subprocess.Popen(  # noqa: S603  # runs Molecule itself
             command,
             env=environ,
             stdin=subprocess.DEVNULL,
@@ -62,7 +64,7 @@ def start(command: Sequence[str], *, log: Path, environ: Mapping[str, str]) -> P
             start_new_session=True,
         )
         pid = started.pid
-        started.returncode = 0  # it outlives this object, and `_reap` waits for it
+        started.returncode = 0  # The process outlives this object; `_reap` collects it.
     finally:
         os.close(handle)
     stat = _stat(pid)
@@ -70,23 +72,23 @@ def start(command: Sequence[str], *, log: Path, environ: Mapping[str, str]) -> P
 
 
 def own() -> ProcessMark:
-    """The process that asks."""
+    """Return the identity of the current process."""
     stat = _stat(os.getpid())
     return ProcessMark(os.getpid(), stat.started_ticks if stat else 0)
 
 
 def is_running(mark: ProcessMark) -> bool:
-    """True while this very process lives; a zombie does not."""
+    """Return whether this exact process is alive and not a zombie."""
     _reap(mark.pid)
     stat = _stat(mark.pid)
     return stat is not None and stat.started_ticks == mark.started_ticks and stat.state not in "ZX"
 
 
 def members(mark: ProcessMark) -> list[Member]:
-    """The living processes of the session that this process leads or led.
+    """Return the live processes of the session that this process leads or led.
 
-    Members outlive a leader that was killed; none of them is older than it was. A leader with the
-    same number and another start means that the number has been given to somebody else.
+    Members can outlive a killed leader, but none is older than the leader. If the leader's PID now
+    has a different start time, the PID has been reused and the session is gone.
     """
     _reap(mark.pid)
     leader = _stat(mark.pid)
@@ -106,7 +108,10 @@ def members(mark: ProcessMark) -> list[Member]:
 
 
 def signal_all(mark: ProcessMark, number: signal.Signals) -> int:
-    """Send a signal to every process of the session, twice over, as new ones may be starting."""
+    """Signal every process of the session and return how many were reached.
+
+    Two passes are made, to catch processes that were starting during the first.
+    """
     reached: set[int] = set()
     for _ in range(2):
         reached |= {each.pid for each in members(mark) if send(mark, each.pid, number)}
@@ -114,13 +119,13 @@ def signal_all(mark: ProcessMark, number: signal.Signals) -> int:
 
 
 def send(mark: ProcessMark, pid: int, number: signal.Signals) -> bool:
-    """Signal one process of the session; False when it is gone, whoever has its number now."""
+    """Signal one process of the session. Return False if it has exited or its PID was reused."""
     try:
         process = kernel_calls.pidfd_open(pid)
     except ProcessLookupError:
         return False
     try:
-        # Looked at behind the opening: what is seen now is what the signal goes to.
+        # Check after opening the pidfd, so that the checked process is the one that is signalled.
         stat = _stat(pid)
         if stat is None or stat.session != mark.pid or stat.state in "ZX":
             return False
@@ -133,7 +138,7 @@ def send(mark: ProcessMark, pid: int, number: signal.Signals) -> bool:
 
 
 async def stop(mark: ProcessMark, *, grace_s: float) -> None:
-    """Ask the leader to end; kill what is left of the session when it does not in time."""
+    """Send SIGTERM to the session leader, then kill whatever remains after `grace_s`."""
     if is_running(mark):
         send(mark, mark.pid, signal.SIGCONT)
         send(mark, mark.pid, signal.SIGTERM)
@@ -144,19 +149,19 @@ async def stop(mark: ProcessMark, *, grace_s: float) -> None:
 
 
 async def until_gone(mark: ProcessMark, *, within_s: float) -> None:
-    """Wait until no process of the session lives."""
+    """Wait until every process of the session has exited."""
 
     async def look() -> bool | None:
         return None if members(mark) else True
 
-    await until(look, what=f"the end of process {mark.pid} and its children", within_s=within_s)
+    await until(look, what=f"process {mark.pid} and its children to exit", within_s=within_s)
 
 
 def _of_session(session: int) -> Iterator[int]:
-    """Processes that may be members.
+    """Yield the PIDs that may belong to a session.
 
-    Asked many times a second of hundreds of processes: a call for each costs a hundredth of what
-    its file does.
+    This scans hundreds of processes many times per second, and `getsid` is about 100 times cheaper
+    than reading each `stat` file.
     """
     for name in os.listdir(_PROCESSES):  # noqa: PTH208 - as paths they would cost more than the call
         if name.isdigit():
@@ -183,6 +188,6 @@ def _command(pid: int) -> str:
 
 
 def _reap(pid: int) -> None:
-    """Take a dead child off the process table; does nothing for a process that is not our child."""
+    """Reap a dead child process. Do nothing if the process is not a child of this one."""
     with contextlib.suppress(ChildProcessError):
         os.waitpid(pid, os.WNOHANG)

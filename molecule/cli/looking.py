@@ -1,7 +1,9 @@
-"""Looks at every node and at the cluster, for `doctor`, `top` and the support bundle.
+"""Collect the state of the cluster and each node for `doctor`, `top` and support bundles.
 
-Only reads, each within a few seconds; what does not answer is told, not raised. What stays true: it
-works with one node, and without a leader.
+All requests are read-only and time out within seconds. Unreachable nodes are reported in the result
+instead of raising an error.
+
+Invariant: probing works with a single reachable node and without a leader.
 """
 
 import contextlib
@@ -22,7 +24,7 @@ View = Mapping[str, Any]
 _WITHIN_S: Final = 5.0
 _AT_ONCE: Final = 8
 ANYWHERE: Final = ("0.0.0.0:", "[::]:")
-"""Addresses that nodes listen on and nobody can dial."""
+"""Prefixes of wildcard listen addresses, which clients cannot connect to."""
 _SAMPLE: Final = re.compile(r"^(\w+)(?:\{(.*)\})? (\S+)")
 _LABEL: Final = re.compile(r'(\w+)="((?:[^"\\]|\\.)*)"')
 OF_NODE: Final = ("/readyz", "/metrics", "/api/v1/checkup", "/api/v1/certificates")
@@ -30,7 +32,7 @@ OF_NODE: Final = ("/readyz", "/metrics", "/api/v1/checkup", "/api/v1/certificate
 
 @dataclass(frozen=True, slots=True)
 class Sample:
-    """One line of `/metrics`."""
+    """One sample from a node's `/metrics` endpoint."""
 
     name: str
     labels: Mapping[str, str]
@@ -38,7 +40,7 @@ class Sample:
 
 
 class Metrics:
-    """The samples of one node, by name without the prefix `molecule_`."""
+    """The metric samples of one node, indexed by name without the `molecule_` prefix."""
 
     def __init__(self, text: str) -> None:
         self.text = text
@@ -48,24 +50,25 @@ class Metrics:
             if found is not None and not line.startswith("#"):
                 name = found[1].removeprefix("molecule_")
                 labels = dict(_LABEL.findall(found[2] or ""))
-                with contextlib.suppress(ValueError):  # a page to sign in, say, of a proxy
+                # Not a sample, e.g. a proxy's login page.
+                with contextlib.suppress(ValueError):
                     sample = Sample(name, labels, float(found[3]))
                     self._samples.setdefault(name, []).append(sample)
 
     def all(self, name: str, **labels: str) -> Iterator[Sample]:
-        """Samples of a name with these labels."""
+        """Yield the samples that have this name and these labels."""
         for sample in self._samples.get(name, ()):
             if labels.items() <= sample.labels.items():
                 yield sample
 
     def sum(self, name: str, **labels: str) -> float:
-        """Of all of them together; 0 when there is none."""
+        """Return the sum of the matching samples, or 0 if there are none."""
         return sum(sample.value for sample in self.all(name, **labels))
 
 
 @dataclass(frozen=True, slots=True)
 class NodeSeen:
-    """What one node answered at its own address. `fault`: why it did not; empty when it did."""
+    """The responses of one node. If the node was unreachable, `error` says why."""
 
     url: str
     id: str
@@ -74,33 +77,33 @@ class NodeSeen:
     metrics: Metrics = field(default_factory=lambda: Metrics(""))
 
     def told(self, path: str) -> View:
-        """The answer below `/api/v1`, or of a probe; empty when there was none."""
+        """Return the response for a probe or a path under `/api/v1`, or an empty mapping."""
         return self.answers.get(path, {})
 
 
 @dataclass(frozen=True, slots=True)
 class Seen:
-    """All that was seen at one time."""
+    """The state of the cluster and its nodes, collected at one point in time."""
 
     at_ms: int
     nodes: Sequence[NodeSeen]
     cluster: Mapping[str, View]
-    """Answers below `/api/v1` that are the same at every node, of the first that gave one."""
+    """Cluster-wide responses by path under `/api/v1`, each from the first node that answered."""
 
     def items(self, path: str) -> Sequence[View]:
-        """The items of a list; none when nobody answered."""
+        """Return the items of a list response, or nothing if no node answered."""
         found: Sequence[View] = self.cluster.get(path, {}).get("items", ())
         return found
 
     @property
     def leader(self) -> NodeSeen | None:
-        """The node that says it leads, if it answered."""
+        """The reachable node that claims leadership in the highest term, if any."""
         leading = [node for node in self.nodes if node.metrics.sum("raft_is_leader")]
         return max(leading, key=lambda node: node.metrics.sum("raft_term"), default=None)
 
 
 def look(cluster: Cluster, paths: Sequence[str], of_node: Sequence[str] = OF_NODE) -> Seen:
-    """Ask the nodes of the context, then those that they know of, then for these lists."""
+    """Probe the context's nodes and any others they report, then fetch `paths`."""
     with ThreadPoolExecutor(_AT_ONCE) as pool:
 
         def ask_all(urls: Sequence[str]) -> list[NodeSeen]:
@@ -121,13 +124,13 @@ def look(cluster: Cluster, paths: Sequence[str], of_node: Sequence[str] = OF_NOD
 
 
 def ask(cluster: Cluster, seen: Seen, paths: Sequence[str]) -> dict[str, View]:
-    """Further answers below `/api/v1`, of any node that answered before."""
+    """Fetch more paths under `/api/v1` from any node that was reachable in the snapshot."""
     alive = [node.url for node in seen.nodes if not node.fault]
     return {path: view for path in paths if (view := _first(cluster, alive, path))}
 
 
 def _further(known: View, seen: Sequence[NodeSeen]) -> dict[str, str]:
-    """Addresses of up nodes that were not asked yet, by node."""
+    """Return the URLs, by node ID, of live nodes that have not been probed yet."""
     asked = {node.id for node in seen} | {node.url.removeprefix("https://") for node in seen}
     return {
         node["id"]: f"https://{at}"
@@ -159,7 +162,7 @@ def _node(cluster: Cluster, url: str, paths: Sequence[str]) -> NodeSeen:
             continue
         if path == "/metrics":
             if status != httpx2.codes.OK:
-                continue  # the words of a proxy before it
+                continue  # Probably a proxy's error page.
             metrics = Metrics(content.decode(errors="replace"))
         elif status == httpx2.codes.OK or path == "/readyz":
             answers[path.removeprefix("/api/v1/")] = _json(content)
@@ -167,7 +170,7 @@ def _node(cluster: Cluster, url: str, paths: Sequence[str]) -> NodeSeen:
 
 
 def _first(cluster: Cluster, urls: Sequence[str], path: str) -> View:
-    """Of the first node that has an answer; empty when none has."""
+    """Return the first successful response from these nodes, or an empty mapping."""
     for url in urls:
         try:
             status, content = cluster.look(url, f"/api/v1/{path}", within_s=_WITHIN_S)

@@ -1,6 +1,7 @@
-"""`molecule`: names the commands, runs one, and turns every failure into words and an exit code.
+"""The `molecule` entry point: register the commands, run one, and report any failure.
 
-Commands are named by import path and imported when they run: `molecule --help` loads none of them.
+Commands are registered by import path and imported only when they run, so `molecule --help` loads
+none of them.
 """
 
 import io
@@ -19,47 +20,165 @@ from molecule.cli import rival
 from molecule.cli.failures import ExitCode, Failure, from_error
 from molecule.model.errors import MoleculeError
 
-_LOCAL: Final = Group.create_ordered("On this machine")
-_CLUSTER: Final = Group.create_ordered("On a cluster")
+_LOCAL: Final = Group.create_ordered("Local commands")
+_CLUSTER: Final = Group.create_ordered("Cluster commands")
 
 _FORMS: Final = ("--json", "--yaml")
-"""What people try first for other output than tables."""
+"""Flags that users often try instead of `-o json` or `-o yaml`."""
+# The help text here replaces a command's docstring in `--help`. Lists show its first paragraph.
 _COMMANDS: Final = (
-    ("demo", "molecule.cli.demo:demo", "Lose nodes on purpose and count what was lost.", _LOCAL),
-    ("up", "molecule.cli.local_commands:up", "Start a cluster on this machine.", _LOCAL),
-    ("down", "molecule.cli.local_commands:down", "Stop it; data is kept.", _LOCAL),
-    ("serve", "molecule.cli.serve:serve", "Run one node in the foreground.", _LOCAL),
-    ("pod", "molecule.cli.pod:app", "What pods of the Helm chart run.", _LOCAL),
-    ("version", "molecule.cli.version:version", "Show the version.", _LOCAL),
-    ("apply", "molecule.cli.apply:apply", "Deploy a folder of processes.", _CLUSTER),
-    ("export", "molecule.cli.export:export", "Write what is active into a folder.", _CLUSTER),
-    ("process", "molecule.cli.process:app", "Write, try and look at processes.", _CLUSTER),
-    ("execution", "molecule.cli.execution_actions:app", "Submit, find, watch, cancel.", _CLUSTER),
-    ("why", "molecule.cli.why:why", "Tell why an execution is where it is.", _CLUSTER),
-    ("approval", "molecule.cli.approval:app", "See what waits for a person, and decide.", _CLUSTER),
+    (
+        "demo",
+        "molecule.cli.demo:demo",
+        (
+            "Run a failover demo on a local cluster.\n\n"
+            "The demo breaks nodes while executions are running, then checks that every "
+            "execution finished exactly once. Exits with 0 if so, and with 1 otherwise."
+        ),
+        _LOCAL,
+    ),
+    (
+        "up",
+        "molecule.cli.local_commands:up",
+        (
+            "Start a local cluster in the background.\n\n"
+            "The first run creates the cluster, including its certificates and the context "
+            "file that other commands use. Later runs restart it with its existing data. Stop "
+            "it with `molecule down`."
+        ),
+        _LOCAL,
+    ),
+    (
+        "down",
+        "molecule.cli.local_commands:down",
+        "Stop the local cluster and keep its data.",
+        _LOCAL,
+    ),
+    (
+        "serve",
+        "molecule.cli.serve:serve",
+        (
+            "Run one node in the foreground.\n\n"
+            "Use this on servers, under systemd or in a container. To try Molecule on one "
+            "machine, use `molecule up` instead."
+        ),
+        _LOCAL,
+    ),
+    ("pod", "molecule.cli.pod:app", "Run the Helm chart's tasks inside a pod.", _LOCAL),
+    ("version", "molecule.cli.version:version", "Show the Molecule and Python versions.", _LOCAL),
+    (
+        "apply",
+        "molecule.cli.apply:apply",
+        (
+            "Deploy a folder of processes to an environment.\n\n"
+            "Applying the same files again changes nothing. Use --plan to preview the "
+            "changes."
+        ),
+        _CLUSTER,
+    ),
+    (
+        "export",
+        "molecule.cli.export:export",
+        (
+            "Export an environment's processes to a folder.\n\n"
+            "Running `molecule apply` on the exported files changes nothing."
+        ),
+        _CLUSTER,
+    ),
+    (
+        "process",
+        "molecule.cli.process:app",
+        "Create, test, inspect, promote and pause processes.",
+        _CLUSTER,
+    ),
+    (
+        "execution",
+        "molecule.cli.execution_actions:app",
+        "Submit, inspect, signal, cancel and retry executions.",
+        _CLUSTER,
+    ),
+    (
+        "why",
+        "molecule.cli.why:why",
+        (
+            "Explain an execution's state or an error code.\n\n"
+            "Each explanation of an execution cites the log index that it is based on."
+        ),
+        _CLUSTER,
+    ),
+    (
+        "approval",
+        "molecule.cli.approval:app",
+        "List, approve and reject pending approvals.",
+        _CLUSTER,
+    ),
     (
         "connection",
         "molecule.cli.connection:app",
-        "Look at connections, hold them back.",
+        "Inspect, test, pause and rate-limit connections.",
         _CLUSTER,
     ),
-    ("route", "molecule.cli.route:app", "See how people are told; send a test.", _CLUSTER),
-    ("credential", "molecule.cli.credential:app", "Set secrets of connections.", _CLUSTER),
-    ("table", "molecule.cli.table:app", "Look at rows of key tables, and change them.", _CLUSTER),
-    ("queue", "molecule.cli.queue:app", "Look at what waits in queues, pause one.", _CLUSTER),
-    ("trigger", "molecule.cli.trigger:app", "Look at triggers, pause or fire one.", _CLUSTER),
-    ("bulk", "molecule.cli.bulk:app", "Follow what is done to many at once.", _CLUSTER),
-    ("deadletter", "molecule.cli.deadletter_actions:app", "Documents that failed.", _CLUSTER),
-    ("retention", "molecule.cli.retention:app", "Look at what is kept, and purge.", _CLUSTER),
-    ("node", "molecule.cli.node:app", "Look at nodes.", _CLUSTER),
-    ("ca", "molecule.cli.ca:app", "Certificates: make, issue, rotate, look.", _CLUSTER),
-    ("cluster", "molecule.cli.cluster:app", "Look at the whole cluster.", _CLUSTER),
-    ("doctor", "molecule.cli.doctor:doctor", "Check everything, say what to do.", _CLUSTER),
-    ("top", "molecule.cli.top:top", "Watch the cluster live.", _CLUSTER),
-    ("support", "molecule.cli.support:app", "Pack what others need to help.", _CLUSTER),
-    ("upgrade", "molecule.cli.upgrade:app", "Check, follow and finish an upgrade.", _CLUSTER),
-    ("alert", "molecule.cli.alert:app", "See what fires; take it on, silence it.", _CLUSTER),
-    ("chaos", "molecule.cli.chaos:app", "Break a cluster on purpose; judge what held.", _CLUSTER),
+    ("route", "molecule.cli.route:app", "Inspect and test notification routes.", _CLUSTER),
+    (
+        "credential",
+        "molecule.cli.credential:app",
+        "Manage the credentials that connections use.",
+        _CLUSTER,
+    ),
+    ("table", "molecule.cli.table:app", "Read and edit the rows of key tables.", _CLUSTER),
+    ("queue", "molecule.cli.queue:app", "Inspect, pause and purge queues.", _CLUSTER),
+    ("trigger", "molecule.cli.trigger:app", "Inspect, pause, fire and rewind triggers.", _CLUSTER),
+    ("bulk", "molecule.cli.bulk:app", "Monitor and stop bulk actions.", _CLUSTER),
+    (
+        "deadletter",
+        "molecule.cli.deadletter_actions:app",
+        "Inspect, redrive and discard dead letters.",
+        _CLUSTER,
+    ),
+    (
+        "retention",
+        "molecule.cli.retention:app",
+        "Show storage use and purge old executions.",
+        _CLUSTER,
+    ),
+    ("node", "molecule.cli.node:app", "List, inspect and drain nodes.", _CLUSTER),
+    ("ca", "molecule.cli.ca:app", "Manage the certificate authority and certificates.", _CLUSTER),
+    (
+        "cluster",
+        "molecule.cli.cluster:app",
+        "Manage cluster status, membership and backups.",
+        _CLUSTER,
+    ),
+    (
+        "doctor",
+        "molecule.cli.doctor:doctor",
+        (
+            "Check cluster health and suggest fixes.\n\n"
+            "Checks nodes, leadership, network links, clocks, certificates, disks, backups, "
+            "triggers, executions and connections. Exits with 1 if any check reports a fault."
+        ),
+        _CLUSTER,
+    ),
+    (
+        "top",
+        "molecule.cli.top:top",
+        ("Show a live dashboard of the cluster.\n\nPress Ctrl-C to exit."),
+        _CLUSTER,
+    ),
+    ("support", "molecule.cli.support:app", "Collect diagnostics for a bug report.", _CLUSTER),
+    (
+        "upgrade",
+        "molecule.cli.upgrade:app",
+        "Check, monitor and finalize a rolling upgrade.",
+        _CLUSTER,
+    ),
+    ("alert", "molecule.cli.alert:app", "List, acknowledge, silence and test alerts.", _CLUSTER),
+    (
+        "chaos",
+        "molecule.cli.chaos:app",
+        "Inject faults and check the cluster's guarantees.",
+        _CLUSTER,
+    ),
 )
 
 app = App(
@@ -76,10 +195,10 @@ for _name, _place, _help, _group in _COMMANDS:
 
 
 def main(tokens: Sequence[str] | None = None) -> int:
-    """Run one command; its exit code. Never raises, never shows a traceback."""
+    """Run one command and return its exit code, without raising or printing a traceback."""
     _have_streams()
     code = _run(sys.argv[1:] if tokens is None else list(tokens))
-    # Python ends with a code of its own when what is left to write cannot be written at its end.
+    # Flush now, because Python overrides the exit code if its own final flush fails.
     for stream in (sys.stdout, sys.stderr):
         _write_out(stream)
     return code
@@ -100,7 +219,7 @@ def _run(given: list[str]) -> int:
         print("stopped", file=sys.stderr)
         return ExitCode.INTERRUPTED
     except BrokenPipeError:
-        # The reader of our output has enough.
+        # The reader closed the pipe, as `head` does.
         return ExitCode.DONE
     except OSError as error:
         return _tell(_refused_by_system(error, given))
@@ -110,7 +229,7 @@ def _run(given: list[str]) -> int:
 
 
 def _have_streams() -> None:
-    """Somewhere to read and write where the caller closed it, and room for letters it lacks."""
+    """Replace closed standard streams with /dev/null, and escape unencodable characters."""
     nowhere = Path(os.devnull)
     sys.stdin = sys.stdin or nowhere.open(encoding="utf-8")
     sys.stdout = sys.stdout or nowhere.open("w", encoding="utf-8")
@@ -120,7 +239,7 @@ def _have_streams() -> None:
 
 
 def _write_out(stream: TextIO) -> None:
-    """Write what is left; when nobody reads it any more (a pipe, a terminal), drop it."""
+    """Flush a stream, discarding the output if its pipe or terminal is closed."""
     try:
         stream.flush()
     except OSError:
@@ -144,39 +263,39 @@ def _usage(error: CycloptsError, tokens: Sequence[str]) -> Failure:
     form = next((token[2:] for token in tokens if token in _FORMS), "")
     if form:
         return Failure(
-            f"there is no option --{form}", then=f"add: -o {form}", code=ExitCode.WRONG_USAGE
+            f"unknown option --{form}", then=f"use: -o {form}", code=ExitCode.WRONG_USAGE
         )
     then = f"see: {' '.join(f'molecule {chain} --help'.split())}"
     if isinstance(error, MissingArgumentError) and error.argument is not None:
         followed = dict(pairwise(tokens))
         option = next((name for name in error.argument.names if name in followed), "")
         if followed.get(option, "").startswith("-"):
-            then = f"a value that begins with - stands behind =, like {option}='- so'\n{then}"
+            then = f"attach a value that starts with - using =, as in {option}='-value'\n{then}"
     return Failure(
-        told[:1].lower() + told[1:] if told else f"cannot understand {' '.join(tokens)}",
+        told[:1].lower() + told[1:] if told else f"cannot parse {' '.join(tokens)}",
         then=then,
         code=ExitCode.WRONG_USAGE,
     )
 
 
 def _refused_by_system(error: OSError, tokens: Sequence[str]) -> Failure:
-    """A file that no command expected to be refused, or no room for what it printed."""
+    """Convert an unhandled `OSError`, such as a denied file or a full disk, into a `Failure`."""
     why = error.strerror or str(error)
     if error.filename is not None:
-        then = "mend that, or name another place, and repeat the command"
-        return Failure(f"{_named(tokens)} cannot go on", why=f"{error.filename}: {why}", then=then)
+        then = "fix the problem or use another path, then retry the command"
+        return Failure(f"{_named(tokens)} failed", why=f"{error.filename}: {why}", then=then)
     if isinstance(error, FileNotFoundError):
-        return Failure("the folder where you are is not there any more", then="go to another one")
+        return Failure("the current directory no longer exists", then="change to another directory")
     return Failure(
-        f"{_named(tokens)} was stopped by the system",
+        f"{_named(tokens)} was interrupted by an operating system error",
         why=why,
-        then="look at what is there before you repeat the command",
+        then="check whether the command took effect before you retry it",
         code=ExitCode.OUTCOME_UNKNOWN,
     )
 
 
 def _missing(error: CycloptsError, tokens: Sequence[str]) -> str:
-    """What is to be given that was not, named as the help names it; empty for other mistakes."""
+    """Describe a missing argument by its name in the help, or return "" for other errors."""
     if not isinstance(error, MissingArgumentError) or error.argument is None:
         return ""
     name = error.argument.name
@@ -192,18 +311,18 @@ def _named(tokens: Sequence[str]) -> str:
 
 def _fault(error: Exception, tokens: Sequence[str]) -> Failure:
     for token in tokens:
-        # What was no UTF-8 comes as halves of letters, which nothing can send.
+        # Bytes that are not UTF-8 arrive as lone surrogates, which cannot be sent.
         if any("\ud800" <= letter <= "\udfff" for letter in token):
             wrong = os.fsencode(token)
-            return Failure(f"{wrong!r} is not UTF-8", code=ExitCode.WRONG_USAGE)
+            return Failure(f"{wrong!r} is not valid UTF-8", code=ExitCode.WRONG_USAGE)
     if os.environ.get("MOLECULE_DEBUG"):
         import traceback
 
         traceback.print_exception(error)
     return Failure(
-        f"{_named(tokens)} failed in a way it should not",
+        f"{_named(tokens)} failed unexpectedly",
         why=f"{type(error).__name__}: {error}",
-        then="repeat it with MOLECULE_DEBUG=1 and report what it prints",
+        then="rerun it with MOLECULE_DEBUG=1 and report the output as a bug",
     )
 
 

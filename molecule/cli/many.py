@@ -1,7 +1,7 @@
-"""One action for many: which ones, how fast, planned before it is begun, then followed.
+"""Plan, confirm, start and follow a bulk action that the cluster runs in the background.
 
-The cluster works it off. What stays true: the person sees how many and what it may cause before
-anything is done, and a command that is stopped leaves the action running, with its id told.
+Invariant: the user sees the number of items and the possible effects before anything changes.
+Interrupting the command leaves the action running, and its ID has already been printed.
 """
 
 import contextlib
@@ -22,31 +22,31 @@ from molecule.cli.waiting import pause
 PATH: Final = "/api/v1/bulk-actions"
 _LOOK_S: Final = 0.5
 _OF_ITSELF: Final = ("not_found", "purged", "invalid_input")
-"""Problems that say something of what is looked at, and not of whoever is asked."""
+"""Error codes that describe the resource being polled, and not the node that was asked."""
 
 
 @Parameter(name="*")
 @dataclass(frozen=True, slots=True)
 class Which:
-    """Which executions, when no id is given."""
+    """Filters that select executions when no execution ID is given."""
 
     process: str | None = None
-    """All of this process."""
+    """Select executions of this process."""
     environment: str | None = None
-    """All in this environment."""
+    """Select executions in this environment."""
     state: str | None = None
-    """Only in these states, separated by commas."""
+    """Select executions in these states (comma-separated)."""
     step: str | None = None
-    """Only where this step is in doubt, or failed."""
+    """Select executions in which this step failed or is in doubt."""
     since: str | None = None
-    """Only accepted since then: `2h` (ago) or 2026-01-31T12:00:00Z."""
+    """Select executions accepted since this time: `2h` (ago) or 2026-01-31T12:00:00Z."""
     until: str | None = None
-    """Only accepted before then."""
+    """Select executions accepted before this time: `2h` (ago) or 2026-01-31T12:00:00Z."""
     error: str | None = None
-    """Only with this in their error or reason."""
+    """Select executions whose error or reason contains this text."""
 
     def filter(self) -> dict[str, str]:
-        """As the cluster takes it."""
+        """Return the filters in the format that the API expects."""
         return chosen(
             process=self.process,
             environment=self.environment,
@@ -61,18 +61,18 @@ class Which:
 @Parameter(name="*")
 @dataclass(frozen=True, slots=True)
 class Many:
-    """How many are done, and how fast."""
+    """Options that control the size and speed of a bulk action."""
 
     plan: bool = False
-    """Only tell how many it would be, and what it may cause."""
+    """Show how many items match and the possible effects, without changing anything."""
     rate: str = ""
-    """So many at most in a time: `10/s`, `100/m`."""
+    """Maximum rate at which items are processed, such as `10/s` or `100/m`."""
     max: int = 0
-    """Only the oldest so many."""
+    """Process at most this many items, oldest first."""
     yes: bool = False
-    """Do not ask."""
+    """Skip the confirmation prompt."""
     wait: Annotated[bool, Parameter(negative="--no-wait")] = True
-    """Follow it to its end (default)."""
+    """Wait for the bulk action to finish (default)."""
 
 
 NONE: Final = Which()
@@ -80,10 +80,13 @@ MANY: Final = Many()
 
 
 def is_for_many(execution: str, which: Which, action: str) -> bool:
-    """False for one execution. Naming both, or neither, is wrong usage."""
+    """Return True if filters select the executions, or False if an ID does.
+
+    Raises a usage `Failure` if both or neither are given.
+    """
     if bool(execution) == bool(which.filter()):
         raise Failure(
-            f"{action} takes one execution, or options that say which",
+            f"{action} needs either one execution ID or filter options",
             then=f"see: molecule execution {action} --help",
             code=ExitCode.WRONG_USAGE,
         )
@@ -99,30 +102,35 @@ def do(
     reason: str = "",
     options: Mapping[str, Any] | None = None,
 ) -> int:
-    """Plan it, ask, begin it and follow it; the exit code is 1 when any was refused."""
+    """Plan, confirm, start and follow a bulk action. Return 1 if any item was rejected."""
     body: dict[str, Any] = {"action": action, "filter": dict(filters), "rate": many.rate}
     body |= {"reason": reason, "options": dict(options or {})}
     if many.max:
         body["max"] = many.max
     with shared.cluster() as cluster:
-        asked = Call(f"plan to {action} many", "POST", PATH, body={**body, "plan": True})
+        asked = Call(f"plan bulk {action}", "POST", PATH, body={**body, "plan": True})
         planned = cluster.ask(asked).value
         if many.plan:
             _show_plan(planned, shared)
             return ExitCode.DONE
         if not planned["items"]:
-            output.talk(f"nothing is found that {action} is for")
+            output.talk(f"no matching items to {action}")
             return ExitCode.DONE
         for effect in planned["effects"]:
             output.talk(f"- {effect}")
-        confirm(f"{action.capitalize()} {planned['items']}?", is_sure=many.yes)
-        # Its id is ours: asked again at another node it is the same action.
+        confirm(
+            f"{action.capitalize()} {output.count(planned['items'], 'item')}?", is_sure=many.yes
+        )
+        # The client chooses the ID, so a retry on another node refers to the same action.
         name = f"{action}-{time.time_ns() // 1_000_000}-{secrets.token_hex(3)}"
-        # What came since the person was told how many is not meant: the oldest so many are.
+        # Limit the action to the confirmed count, oldest first, to exclude items that arrived
+        # since.
         body["max"] = planned["items"]
-        call = Call(f"{action} many", "POST", PATH, body={**body, "id": name})
+        call = Call(f"bulk {action}", "POST", PATH, body={**body, "id": name})
         told = cluster.ask(call).value
-        output.talk(f"{name} is begun; the cluster works it off: molecule bulk follow {name}")
+        output.talk(
+            f"started {name} in the background; follow it with: molecule bulk follow {name}"
+        )
         if many.wait:
             told = followed(cluster, name)
     output.show(told, form=shared.output)
@@ -131,22 +139,27 @@ def do(
 
 @contextlib.contextmanager
 def going_on(command: str) -> Iterator[None]:
-    """Of what was accepted and is only looked at: no answer does not mean that it failed."""
+    """Report polling errors as an unknown outcome, because the accepted work continues.
+
+    `command` is the command that resumes waiting.
+    """
     try:
         yield
     except KeyboardInterrupt:
-        output.talk(f"it goes on; then: {command}")
+        output.talk(f"the operation continues in the cluster; check it with: {command}")
         raise
     except Failure as failure:
         is_asked = failure.code is not ExitCode.WRONG_USAGE
         if is_asked and failure.problem not in _OF_ITSELF:
             failure.code = ExitCode.OUTCOME_UNKNOWN
-            failure.then = f"{failure.then}\nit goes on meanwhile; then: {command}".strip()
+            failure.then = (
+                f"{failure.then}\nthe operation continues in the cluster; check it with: {command}"
+            ).strip()
         raise
 
 
 def followed(cluster: Cluster, name: str) -> dict[str, Any]:
-    """The action as it is at its end; on the way people are told how far it is."""
+    """Poll a bulk action, printing its progress, and return its final state."""
     said = -1
     while True:
         call = Call(f"follow {name}", "GET", f"{PATH}/{name}", query={"fresh": "true"})
@@ -156,7 +169,7 @@ def followed(cluster: Cluster, name: str) -> dict[str, Any]:
             return told
         if told["open"] != said:
             said = told["open"]
-            output.talk(f"{told['done']} done, {told['refused']} refused, {said} to go")
+            output.talk(f"{told['done']} done, {told['refused']} rejected, {said} remaining")
         pause(_LOOK_S)
 
 

@@ -1,4 +1,4 @@
-"""`molecule node`: the members of the cluster, and emptying one."""
+"""The `molecule node` commands: list, show, drain and undrain nodes."""
 
 import asyncio
 from typing import Annotated, Any, Final
@@ -12,11 +12,11 @@ from molecule.cli.many import going_on
 from molecule.cli.options import SHARED, Shared, given, milliseconds
 from molecule.cli.waiting import NotInTime, until
 
-app = App(name="node", help="Look at the nodes of the cluster, drain one.")
+app = App(name="node", help="List, inspect and drain nodes.")
 
 _PATH: Final = "/api/v1/nodes"
 _SLACK_S: Final = 30.0
-"""After the drain's time-out: its last words, and an election in between."""
+"""Extra wait after the drain timeout, for final acknowledgements and a possible election."""
 COLUMNS: Final = (
     "id",
     "up",
@@ -30,41 +30,54 @@ COLUMNS: Final = (
     "software",
     "safe_to_restart",
 )
-_Reason = Annotated[str, Parameter(help="Why; shown in `cluster changes`.")]
+_Reason = Annotated[str, Parameter(help="Reason, shown by `molecule cluster changes`.")]
 _MOVES: Final = ("execution", "environment", "process", "goes_to", "why")
+_Node = Annotated[str, Parameter(help="Name of the node.")]
 
 
 @app.command(name="list")
 def list_(*, shared: Shared = SHARED) -> None:
-    """List all nodes."""
+    """List the nodes of the cluster."""
     shared.tell(Call("list nodes", "GET", _PATH), columns=COLUMNS)
 
 
 @app.command
-def show(node: str, *, shared: Shared = SHARED) -> None:
-    """Show one node: identity, labels, what it holds."""
+def show(node: _Node, *, shared: Shared = SHARED) -> None:
+    """Show a node's identity, labels and assigned work."""
     shared.tell(Call(f"show {node}", "GET", f"{_PATH}/{node}"))
 
 
 @app.command
 def drain(
-    node: str,
+    node: _Node,
     *,
     timeout: Annotated[
         str,
         Parameter(
-            help="So long executions may go on to a place where they can stop; then they "
-            "stop anyway."
+            help=(
+                "How long executions may keep running to reach a safe stopping point before "
+                "they are interrupted. Default: 60s."
+            )
         ),
     ] = "60s",
-    plan: Annotated[bool, Parameter(help="Only tell what would move where.")] = False,
+    plan: Annotated[
+        bool, Parameter(help="Show which work would move to which node, without draining.")
+    ] = False,
     wait: Annotated[
-        bool, Parameter(help="Until the node holds nothing; `--wait=no`: do not.")
+        bool,
+        Parameter(
+            help=(
+                "Wait until the node has no work left (default). Use `--wait=no` to return at once."
+            )
+        ),
     ] = True,
     reason: _Reason = "",
     shared: Shared = SHARED,
 ) -> None:
-    """Give a node no new work and have it hand back what it has; ends by `undrain`."""
+    """Stop assigning work to a node and move its current work to other nodes.
+
+    The node stays drained until you run `molecule node undrain`.
+    """
     timeout_ms = milliseconds(timeout, "--timeout")
     with shared.cluster() as cluster:
         if plan:
@@ -75,8 +88,8 @@ def drain(
 
 
 @app.command
-def undrain(node: str, *, reason: _Reason = "", shared: Shared = SHARED) -> None:
-    """Let a drained node take work again."""
+def undrain(node: _Node, *, reason: _Reason = "", shared: Shared = SHARED) -> None:
+    """Allow a drained node to accept work again."""
     body = given(reason=reason)
     shared.tell(Call(f"undrain {node}", "POST", f"{_PATH}/{node}/undrain", body=body))
 
@@ -84,7 +97,7 @@ def undrain(node: str, *, reason: _Reason = "", shared: Shared = SHARED) -> None
 def drain_until_empty(
     cluster: Cluster, node: str, *, timeout_ms: int, wait: bool = True, reason: str = ""
 ) -> dict[str, Any]:
-    """Begin a drain and wait until the node holds nothing; the node as it is then."""
+    """Start a drain, optionally wait until the node is empty, and return the node's state."""
     body = {"timeout_ms": timeout_ms, **given(reason=reason)}
     drained = cluster.ask(Call(f"drain {node}", "POST", f"{_PATH}/{node}/drain", body=body))
     value: dict[str, Any] = drained.value
@@ -121,21 +134,22 @@ def _until_drained(
             return value
         if not value["up"] or not value["draining"]:
             raise Failure(
-                f"drain {node}: it is {'lost' if not value['up'] else 'undrained'} now",
-                then=f"look with: molecule node show {node}",
+                f"drain {node}: the node was {'lost' if not value['up'] else 'undrained'} "
+                "during the drain",
+                then=f"check it with: molecule node show {node}",
             )
         if told != value["held"]:
             told = value["held"]
-            output.talk(f"{node} still holds {told} executions and {value['triggers']} triggers")
+            output.talk(f"{node} still has {told} executions and {value['triggers']} triggers")
         return None
 
     try:
         drained = asyncio.run(until(look, what=f"{node} to be drained", within_s=within_s))
     except NotInTime as error:
         raise Failure(
-            f"drain {node}: it still holds {value['held']} executions",
+            f"drain {node}: the node still has {value['held']} executions",
             why=str(error),
-            then=f"look with: molecule node show {node}; it goes on draining",
+            then=f"the drain continues; check it with: molecule node show {node}",
         ) from None
     output.talk(f"{node} is drained")
     return drained

@@ -1,7 +1,8 @@
-"""Supervisors of local nodes, forked by a nursery (`molecule/nursery.py`) that has all loaded.
+"""Start the supervisors of local nodes through a shared fork server that has preloaded Molecule.
 
-It stays until this process ends, or until nodes are wanted with another environment.
-What must stay true: a supervisor runs only when its number is known here.
+The server runs until this process exits or a node needs different environment variables.
+
+Invariant: a supervisor starts running only after this process has received its PID.
 """
 
 import json
@@ -15,24 +16,24 @@ from functools import lru_cache
 from typing import Any, Final
 
 _BORN_S: Final = 60.0
-"""Longer than it takes to import everything on a machine that has hardly any time for it."""
+"""Long enough to import everything on a heavily loaded machine."""
 _OWN: Final = "MOLECULE_"
-"""Begins the names of variables that are read when a node runs, not when Python starts."""
+"""Prefix of the variables that are read when a node runs, rather than when Python starts."""
 
 _ROOM: Final = " " * 1000
-"""Where forked processes write their command, for lists of processes."""
+"""A padding argument that forked processes overwrite with their own title for `ps`."""
 
 
 class NoNursery(Exception):
-    """Nothing was begun: start the process by its command."""
+    """Raised when no process was forked, so the caller must start the command itself."""
 
 
 def start(command: Sequence[str], *, log: int, environ: Mapping[str, str]) -> int:
-    """The number of a process that leads a session, with its output in the file `log`.
+    """Fork a session leader that writes its output to the descriptor `log`, and return its PID.
 
-    `NoNursery`: for another command than `python -m molecule.serve`, or when the nursery is gone.
+    Raises `ForkUnavailable` if the command is not `python -m molecule.serve` or the server is gone.
     """
-    # A preloaded library may read the variables of its own node as soon as Python starts.
+    # A preloaded library may read node-specific variables as soon as Python starts.
     if tuple(command[:3]) != (sys.executable, "-m", "molecule.serve") or "LD_PRELOAD" in environ:
         raise NoNursery
     own = {name: value for name, value in environ.items() if name.startswith(_OWN)}
@@ -46,7 +47,7 @@ def start(command: Sequence[str], *, log: int, environ: Mapping[str, str]) -> in
 
 
 class _Nursery:
-    """One that runs; it ends with this object."""
+    """A handle to a running shared fork server, which exits when this object is collected."""
 
     def __init__(self, environ: Mapping[str, str]) -> None:
         self._line, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
@@ -63,7 +64,10 @@ class _Nursery:
         weakref.finalize(self, _end, self._line, process)
 
     def fork(self, told: Mapping[str, Any], log: int) -> int:
-        """The number of the new process. `OSError`, `ValueError`, `KeyError`: none was begun."""
+        """Fork a process and return its PID.
+
+        If this raises `OSError`, `ValueError` or `KeyError`, no process was started.
+        """
         ours, theirs = socket.socketpair()
         with ours:
             with theirs:
@@ -71,7 +75,7 @@ class _Nursery:
                 socket.send_fds(self._line, [json.dumps(told).encode()], handles)
             ours.settimeout(_BORN_S)
             number = int(json.loads(ours.recv(4096))["pid"])
-            ours.send(b"\n")  # only now does it begin
+            ours.send(b"\n")  # The child waits for this before it runs.
             return number
 
 

@@ -1,6 +1,7 @@
-"""`molecule cluster inspect`, `verify-backup`, `restore`, `recover`: on files, without a cluster.
+"""The `molecule cluster` commands that work on files without a running cluster.
 
-Done by a process of its own, `molecule.offline`; this asks it and tells.
+`inspect`, `verify-backup`, `restore` and `recover` run `molecule.offline` in a subprocess and print
+its result.
 """
 
 import contextlib
@@ -18,28 +19,38 @@ from molecule.cli import options, output, serve
 from molecule.cli.failures import ExitCode, Failure
 from molecule.config import NodeConfig
 
-_FORM: Final = Parameter(name=["--output", "-o"], help="table (default), json or yaml.")
-_CONFIG: Final = Parameter(help="YAML file of the node, as for `molecule serve`.")
-_KEY: Final = Parameter(help="Master key, env:NAME or file:PATH; default: that of --config.")
+_FORM: Final = Parameter(
+    name=["--output", "-o"], help="Output format: table (default), json or yaml."
+)
+_CONFIG: Final = Parameter(help="The node's YAML configuration file, as for `molecule serve`.")
+_KEY: Final = Parameter(
+    help=(
+        "Key that decrypts the backup, as env:NAME or file:PATH. Default: the backup key or "
+        "master key in --config."
+    )
+)
+_BackupFile = Annotated[
+    Path, Parameter(help="Path of a backup file, or the name of a stored backup.")
+]
 
 
 def inspect(
     *,
-    data: Annotated[Path, Parameter(help="Data folder of a voter; nothing in it is changed.")],
+    data: Annotated[Path, Parameter(help="Data directory of a voter. It is not modified.")],
     form: Annotated[output.Form, _FORM] = "table",
 ) -> None:
-    """Tell what a voter's data folder holds: how new it is, who took part, what was going on."""
+    """Summarize a voter's data directory: how recent it is, its members and its active work."""
     output.show(ask("inspect", {"data": str(data.resolve())}), form=form)
 
 
 def verify_backup(
-    file: Path,
+    file: _BackupFile,
     *,
     key: Annotated[str, _KEY] = "",
     config: Annotated[Path | None, _CONFIG] = None,
     form: Annotated[output.Form, _FORM] = "table",
 ) -> None:
-    """Prove that a backup can be restored, with the log behind it: do it, and throw it away."""
+    """Verify that a backup and its archived log can be restored."""
     given = _read(config) if config is not None else None
     settings = given.backup if given is not None else None
     asked = {
@@ -50,33 +61,31 @@ def verify_backup(
     told = ask("verify", asked)
     output.show(told, form=form)
     until = output.instant(told["last_entry_at_ms"])
-    output.talk(f"it can be restored, up to {until}")
+    output.talk(f"the backup can be restored up to {until}")
     if told["log_ends_because"]:
-        output.talk(f"not further: {told['log_ends_because']}")
+        output.talk(f"the archived log ends there because: {told['log_ends_because']}")
 
 
 def restore(
-    file: Path,
+    file: _BackupFile,
     *,
     config: Annotated[Path, _CONFIG],
     key: Annotated[str, _KEY] = "",
     sandbox: Annotated[
-        bool, Parameter(help="Into a cluster of another name, to look at it.")
+        bool, Parameter(help="Restore into a cluster with a different name, to inspect the data.")
     ] = False,
     until: Annotated[
-        str, Parameter(help="Follow the log behind the backup up to this instant of the cluster.")
+        str,
+        Parameter(
+            help="Replay the archived log up to this time, as measured by the cluster's clock."
+        ),
     ] = "",
-    latest: Annotated[
-        bool, Parameter(help="Follow it as far as it was archived.", negative="")
-    ] = False,
+    latest: Annotated[bool, Parameter(help="Replay the whole archived log.", negative="")] = False,
     form: Annotated[output.Form, _FORM] = "table",
 ) -> None:
-    """Fill the empty data folder of a node from a backup; it begins a cluster with all held.
-
-    FILE lies beside its log, or is the name of a backup where the setting `backup` says.
-    """
+    """Restore a backup into a node's empty data directory."""
     if until and latest:
-        raise Failure("--until and --latest are two things", code=ExitCode.WRONG_USAGE)
+        raise Failure("--until and --latest cannot be used together", code=ExitCode.WRONG_USAGE)
     given = _read(config)
     asked = {
         "file": str(file.resolve()),
@@ -88,31 +97,46 @@ def restore(
     }
     told = _done_for(given, lambda: ask("restore", asked))
     output.show(told, form=form)
-    output.talk(f"forgotten is what came after {output.instant(told['last_entry_at_ms'])}")
+    output.talk(
+        f"changes made after {output.instant(told['last_entry_at_ms'])} are not in the "
+        "restored data"
+    )
     if told.get("log_ends_because"):
-        output.talk(f"the log ends there: {told['log_ends_because']}")
+        output.talk(f"the archived log ends there because: {told['log_ends_because']}")
     _talk_of_next(config, given)
 
 
 def recover(
     *,
     config: Annotated[Path, _CONFIG],
-    survivor: Annotated[str, Parameter(help="Id of the node of that file, to be sure.")],
-    lost: Annotated[list[str], Parameter(help="Every other voter.", consume_multiple=True)],
+    survivor: Annotated[
+        str, Parameter(help="ID of the surviving node. It must match --config, as a safety check.")
+    ],
+    lost: Annotated[
+        list[str], Parameter(help="IDs of all the other voters.", consume_multiple=True)
+    ],
     i_know_writes_may_be_lost: Annotated[
-        bool, Parameter(help="What only the others had is gone.")
+        bool, Parameter(help="Confirm that writes stored only on the lost voters are gone.")
     ] = False,
     form: Annotated[output.Form, _FORM] = "table",
 ) -> None:
-    """Go on with one survivor when a majority of the voters' disks is lost for good."""
+    """Rebuild the cluster from one surviving voter after losing a majority for good."""
     given = _read(config)
     if given.id != survivor:
-        raise Failure(f"{config} is of {given.id}, not of {survivor}", code=ExitCode.WRONG_USAGE)
+        raise Failure(
+            f"{config} configures node {given.id}, not {survivor}", code=ExitCode.WRONG_USAGE
+        )
     if not i_know_writes_may_be_lost:
         raise Failure(
             "writes may be lost",
-            why=f"what {survivor} does not have is gone for good, whoever acknowledged it",
-            then="bring a majority back if you can; else add --i-know-writes-may-be-lost",
+            why=(
+                f"any write that {survivor} did not receive is lost permanently, even if it "
+                "was acknowledged"
+            ),
+            then=(
+                "restore a majority of the voters if you can; otherwise add "
+                "--i-know-writes-may-be-lost"
+            ),
             code=ExitCode.WRONG_USAGE,
         )
     asked = {"config": given.model_dump_json(), "lost": lost}
@@ -121,21 +145,24 @@ def recover(
 
 
 def ask(what: str, asked: Mapping[str, Any]) -> dict[str, Any]:
-    """Let it be done; `Failure` says what is wrong."""
-    # -P: the folder where somebody stands must not lend its modules to ours.
+    """Run an operation in the `molecule.offline` subprocess and return its result.
+
+    Raises `Failure` if the operation fails.
+    """
+    # -P keeps modules in the working directory from shadowing Molecule's imports.
     command = [sys.executable, "-P", "-m", "molecule.offline"]
     given = orjson.dumps({"do": what, **asked})
     done = subprocess.run(command, input=given, stdout=subprocess.PIPE, check=False)  # noqa: S603
     if done.returncode != 0:
-        raise Failure(f"{what} ended with {done.returncode}, which is a fault of ours")
+        raise Failure(f"{what} exited with code {done.returncode}; this is a bug in Molecule")
     told: dict[str, Any] = orjson.loads(done.stdout)
     if "error" in told:
-        raise Failure(f"{what}: nothing was done", why=told["error"])
+        raise Failure(f"{what} failed; nothing was changed", why=told["error"])
     return told
 
 
 def _done_for(given: NodeConfig, work: Callable[[], dict[str, Any]]) -> dict[str, Any]:
-    """What came of it. What root wrote belongs to whom the data folder belongs: the node's user."""
+    """Run `work`, then give any files that root created to the data directory's owner."""
     try:
         return work()
     finally:
@@ -146,11 +173,11 @@ def _done_for(given: NodeConfig, work: Callable[[], dict[str, Any]]) -> dict[str
 
 def _hand_over(folder: Path, owner: os.stat_result) -> None:
     if owner.st_uid == 0:
-        return  # as that of a volume: it does not tell who the node's user is
-    # By names in open folders: its user could exchange a folder on the way for a link meanwhile.
+        return  # As with a mounted volume, this does not reveal the node's user.
+    # Use directory descriptors, because the owner could swap a directory for a symlink meanwhile.
     for _, folders, files, inside in os.fwalk(folder):
         for name in (*folders, *files):
-            with contextlib.suppress(OSError):  # not every file system has owners
+            with contextlib.suppress(OSError):  # Some file systems have no owners.
                 if os.stat(name, dir_fd=inside, follow_symlinks=False).st_uid == 0:
                     os.chown(name, owner.st_uid, owner.st_gid, dir_fd=inside, follow_symlinks=False)
 
@@ -164,15 +191,23 @@ def _key(given: str, config: NodeConfig | None) -> str:
     key = given or own or (config.master_key if config is not None else None)
     if not key:
         raise Failure(
-            "the backup is sealed, and there is no key",
-            then="give --key file:PATH or env:NAME, or the --config of a node that has it",
+            "the backup is encrypted, but no key was provided",
+            then=(
+                "pass --key file:PATH or --key env:NAME, or the --config of a node that has the key"
+            ),
             code=ExitCode.WRONG_USAGE,
         )
     return key
 
 
 def _talk_of_next(config: Path, given: NodeConfig) -> None:
-    # By hand as root it would write files that its service cannot read.
-    output.talk(f"start it: systemctl start molecule, or: molecule serve --config {config}")
-    output.talk("see what is held with: molecule cluster held")
-    output.talk(f"others join {given.id} with empty data folders: molecule cluster token, join")
+    # Suggest systemctl first: a node run manually as root writes files that its service cannot
+    # read.
+    output.talk(
+        f"start the node with `systemctl start molecule` or `molecule serve --config {config}`"
+    )
+    output.talk("list the held work with: molecule cluster held")
+    output.talk(
+        f"to add the other nodes to {given.id}, empty their data directories and use "
+        "`molecule cluster token` and `molecule cluster join`"
+    )

@@ -1,4 +1,4 @@
-"""`molecule cluster changes` and `maintenance`: who changed what, and a cluster that rests."""
+"""The `molecule cluster changes` (change history) and `maintenance` commands."""
 
 from typing import Annotated, Final, Literal
 
@@ -13,38 +13,72 @@ _CHANGES: Final = ("at_ms", "kind", "subject", "text", "times", "actor", "reason
 
 def changes(
     *,
-    since: Annotated[str, Parameter(help="`2h` (ago) or 2026-01-31T12:00:00Z.")] = "24h",
-    until: Annotated[str, Parameter(help="Only before then.")] = "",
-    kind: Annotated[
-        str, Parameter(help="Only these: deployment, rollback, settings, lever, node, ...")
+    since: Annotated[
+        str,
+        Parameter(
+            help="Show changes since this time: `2h` (ago) or 2026-01-31T12:00:00Z. Default: 24h."
+        ),
+    ] = "24h",
+    until: Annotated[
+        str, Parameter(help="Show changes before this time: `2h` (ago) or 2026-01-31T12:00:00Z.")
     ] = "",
-    subject: Annotated[str, Parameter(help="Only what has this in its name: `orders`.")] = "",
+    kind: Annotated[
+        str,
+        Parameter(
+            help=(
+                "Show only these kinds of change, such as deployment, rollback, settings, node "
+                "or `lever` (operator overrides)."
+            )
+        ),
+    ] = "",
+    subject: Annotated[
+        str, Parameter(help="Show only changes whose subject contains this text, such as `orders`.")
+    ] = "",
     page: Page = PAGE,
     shared: Shared = SHARED,
 ) -> None:
-    """List who changed what, when and why, the newest first: the first look at an incident."""
+    """List who changed what, when and why, newest first.
+
+    This is a good first step when investigating an incident.
+    """
     query = given(since=instant(since), until=instant(until), kind=kind, subject=subject)
     call = Call("list changes", "GET", "/api/v1/cluster/changes", query=query | page.query())
     shared.tell(call, columns=_CHANGES)
 
 
 def maintenance(
-    do: Annotated[Literal["on", "off", "show"], Parameter(help="on, off or show.")] = "show",
+    do: Annotated[
+        Literal["on", "off", "show"],
+        Parameter(help="Turn maintenance mode on or off, or show it (default)."),
+    ] = "show",
     *,
     mode: Annotated[
         Literal["accept", "refuse"],
-        Parameter(help="accept: new work waits; refuse: it is turned away (503)."),
+        Parameter(
+            help=(
+                "How to handle new submissions. accept (default): queue them. refuse: reject "
+                "them with status 503."
+            )
+        ),
     ] = "accept",
     for_: Annotated[
-        str, Parameter(name="--for", help="It ends by itself after so long: `30m`.")
+        str,
+        Parameter(
+            name="--for", help="End maintenance mode automatically after this long, such as `30m`."
+        ),
     ] = "",
-    reason: Annotated[str, Parameter(help="Why; shown to whoever is turned away.")] = "",
+    reason: Annotated[
+        str, Parameter(help="Reason, shown to callers whose submissions are rejected.")
+    ] = "",
     shared: Shared = SHARED,
 ) -> None:
-    """Start nothing in the whole cluster, triggers included; what runs goes on."""
+    """Turn cluster-wide maintenance mode on or off, or show its status.
+
+    In maintenance mode, no executions start and triggers are paused. Running executions continue.
+    """
     with shared.cluster() as cluster:
         if do == "show":
-            told = cluster.ask(Call("show the maintenance", "GET", "/api/v1/cluster"))
+            told = cluster.ask(Call("show maintenance mode", "GET", "/api/v1/cluster"))
         else:
             body = {"mode": mode if do == "on" else "off", "reason": reason}
             for_ms = milliseconds(for_, "--for") if for_ else 0

@@ -1,4 +1,4 @@
-"""Options that many commands have, and how they become a cluster to talk to."""
+"""Options shared by many commands, and helpers that validate option values."""
 
 import contextlib
 import secrets
@@ -23,19 +23,19 @@ from molecule.model.keys import make_key
 @Parameter(name="*")
 @dataclass(frozen=True, slots=True)
 class Shared:
-    """Where to ask and how to print."""
+    """Options that select the cluster and the output format."""
 
     output: Annotated[Form, Parameter(name=["--output", "-o"])] = "table"
-    """How data is printed: table (default), json or yaml."""
+    """Output format: table (default), json or yaml."""
     context: Path | None = None
-    """JSON file of the cluster; default: MOLECULE_CONTEXT, or .molecule/context.json upwards."""
+    """Context file. Default: MOLECULE_CONTEXT, or else the nearest .molecule/context.json."""
 
     def cluster(self, *, expired_too: bool = False) -> Cluster:
-        """The cluster that the context names; `expired_too` as in `Cluster`."""
+        """Return a client for the selected context, optionally accepting expired certificates."""
         return Cluster(context.find(self.context, start=Path.cwd()), expired_too=expired_too)
 
     def tell(self, call: Call, *, columns: Sequence[str] = ()) -> None:
-        """Ask the cluster, and print its answer; `columns` are those of a table."""
+        """Send a request and print the response, using `columns` for table output."""
         with self.cluster() as cluster:
             answer = cluster.ask(call)
         output.show(answer.value, form=self.output, columns=columns)
@@ -44,15 +44,15 @@ class Shared:
 @Parameter(name="*")
 @dataclass(frozen=True, slots=True)
 class Page:
-    """Which part of a long list."""
+    """Pagination options for list commands."""
 
     limit: int = 50
-    """Rows at most; default 50."""
+    """Maximum number of rows to show. Default: 50."""
     cursor: str = ""
-    """Where the page before ended."""
+    """Continue from this cursor, which the previous page printed."""
 
     def query(self) -> dict[str, str]:
-        """As query parameters."""
+        """Return the pagination query parameters."""
         return given(limit=str(self.limit), cursor=self.cursor)
 
 
@@ -60,7 +60,10 @@ ExpiredOk = Annotated[
     bool,
     Parameter(
         name="--expired-certificate-ok",
-        help="Ask nodes whose certificate has expired, too; its authority and name must fit.",
+        help=(
+            "Connect to nodes whose certificates have expired. The CA and host name are "
+            "still verified."
+        ),
     ),
 ]
 
@@ -69,46 +72,52 @@ PAGE = Page()
 
 
 def given(**parameters: str | None) -> dict[str, str]:
-    """The parameters that are not empty."""
+    """Return the parameters that have a non-empty value."""
     return {name: text for name, text in parameters.items() if text}
 
 
 def chosen(**filters: str | None) -> dict[str, str]:
-    """The filters that were given, for what is done to all that they find.
+    """Return the filters that were set for a bulk action, rejecting empty values.
 
-    An empty one is a variable that was not set: without it more would be found than is meant.
+    An empty value is probably an unset shell variable. Ignoring it would select more items than
+    intended.
     """
     for name, text in filters.items():
         if text is not None and not text.strip():
             raise Failure(
                 f"--{name} is empty",
-                why="without it more would be found; a variable of your shell may not be set",
-                then="give it a value, or leave it out",
+                why=(
+                    "an empty filter would select more than intended; a shell variable may be unset"
+                ),
+                then="pass a value, or omit the option",
                 code=ExitCode.WRONG_USAGE,
             )
     return {name: text for name, text in filters.items() if text is not None}
 
 
 def milliseconds(text: str, option: str) -> int:
-    """A duration like `30s`; a wrong one is wrong usage."""
+    """Parse a duration such as `30s` into milliseconds, or raise a usage `Failure`."""
     asked = durations.milliseconds(text)
     if asked is None:
         raise Failure(
-            f"{option} {text} is not a duration",
-            then="write it like 500ms, 30s, 5m, 2h or 1d",
+            f"{option} {text} is not a valid duration",
+            then="use a value such as 500ms, 30s, 5m, 2h or 1d",
             code=ExitCode.WRONG_USAGE,
         )
     return asked
 
 
 def instant(text: str) -> str:
-    """Milliseconds for `2h` (ago); any other text as it is, the gateway checks it."""
+    """Convert a relative time such as `2h` to epoch milliseconds.
+
+    Any other text is returned unchanged, for the gateway to validate.
+    """
     ago_ms = durations.milliseconds(text)
     return text if ago_ms is None else str(max(1, time.time_ns() // 1_000_000 - ago_ms))
 
 
 def instant_ms(text: str, option: str) -> int:
-    """An instant in milliseconds: `2h` (ago), or with date and time zone."""
+    """Parse `2h` (ago) or an ISO 8601 time with a time zone into epoch milliseconds."""
     asked = instant(text)
     if asked.isdecimal():
         return int(asked)
@@ -117,27 +126,32 @@ def instant_ms(text: str, option: str) -> int:
         found = datetime.fromisoformat(asked)
     if found is None or found.tzinfo is None:
         raise Failure(
-            f"{option} {text} is no instant",
-            then="write it like 2026-01-31T12:00:00Z, with a time zone, or 2h for two hours ago",
+            f"{option} {text} is not a valid time",
+            then=(
+                "use a time with a time zone, such as 2026-01-31T12:00:00Z, or 2h for two hours ago"
+            ),
             code=ExitCode.WRONG_USAGE,
         )
     return (found - datetime.fromtimestamp(0, UTC)) // timedelta(milliseconds=1)
 
 
 def idempotency_key(asked: str | None) -> str:
-    """The key that was asked for, else a new one. An empty one is a variable that was not set."""
+    """Validate the user's idempotency key, or generate one if none was given.
+
+    An empty key is rejected, because it is probably an unset shell variable.
+    """
     if asked is None:
         return make_key(time.time_ns() // 1_000_000, secrets.token_bytes(10))
     if not asked:
         raise Failure(
             "--key is empty",
-            why="a repeat of the command could not be told from a second request",
-            then="give a key, or leave --key out and take the one that is printed",
+            why="without a key, a retry cannot be distinguished from a new request",
+            then="pass a key, or omit --key to have one generated and printed",
             code=ExitCode.WRONG_USAGE,
         )
-    if not asked.isascii():  # a header could not carry it
+    if not asked.isascii():  # It is sent in an HTTP header.
         raise Failure(
-            f"--key {asked} has letters that a key cannot have",
+            f"--key {asked} contains invalid characters",
             then="use visible ASCII characters without spaces",
             code=ExitCode.WRONG_USAGE,
         )
@@ -145,15 +159,15 @@ def idempotency_key(asked: str | None) -> str:
 
 
 def confirm(question: str, *, is_sure: bool) -> None:
-    """Go on when the person agrees, or said so before by --yes."""
+    """Ask for confirmation unless `--yes` was given, and raise `Failure` if declined."""
     if is_sure:
         return
     if not sys.stdin.isatty():
         raise Failure(
-            f"{question} Nobody can be asked here",
-            then="add --yes to do it without asking",
+            f"{question} Cannot ask for confirmation because stdin is not a terminal",
+            then="add --yes to skip the confirmation",
             code=ExitCode.WRONG_USAGE,
         )
     print(f"{question} [y/N] ", end="", file=sys.stderr, flush=True)
     if sys.stdin.readline().strip().lower() not in {"y", "yes"}:
-        raise Failure("stopped, nothing was done")
+        raise Failure("cancelled; nothing was changed")

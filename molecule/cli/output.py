@@ -1,6 +1,7 @@
-"""What a command prints: data on stdout as table, JSON or YAML; talk on stderr.
+"""Print data to stdout as a table, JSON or YAML, and status messages to stderr.
 
-Tables are for people and may change; programs take JSON, which is the REST answer itself.
+Tables are for humans and may change between releases. Scripts should use JSON, which is the
+unmodified REST response.
 """
 
 import json
@@ -21,11 +22,11 @@ _INSTANTS: Final = (
     *("_at_ms", "_since_ms", "_from_ms", "_to_ms", "_until_ms", "_before_ms", "_sent_after_ms"),
     *("_now_ms", "_time_ms"),
 )
-"""How names of instants end; every other number of milliseconds is a length of time."""
+"""Suffixes of fields that hold timestamps. Any other field in milliseconds is a duration."""
 
 
 def show(value: Any, *, form: Form, columns: Sequence[str] = ()) -> None:
-    """Print an answer: the `items` of a page by `columns`, one thing as names and values."""
+    """Print a response: a page of `items` as a table, or one object as name-value lines."""
     if form == "json":
         _print_json(value)
     elif form == "yaml":
@@ -33,13 +34,13 @@ def show(value: Any, *, form: Form, columns: Sequence[str] = ()) -> None:
     elif isinstance(value, Mapping) and isinstance(value.get("items"), list):
         table(value["items"], columns)
         if value.get("next"):
-            talk(f"there is more: add --cursor {value['next']}")
+            talk(f"more results are available; add --cursor {value['next']}")
     else:
         facts(value)
 
 
 def show_one_of_many(value: Any, *, form: Form) -> None:
-    """Of what comes piece by piece: a line of JSON, or an item of a list of YAML."""
+    """Print one item of a stream, as a JSON line or a YAML list item."""
     if form == "yaml":
         _print_yaml([value])
     else:
@@ -47,7 +48,7 @@ def show_one_of_many(value: Any, *, form: Form) -> None:
 
 
 def table(rows: Sequence[Mapping[str, Any]], columns: Sequence[str]) -> None:
-    """Rows below headings; nothing but talk when there are none."""
+    """Print rows as a table. If there are no rows, print only "none" to stderr."""
     if not rows:
         talk("none")
         return
@@ -63,7 +64,7 @@ def table(rows: Sequence[Mapping[str, Any]], columns: Sequence[str]) -> None:
 
 
 def facts(thing: Mapping[str, Any]) -> None:
-    """One thing, a line for each fact; lists and mappings below their names."""
+    """Print an object with one field per line, and nested lists indented under their names."""
     width = max((len(quantity.label(name)) for name in thing), default=0)
     for name, value in thing.items():
         if name == "documents" and isinstance(value, list):
@@ -83,17 +84,17 @@ def _in_one_or_many_lines(item: Mapping[str, Any]) -> str:
     line = ", ".join(told)
     if len(line) <= _PIPE_WIDTH:
         return line
-    # Of so many facts, those that say nothing would hide the others.
+    # In a long item, omit the empty fields so that the others stand out.
     return "\n    ".join(one for one in told if not one.endswith("=-"))
 
 
 def fact(name: str, value: Any) -> str:
-    """A name and its value, as one of many in a line."""
+    """Format a field as `name=value`."""
     return f"{visible(quantity.label(name))}={cell(name, value)}"
 
 
 def cell(name: str, value: Any) -> str:
-    """A value as people read it."""
+    """Format a value for display, inferring its unit from the field name."""
     if value in (None, "", {}, []):
         return "-"
     if isinstance(value, bool):
@@ -105,7 +106,7 @@ def cell(name: str, value: Any) -> str:
     if name in _VERSIONS and isinstance(value, str):
         return value[:VERSION_SHOWN]
     if name == "value" and isinstance(value, Mapping | list):
-        return visible(json_line(value))  # somebody's own: its names tell no units
+        return visible(json_line(value))  # User data: its field names do not imply units.
     if isinstance(value, Mapping):
         return " ".join(fact(key, inner) for key, inner in value.items())
     if isinstance(value, list):
@@ -114,7 +115,7 @@ def cell(name: str, value: Any) -> str:
 
 
 def visible(text: str) -> str:
-    """What targets and documents say, without what would steer a terminal."""
+    """Escape control characters so that untrusted text cannot control the terminal."""
     if text.isprintable():
         return text
     return "".join(
@@ -131,7 +132,7 @@ def _heading(column: str) -> str:
 
 
 def instant(at_ms: int) -> str:
-    """UTC, to the millisecond; 0 is never. What no calendar has is told as its number."""
+    """Format a timestamp in UTC with milliseconds, 0 as `-`, and out-of-range values raw."""
     if not at_ms:
         return "-"
     if not 0 < at_ms <= MS_MAX:
@@ -141,29 +142,29 @@ def instant(at_ms: int) -> str:
 
 
 def count(number: int, thing: str) -> str:
-    """So many of a thing: `1 fault`, `2 faults`."""
+    """Format a count with its noun, such as `1 fault` or `2 faults`."""
     return f"{number} {thing}" if number == 1 else f"{number} {thing}s"
 
 
 def talk(text: str) -> None:
-    """Say something to the person, not to the next program."""
+    """Print a status message to stderr, so that it stays out of piped output."""
     print(visible(text), file=sys.stderr)
 
 
 def json_line(value: Any) -> str:
-    """A value as JSON, in one line."""
+    """Serialize a value as single-line JSON."""
     import orjson
 
     return orjson.dumps(value).decode()
 
 
 def console(*, pipe_width: int = _PIPE_WIDTH) -> Any:
-    """Prints texts as they are: what looks like markup in them is somebody's words."""
+    """Return a Rich console with markup disabled, so that user text is printed literally."""
     from rich.console import Console
 
     class _Console(Console):
         def on_broken_pipe(self) -> None:
-            """As all others that print; the library would end the program as failed."""
+            """Raise like `print` does. By default, Rich would exit with a failure status."""
             raise BrokenPipeError
 
     width = None if sys.stdout.isatty() else pipe_width
@@ -185,5 +186,5 @@ def _print_yaml(value: Any) -> None:
 
 
 def _takes_all_letters() -> bool:
-    """False where the locale, or somebody, chose an old encoding; then letters are escaped."""
+    """Return whether stdout uses a Unicode encoding. If not, non-ASCII text is escaped."""
     return (getattr(sys.stdout, "encoding", None) or "utf-8").lower().startswith("utf")

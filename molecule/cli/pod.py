@@ -1,7 +1,8 @@
-"""`molecule pod`: what the pods of the Helm chart run beside `molecule serve`.
+"""The `molecule pod` commands, which the Helm chart runs in addition to `molecule serve`.
 
-They are commands and no scripts in the chart, so that a test runs the very same ones without
-Kubernetes. What must stay true: no key and no token is ever printed.
+They are commands rather than chart scripts so that tests can run them without Kubernetes.
+
+Invariant: keys and tokens are never printed.
 """
 
 import asyncio
@@ -21,10 +22,12 @@ from molecule.cli.pod_secrets import ApiServer, Wanted
 from molecule.cli.waiting import NotInTime, until
 from molecule.config import NodeConfig
 
-app = App(name="pod", help="What pods of the Helm chart run beside the node.")
+app = App(
+    name="pod", help="Run setup and shutdown tasks inside Kubernetes pods. Used by the Helm chart."
+)
 
 _LOCK: Final = "lock"
-"""In a data folder: holds the process id of the node process (`raft.generation`)."""
+"""The lock file in a data directory, which contains the PID of the node process."""
 _NODE_MODULE: Final = b"molecule.node"
 _LEADERSHIP_S: Final = 3.0
 _EVERYWHERE: Final = {"0.0.0.0": "127.0.0.1", "[::]": "[::1]", "": "127.0.0.1"}  # noqa: S104
@@ -33,19 +36,25 @@ _EVERYWHERE: Final = {"0.0.0.0": "127.0.0.1", "[::]": "[::1]", "": "127.0.0.1"} 
 @app.command(name="certificates")
 def certificates_(
     *,
-    config: Annotated[Path, Parameter(help="YAML file of the node.")],
-    authority: Annotated[Path, Parameter(help="Folder with tls.crt and tls.key of the authority.")],
+    config: Annotated[Path, Parameter(help="The node's YAML configuration file.")],
+    authority: Annotated[
+        Path, Parameter(help="Folder that contains the CA's tls.crt and tls.key.")
+    ],
     address: Annotated[
-        tuple[str, ...], Parameter(help="A name by which clients reach this node; repeatable.")
+        tuple[str, ...],
+        Parameter(help="Additional host name at which clients reach this node. Repeatable."),
     ] = (),
-    days: Annotated[int, Parameter(help="How long they are good.")] = 365,
+    days: Annotated[
+        int, Parameter(help="Validity of the certificates in days. Default: 365.")
+    ] = 365,
 ) -> None:
-    """Make this node's certificates, in the files that its configuration names."""
+    """Issue this node's certificates and write them to the paths in its configuration."""
     node = serve.read(config, dict(os.environ))
     signer = ca_files.authority(authority / "tls.crt", authority / "tls.key")
     addresses = (node.rpc, node.http, "localhost", "127.0.0.1", *address)
     roles = {"node": node.tls}
-    # What is mounted somebody else keeps: whom all trust, and a certificate for HTTPS.
+    # Files in other folders (the CA bundle, an HTTPS certificate) are mounted and managed
+    # externally.
     ours = Path(node.tls.key).parent
     if node.http_tls and Path(node.http_tls.key).parent == ours:
         roles["gateway"] = node.http_tls
@@ -55,22 +64,28 @@ def certificates_(
         ca_files.issue_one(signer, wanted, role, *paths, days=days)
     if Path(node.tls.ca).parent == ours:
         ca_files.trust((authority / "tls.crt").read_bytes(), Path(node.tls.ca))
-    output.talk(f"{node.id} has certificates for {days} days")
+    output.talk(f"issued certificates for {node.id}, valid for {days} days")
 
 
 @app.command
 def secrets(
     *,
     cluster: Annotated[str, Parameter(help="Name of the cluster.")],
-    namespace: Annotated[str, Parameter(help="Where the secrets are made.")],
-    authority: Annotated[str, Parameter(help="Secret of a new authority.")] = "",
-    master_key: Annotated[str, Parameter(help="Secret of a new master key.")] = "",
-    admin_token: Annotated[str, Parameter(help="Secret of a new admin token.")] = "",
+    namespace: Annotated[
+        str, Parameter(help="Kubernetes namespace in which to create the Secrets.")
+    ],
+    authority: Annotated[str, Parameter(help="Name of the Secret to create with a new CA.")] = "",
+    master_key: Annotated[
+        str, Parameter(help="Name of the Secret to create with a new master key.")
+    ] = "",
+    admin_token: Annotated[
+        str, Parameter(help="Name of the Secret to create with a new admin token.")
+    ] = "",
     account: Annotated[
-        Path, Parameter(help="Folder with token and ca.crt of the service account.")
+        Path, Parameter(help="Folder that contains the service account's token and ca.crt.")
     ] = pod_secrets.ACCOUNT,
 ) -> None:
-    """Make the secrets of a new cluster; what is there already stays as it is."""
+    """Create the Kubernetes Secrets for a new cluster, leaving existing ones unchanged."""
     wanted = (
         Wanted(authority, "kubernetes.io/tls", lambda: pod_secrets.authority(cluster)),
         Wanted(master_key, "Opaque", pod_secrets.master_key),
@@ -80,20 +95,22 @@ def secrets(
         for each in wanted:
             if each.name:
                 was_made = server.make_once(namespace, each)
-                output.talk(f"secret {each.name} {'was made' if was_made else 'is there already'}")
+                output.talk(f"secret {each.name} {'was created' if was_made else 'already exists'}")
 
 
 @app.command
 def drain(
     *,
-    config: Annotated[Path, Parameter(help="YAML file of the node.")],
-    within: Annotated[str, Parameter(help="Give up waiting after that.")] = "60s",
+    config: Annotated[Path, Parameter(help="The node's YAML configuration file.")],
+    within: Annotated[
+        str, Parameter(help="How long to wait for the drain to finish. Default: 60s.")
+    ] = "60s",
 ) -> None:
-    """Empty this node before it is stopped, while it still answers callers."""
+    """Move all work off this node before its pod stops, while it still serves requests."""
     node = serve.read(config, dict(os.environ))
     process = _node_process(Path(node.data) / _LOCK)
     if process is None:
-        output.talk(f"{node.id} does not run, so there is nothing to drain")
+        output.talk(f"{node.id} is not running, so there is nothing to drain")
         return
     os.kill(process, signal.SIGUSR1)
     asyncio.run(_until_empty(node, within_s=milliseconds(within, "--within") / 1000))
@@ -101,16 +118,17 @@ def drain(
 
 @app.command
 def check(
-    *urls: str,
+    *urls: Annotated[str, Parameter(help="HTTPS URLs of the nodes to check.")],
     ca: Annotated[
-        Path | None, Parameter(help="Authority to trust; default: certificates are not checked.")
+        Path | None,
+        Parameter(help="CA certificate to trust. By default, certificates are not verified."),
     ] = None,
 ) -> None:
-    """Ask each address whether it takes work; fails with the reasons of those that do not."""
+    """Check that the node at each URL is ready, and fail with the reasons if any is not."""
     trust = _unchecked()
     if ca is not None:
         trust = ssl.create_default_context(cafile=str(ca))
-        trust.verify_flags &= ~ssl.VERIFY_X509_STRICT  # see `Context.trust`
+        trust.verify_flags &= ~ssl.VERIFY_X509_STRICT  # See `Context.ssl_context`.
     refused = []
     with httpx2.Client(verify=trust, trust_env=False, timeout=10.0) as client:
         for url in urls:
@@ -121,19 +139,19 @@ def check(
                 continue
             told = answer.json()
             if answer.is_success:
-                output.talk(f"{url} is ready; {told['node']} answers, {told['leader']} leads")
+                output.talk(f"{url} is ready (node {told['node']}, leader {told['leader']})")
             else:
                 refused.append(f"{url}: {'; '.join(told['reasons'])}")
     if refused:
         raise Failure(
-            "not every node takes work",
+            "some nodes are not ready",
             why="\n".join(refused),
-            then="look at the log of these pods",
+            then="check the logs of these pods",
         )
 
 
 def _node_process(lock: Path) -> int | None:
-    """The process that holds the data folder, if it is a node process that lives."""
+    """Return the PID in the lock file if it belongs to a running node process."""
     try:
         process = int(lock.read_text(encoding="ascii"))
         words = Path(f"/proc/{process}/cmdline").read_bytes().split(b"\0")
@@ -143,7 +161,10 @@ def _node_process(lock: Path) -> int | None:
 
 
 def _unchecked() -> ssl.SSLContext:
-    """For questions whose answer is no secret, and where clients may see another authority."""
+    """Return a TLS context that skips verification, for probes that carry no secrets.
+
+    The HTTPS certificate may come from a CA other than the cluster's.
+    """
     blind = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     blind.check_hostname = False
     blind.verify_mode = ssl.CERT_NONE
@@ -170,15 +191,20 @@ async def _until_empty(node: NodeConfig, *, within_s: float) -> None:
             return (await told()).get("leader") not in (node.id, None) or None
 
         try:
-            await until(is_empty, what=f"{node.id} to be empty", within_s=within_s)
+            await until(is_empty, what=f"{node.id} to drain", within_s=within_s)
         except NotInTime as error:
             raise Failure(
-                "the drain did not end in time",
+                "the drain did not finish in time",
                 why=str(error),
-                then="nothing is lost: what is still here moves when the node stops",
+                then=(
+                    "no work is lost: the remaining executions move to other nodes when this "
+                    "one stops"
+                ),
             ) from None
-        output.talk(f"{node.id} holds no work any more")
+        output.talk(f"{node.id} is drained")
         try:
-            await until(follows, what="another leader", within_s=_LEADERSHIP_S)
+            await until(follows, what="another node to become leader", within_s=_LEADERSHIP_S)
         except NotInTime:
-            output.talk(f"{node.id} still leads; others elect a leader when it stops")
+            output.talk(
+                f"{node.id} is still the leader; the other voters elect a new one when it stops"
+            )

@@ -1,7 +1,8 @@
-"""Secrets of a new cluster, written to the API server of Kubernetes once.
+"""Create a new cluster's Secrets through the Kubernetes API server.
 
-The pod that does it may create secrets and nothing else: it cannot read one, and one that exists is
-never replaced. What must stay true: values leave this process only towards the API server.
+The pod that runs this may only create Secrets. It cannot read them, and never replaces one.
+
+Invariant: secret values are sent only to the API server.
 """
 
 import base64
@@ -24,7 +25,7 @@ _TIMEOUT_S: Final = 10.0
 
 @dataclass(frozen=True, slots=True)
 class Wanted:
-    """A secret by name and type; `make` gives its content, by key."""
+    """The name and type of a Secret, and a function that generates its data."""
 
     name: str
     type: str
@@ -32,24 +33,24 @@ class Wanted:
 
 
 def authority(cluster: str) -> dict[str, bytes]:
-    """Certificate and key of a new authority."""
+    """Generate the Secret data for a new CA: its certificate and key."""
     pair = certificates.create_authority(cluster)
     return {"tls.crt": pair.certificate_pem, "tls.key": pair.key_pem}
 
 
 def master_key() -> dict[str, bytes]:
-    """A new master key."""
+    """Generate the Secret data for a new master key."""
     return {"master.key": local_files.new_master_key().encode()}
 
 
 def admin_token() -> dict[str, bytes]:
-    """A new admin token for people, and its digest for the nodes."""
+    """Generate the Secret data for a new admin token: the token, and its digest for the nodes."""
     token = local_files.new_token()
     return {"token": token.encode(), "token.sha256": local_files.digest_of(token).encode()}
 
 
 class ApiServer:
-    """The API server, asked as the service account of this pod. A context manager."""
+    """A Kubernetes API client that uses the pod's service account. Use as a context manager."""
 
     def __init__(self, url: str, *, token: str, ca: Path) -> None:
         self._client = httpx2.Client(
@@ -62,7 +63,7 @@ class ApiServer:
 
     @classmethod
     def of_pod(cls, account: Path, environ: Mapping[str, str]) -> Self:
-        """As Kubernetes tells every pod; `Failure` outside of one."""
+        """Create a client from the pod's environment. Raises `Failure` outside a pod."""
         try:
             host, port = environ["KUBERNETES_SERVICE_HOST"], environ["KUBERNETES_SERVICE_PORT"]
             token = (account / "token").read_text(encoding="ascii").strip()
@@ -70,9 +71,9 @@ class ApiServer:
             return cls(f"https://{host}:{port}", token=token, ca=account / "ca.crt")
         except (KeyError, OSError) as error:
             raise Failure(
-                "this is no pod with a service account",
+                "not running in a Kubernetes pod with a service account",
                 why=f"{type(error).__name__}: {error}",
-                then="the Helm chart runs this command in a job of its own",
+                then="this command is meant to be run by a Job of the Helm chart",
             ) from None
 
     def __enter__(self) -> Self:
@@ -87,7 +88,7 @@ class ApiServer:
         self._client.close()
 
     def make_once(self, namespace: str, wanted: Wanted) -> bool:
-        """Create a secret; False when there is one of this name, which stays as it is."""
+        """Create a Secret. Return False, changing nothing, if one with this name exists."""
         content = {key: base64.b64encode(value).decode() for key, value in wanted.make().items()}
         body = {
             "apiVersion": "v1",
@@ -109,7 +110,9 @@ class ApiServer:
 
 def _refused(name: str, why: str) -> Failure:
     return Failure(
-        f"secret {name} was not made",
+        f"cannot create secret {name}",
         why=why,
-        then="mend that, or make the secret yourself and name it in the values of the chart",
+        then=(
+            "fix the problem, or create the Secret yourself and set its name in the chart values"
+        ),
     )

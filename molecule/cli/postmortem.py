@@ -1,4 +1,4 @@
-"""`molecule cluster postmortem`: what the loss of a node was known by and what it cost."""
+"""The `molecule cluster postmortem` command: show the failover report for a lost node."""
 
 from typing import Annotated, Any, Final
 
@@ -23,18 +23,20 @@ _COLUMNS: Final = (
 
 
 def postmortem(
-    id_: Annotated[str, Parameter(help="NODE.INCARNATION; without it all are listed.")] = "",
+    id_: Annotated[
+        str, Parameter(help="Report to show, as NODE.INCARNATION. Omit it to list all reports.")
+    ] = "",
     *,
-    last: Annotated[bool, Parameter(help="The newest one.")] = False,
+    last: Annotated[bool, Parameter(help="Show the most recent report.")] = False,
     shared: Shared = SHARED,
 ) -> None:
-    """Tell what the loss of a node was known by and what it cost."""
+    """Show failover reports: how the loss of a node was detected and what it affected."""
     path = f"{_PATH}/{id_}" if id_ else _PATH
     with shared.cluster() as cluster:
-        told = cluster.ask(Call("show post-mortems", "GET", path)).value
+        told = cluster.ask(Call("show failover reports", "GET", path)).value
     if last and not id_:
         if not told["items"]:
-            output.talk("no node was lost")
+            output.talk("no node has been lost")
             if shared.output != "table":
                 output.show(None, form=shared.output)
             return
@@ -56,8 +58,10 @@ def _facts(told: dict[str, Any]) -> dict[str, Any]:
         "executions moved": told["moved"],
         "steps repeated": told["steps_repeated"],
         "effects in doubt": told["effects_in_doubt"],
-        "late words refused": told["late_words_refused"],
-        "without leader": _ms(told["without_leader_ms"]) if told["led"] else "it did not lead",
+        "stale commands rejected": told["late_words_refused"],
+        "without leader": _ms(told["without_leader_ms"])
+        if told["led"]
+        else "the node was not the leader",
     }
     if told["executions"]:
         shown["executions"] = told["executions"]
@@ -65,4 +69,4 @@ def _facts(told: dict[str, Any]) -> dict[str, Any]:
 
 
 def _ms(value: int) -> str:
-    return f"{value} ms" if value else "not known"
+    return f"{value} ms" if value else "unknown"

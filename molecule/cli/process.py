@@ -1,4 +1,4 @@
-"""`molecule process`: write and try processes; what is deployed, and whether it may start work."""
+"""The `molecule process` commands: develop processes, and inspect and control deployed ones."""
 
 from typing import Annotated, Any, Final, Literal
 
@@ -8,41 +8,83 @@ from molecule.cli import output
 from molecule.cli.calls import Call
 from molecule.cli.options import PAGE, SHARED, Page, Shared, confirm, given, milliseconds
 
-app = App(name="process", help="Write and try processes; look at deployed ones, pause them.")
+app = App(name="process", help="Create, test, inspect, promote and pause processes.")
 for _place, _name, _help in (
-    ("molecule.cli.scaffold:new", "new", "Begin a process, with a case that holds."),
-    ("molecule.cli.authoring:lint", "lint", "Tell what is wrong or doubtful in a repository."),
-    ("molecule.cli.rehearse:rehearse", "test", "Try processes without a cluster."),
-    ("molecule.cli.dry_run:dry_run", "dry-run", "List what a process would send, sending nothing."),
-    ("molecule.cli.version_diff:diff", "diff", "Show how two versions differ."),
+    (
+        "molecule.cli.scaffold:new",
+        "new",
+        (
+            "Create a starter process and a test case for it.\n\n"
+            "Also creates environments/dev.yaml if the repository has no environment yet. "
+            "Existing files are never changed."
+        ),
+    ),
+    (
+        "molecule.cli.authoring:lint",
+        "lint",
+        (
+            "Check a repository for errors and likely mistakes.\n\n"
+            "Each finding shows its file and line. Exits with 1 if there are errors."
+        ),
+    ),
+    (
+        "molecule.cli.rehearse:rehearse",
+        "test",
+        ("Run a repository's test cases without a cluster.\n\nExits with 1 if any case fails."),
+    ),
+    (
+        "molecule.cli.dry_run:dry_run",
+        "dry-run",
+        (
+            "Run a process, listing its writes instead of sending them.\n\n"
+            "Reads are performed for real. Exits with 4 if --compare finds a difference."
+        ),
+    ),
+    (
+        "molecule.cli.version_diff:diff",
+        "diff",
+        (
+            "Show the differences between two versions of a process.\n\n"
+            "Without --from, the active version is compared with the folder given by --file, "
+            "or else with the version that it replaced. Exits with 4 if the versions differ."
+        ),
+    ),
     (
         "molecule.cli.version_actions:promote",
         "promote",
-        "Make the version of one environment the active one of another.",
+        (
+            "Activate in one environment the version that is active in another.\n\n"
+            "Executions that have already started keep their version."
+        ),
     ),
     (
         "molecule.cli.version_actions:rollback",
         "rollback",
-        "Go back to the version that was active before.",
+        (
+            "Reactivate the previous version of a process.\n\n"
+            "Each further rollback goes back one more version. Executions that have already "
+            "started keep their version."
+        ),
     ),
-    ("molecule.cli.authoring:schema", "schema", "Print the JSON Schema of process files."),
+    ("molecule.cli.authoring:schema", "schema", "Print the JSON Schema of process or test files."),
 ):
     app.command(_place, name=_name, help=_help)
 
 _PATH: Final = "/api/v1/processes"
-_WHERE: Final = "Where it is deployed; needed when that is more than one place."
+_WHERE: Final = "Environment of the process. Required if it is deployed to more than one."
 _COLUMNS: Final = (
     *("process", "environment", "version", "has_trigger", "trigger_state", "trigger_node"),
     *("trigger_failures", "pause_mode", "activated_at_ms"),
 )
 _STEERED: Final = ("process", "environment", "pause_mode", "paused_by", "pause_reason")
 _LOGGING: Final = ("process", "environment", "log_level", "log_level_until_ms")
+_Process = Annotated[str, Parameter(help="Name of the process.")]
 
 
 @app.command(name="list")
 def list_(
     *,
-    environment: Annotated[str, Parameter(help="Only in this environment.")] = "",
+    environment: Annotated[str, Parameter(help="Show only processes in this environment.")] = "",
     page: Page = PAGE,
     shared: Shared = SHARED,
 ) -> None:
@@ -52,102 +94,128 @@ def list_(
 
 
 @app.command
-def show(process: str, *, shared: Shared = SHARED) -> None:
-    """Show where a process is deployed, and its versions."""
+def show(process: _Process, *, shared: Shared = SHARED) -> None:
+    """Show a process's versions and the environments it is deployed to."""
     shared.tell(Call(f"show {process}", "GET", f"{_PATH}/{process}"))
 
 
 @app.command
 def pause(
-    process: str,
+    process: _Process,
     *,
     environment: Annotated[str, Parameter(help=_WHERE)] = "",
-    reason: Annotated[str, Parameter(help="Why; shown with the process.")] = "",
+    reason: Annotated[str, Parameter(help="Reason, shown with the process.")] = "",
     shared: Shared = SHARED,
 ) -> None:
-    """Start nothing of a process from now on; what is accepted waits, what runs goes on."""
+    """Stop starting executions of a process.
+
+    Running executions continue. Accepted ones wait until you run `molecule process resume`.
+    """
     _act("pause", process, given(environment=environment, reason=reason), shared)
 
 
 @app.command
 def freeze(
-    process: str,
+    process: _Process,
     *,
     environment: Annotated[str, Parameter(help=_WHERE)] = "",
-    reason: Annotated[str, Parameter(help="Why; shown with the process.")] = "",
+    reason: Annotated[str, Parameter(help="Reason, shown with the process.")] = "",
     shared: Shared = SHARED,
 ) -> None:
-    """Start nothing, and stop what runs before its next step; `resume` lets all go on there."""
+    """Pause a process and also suspend its running executions before their next step.
+
+    `molecule process resume` continues each execution from that point.
+    """
     _act("freeze", process, given(environment=environment, reason=reason), shared)
 
 
 @app.command
 def stop(
-    process: str,
+    process: _Process,
     *,
     now: Annotated[
-        bool, Parameter(help="Also in the middle of a step; else like `freeze`.")
+        bool,
+        Parameter(
+            help=(
+                "Interrupt steps that are in progress. Without --now or --cancel, this is the "
+                "same as `freeze`."
+            )
+        ),
     ] = False,
     cancel: Annotated[
-        bool, Parameter(help="What runs ends CANCELLED; else it keeps its place.")
+        bool,
+        Parameter(
+            help=(
+                "End running executions as CANCELLED, instead of keeping their position for "
+                "`resume`."
+            )
+        ),
     ] = False,
     environment: Annotated[str, Parameter(help=_WHERE)] = "",
-    reason: Annotated[str, Parameter(help="Why; shown with the process.")] = "",
-    yes: Annotated[bool, Parameter(help="Do not ask.")] = False,
+    reason: Annotated[str, Parameter(help="Reason, shown with the process.")] = "",
+    yes: Annotated[bool, Parameter(help="Skip the confirmation prompt.")] = False,
     shared: Shared = SHARED,
 ) -> None:
-    """Stop all that runs of a process; an effect that was under way is in doubt, never repeated."""
-    confirm(f"Stop {process}: requests under way become effects in doubt?", is_sure=yes)
+    """Stop all running executions of a process.
+
+    An effect that is interrupted becomes in doubt, and is not repeated automatically.
+    """
+    confirm(f"Stop {process}? Requests in progress become in-doubt effects.", is_sure=yes)
     body: dict[str, Any] = given(environment=environment, reason=reason)
     _act("stop" if now or cancel else "freeze", process, body | {"cancel": cancel}, shared)
 
 
 @app.command
 def resume(
-    process: str,
+    process: _Process,
     *,
     environment: Annotated[str, Parameter(help=_WHERE)] = "",
-    reason: Annotated[str, Parameter(help="Why; shown in `cluster changes`.")] = "",
+    reason: Annotated[str, Parameter(help="Reason, shown by `molecule cluster changes`.")] = "",
     shared: Shared = SHARED,
 ) -> None:
-    """Let a paused, frozen or stopped process go on."""
+    """Resume a paused, frozen or stopped process."""
     _act("resume", process, given(environment=environment, reason=reason), shared)
 
 
 @app.command
 def log_level(
-    process: str,
+    process: _Process,
     level: Annotated[
         Literal["debug", "info", "warning", "error", "off"],
-        Parameter(help="Least level that is written; debug: a line for each step; off: as before."),
+        Parameter(
+            help="Lowest level to log. `debug` logs every step, and `off` removes the override."
+        ),
     ],
     *,
     for_: Annotated[
-        str, Parameter(name="--for", help="Then it is as before by itself; a day at most.")
+        str,
+        Parameter(name="--for", help="How long the override lasts, at most one day. Default: 10m."),
     ] = "10m",
     environment: Annotated[str, Parameter(help=_WHERE)] = "",
-    reason: Annotated[str, Parameter(help="Why; shown in `cluster changes`.")] = "",
+    reason: Annotated[str, Parameter(help="Reason, shown by `molecule cluster changes`.")] = "",
     shared: Shared = SHARED,
 ) -> None:
-    """Have the workers of all nodes log more or less of a process, for a while."""
+    """Temporarily change the log level of a process on all nodes."""
     body = {"level": level, "for_ms": milliseconds(for_, "--for")}
     _act("log-level", process, body | given(environment=environment, reason=reason), shared)
 
 
 @app.command
 def settle_key(
-    process: str,
-    key: Annotated[str, Parameter(help="The concurrency key, as `process show` tells it.")],
+    process: _Process,
+    key: Annotated[
+        str, Parameter(help="The concurrency key, as shown by `molecule process show`.")
+    ],
     *,
     environment: Annotated[str, Parameter(help=_WHERE)] = "",
     shared: Shared = SHARED,
 ) -> None:
-    """Let go of a concurrency key that is held for dead letters, once they are settled."""
+    """Release a concurrency key that is held for dead letters, once they are resolved."""
     _act("settle-key", process, given(concurrency_key=key, environment=environment), shared)
 
 
 def _act(verb: str, process: str, body: dict[str, Any], shared: Shared) -> None:
-    """In a table only what such actions change; programs get the whole answer."""
+    """Send a process action. Table output shows only the fields that the action changes."""
     call = Call(
         f"{verb} {process}",
         "POST",

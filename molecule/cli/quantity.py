@@ -1,8 +1,10 @@
-"""Lengths of time and sizes in tables, in the unit that people would choose.
+"""Format durations and sizes in human-friendly units for table output.
 
-The name of a value tells its unit: `kept_ms`, `duration_us`, `bytes_max`. What must stay true: a
-round number, as settings are, is told exactly, so that it can be typed back; only what was measured
-is rounded. Programs take JSON, where names and numbers are as they were.
+A field's name implies its unit, as in `kept_ms`, `duration_us` or `bytes_max`. JSON output keeps
+the original names and numbers.
+
+Invariant: round numbers, such as settings, are shown exactly so that they can be typed back in.
+Only measured values are rounded.
 """
 
 from typing import Final
@@ -25,7 +27,7 @@ _SETTINGS: Final = ("_max", "_min", "_default")
 
 
 def told(name: str, number: float) -> str | None:
-    """`7 days`, `18 ms`, `20 GiB`; None when the name tells neither time nor size."""
+    """Format a field as `7 days` or `20 GiB`, or return None if its name implies no unit."""
     if name.endswith("_ms"):
         return length(number)
     if name.endswith("_us"):
@@ -36,12 +38,12 @@ def told(name: str, number: float) -> str | None:
 
 
 def label(name: str) -> str:
-    """The name without a unit that its value no longer has."""
+    """Return the field name without its time unit suffix, which the formatted value replaces."""
     return name.removesuffix("_ms").removesuffix("_us") or name
 
 
 def length(ms: float) -> str:
-    """Exact below a minute and for whole seconds; of anything longer the greatest unit."""
+    """Format a duration: exactly if under a minute or in whole seconds, otherwise rounded."""
     if abs(ms) < finding.SECOND_MS:
         if ms == int(ms):
             return f"{ms:.0f} ms"
@@ -54,7 +56,7 @@ def length(ms: float) -> str:
 
 
 def size(count: float, *, is_setting: bool = False) -> str:
-    """Rounded, but for settings."""
+    """Format a byte count: exactly for a setting, otherwise rounded."""
     if not is_setting:
         return finding.size(count)
     for factor, unit in _SIZES:

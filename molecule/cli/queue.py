@@ -1,4 +1,4 @@
-"""`molecule queue`: what waits in queues, and in lists that `collect` brings together."""
+"""The `molecule queue` commands: inspect and control queues and `collect` lists."""
 
 from typing import Annotated, Final
 from urllib.parse import quote
@@ -8,7 +8,7 @@ from cyclopts import App, Parameter
 from molecule.cli.calls import Call
 from molecule.cli.options import PAGE, SHARED, Page, Shared, confirm, given
 
-app = App(name="queue", help="Look at what waits in queues; pause or purge one.")
+app = App(name="queue", help="Inspect, pause and purge queues.")
 
 _PATH: Final = "/api/v1/queues"
 _QUEUES: Final = (
@@ -22,70 +22,79 @@ _QUEUES: Final = (
     "paused",
 )
 _ITEMS: Final = ("item", "value", "key", "put_at_ms", "due_at_ms", "tries", "execution")
+_Queue = Annotated[str, Parameter(help="Name of the queue.")]
 
 
 @app.command(name="list")
 def list_(
     *,
-    environment: Annotated[str, Parameter(help="Only in this environment.")] = "",
+    environment: Annotated[str, Parameter(help="Show only queues in this environment.")] = "",
     page: Page = PAGE,
     shared: Shared = SHARED,
 ) -> None:
-    """List the queues that hold something."""
+    """List the queues that contain items."""
     query = given(environment=environment)
     shared.tell(Call("list queues", "GET", _PATH, query=query | page.query()), columns=_QUEUES)
 
 
 @app.command
 def show(
-    queue: str,
+    queue: _Queue,
     *,
-    environment: Annotated[str, Parameter(help="The environment.")] = "dev",
+    environment: Annotated[str, Parameter(help="Environment of the queue. Default: dev.")] = "dev",
     page: Page = PAGE,
     shared: Shared = SHARED,
 ) -> None:
-    """Show what is in a queue, the oldest first."""
+    """Show the items in a queue, oldest first."""
     path = f"{_PATH}/{quote(environment, safe='')}/{quote(queue, safe='')}"
     shared.tell(Call(f"show {queue}", "GET", path, query=page.query()), columns=_ITEMS)
 
 
-_Environment = Annotated[str, Parameter(help="The environment.")]
-_Reason = Annotated[str, Parameter(help="Why; shown in `cluster changes`.")]
+_Environment = Annotated[str, Parameter(help="Environment of the queue. Default: dev.")]
+_Reason = Annotated[str, Parameter(help="Reason, shown by `molecule cluster changes`.")]
 
 
 @app.command
 def pause(
-    queue: str, *, environment: _Environment = "dev", reason: _Reason = "", shared: Shared = SHARED
+    queue: _Queue,
+    *,
+    environment: _Environment = "dev",
+    reason: _Reason = "",
+    shared: Shared = SHARED,
 ) -> None:
-    """Hand nothing out: to those who take from it, it is empty. What is put into it is kept."""
+    """Pause a queue. Consumers see it as empty, but producers can still add items."""
     _steer("pause", queue, environment, reason, shared)
 
 
 @app.command
 def resume(
-    queue: str, *, environment: _Environment = "dev", reason: _Reason = "", shared: Shared = SHARED
+    queue: _Queue,
+    *,
+    environment: _Environment = "dev",
+    reason: _Reason = "",
+    shared: Shared = SHARED,
 ) -> None:
-    """Hand its items out again, in their order."""
+    """Resume a paused queue. Its items are delivered in order."""
     _steer("resume", queue, environment, reason, shared)
 
 
 @app.command
 def purge(
-    queue: str,
+    queue: _Queue,
     *,
     environment: _Environment = "dev",
     reason: _Reason = "",
-    yes: Annotated[bool, Parameter(help="Do not ask.")] = False,
+    yes: Annotated[bool, Parameter(help="Skip the confirmation prompt.")] = False,
     shared: Shared = SHARED,
 ) -> None:
-    """Remove for ever what is in it now and nobody has taken."""
-    confirm(f"Remove all that waits in {queue} of {environment} for ever?", is_sure=yes)
+    """Permanently delete all items in a queue that no execution has taken."""
+    confirm(f"Permanently delete all waiting items of queue {queue} in {environment}?", is_sure=yes)
     _steer("purge", queue, environment, reason, shared)
 
 
 def _steer(verb: str, queue: str, environment: str, reason: str, shared: Shared) -> None:
     path = f"{_PATH}/{quote(environment, safe='')}/{quote(queue, safe='')}/{verb}"
-    # A second purge would take what came behind the first.
+    # A retried purge would also delete items added after the first one.
     is_repeatable = verb != "purge"
     body = given(reason=reason)
     shared.tell(Call(f"{verb} {queue}", "POST", path, body=body, is_repeatable=is_repeatable))

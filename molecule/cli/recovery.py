@@ -1,7 +1,9 @@
-"""`molecule serve --recovery`: a node of its own certificate and token, for this machine alone.
+"""Prepare `molecule serve --recovery`: a loopback-only node with temporary credentials.
 
-So it needs nothing that may have expired or be lost. Who can read the data folder could read all of
-it anyway; what must stay true is that nobody else can ask.
+The node gets its own CA, certificate and token, so it needs nothing that may have expired or been
+lost. A user who can read the data directory already has access to all of its content.
+
+Invariant: no other user can query the node.
 """
 
 import json
@@ -15,7 +17,7 @@ from molecule.config import NodeConfig, TlsFiles
 
 
 def prepared(config: NodeConfig) -> tuple[NodeConfig, Path]:
-    """The configuration to serve with, and the context for commands that look."""
+    """Return the recovery configuration and the path of a context file for querying the node."""
     folder = Path(tempfile.mkdtemp(prefix="molecule-recovery-"))
     ca, key = ca_files.make_authority(config.cluster, folder)
     wanted = Wanted(config.cluster, config.id, (local_files.HOST, "localhost"))
@@ -33,7 +35,7 @@ def prepared(config: NodeConfig) -> tuple[NodeConfig, Path]:
     )
     changed = {
         "http": http,
-        "http_listen": "",  # it may say: everywhere
+        "http_listen": "",  # It may be a wildcard address.
         "http_tls": front,
         "admin_token_file": str(folder / "token.sha256"),
     }

@@ -1,6 +1,6 @@
-"""`molecule process test`: run the cases of a repository, without a cluster.
+"""The `molecule process test` command: run a repository's test cases without a cluster.
 
-The cases are run by a process of their own, `molecule.rehearsal`; this asks it and tells.
+The cases run in a `molecule.rehearsal` subprocess, and this module prints the results.
 """
 
 import base64
@@ -19,24 +19,47 @@ from molecule.cli import output, repository_files
 from molecule.cli.failures import ExitCode, Failure
 from molecule.model.errors import Finding
 
-_MENDED: Final = "mend them at these places and try again"
+_MENDED: Final = "fix the listed errors and try again"
 
 
 def rehearse(
     folder: Annotated[
-        Path, Parameter(name=["--folder", "-f"], help="Holds processes/ and tests/; default: here.")
+        Path,
+        Parameter(
+            name=["--folder", "-f"],
+            help=(
+                "Repository folder that contains processes/ and tests/. Default: the "
+                "current folder."
+            ),
+        ),
     ] = Path(),
     *,
-    case: Annotated[str, Parameter(help="Only this case, or all of this process.")] = "",
+    case: Annotated[
+        str,
+        Parameter(
+            help=(
+                "Run only the test case with this name, or all cases of the process with this name."
+            )
+        ),
+    ] = "",
     crash_everywhere: Annotated[
-        bool, Parameter(help="Again with a crash before and after each step: nothing may differ.")
+        bool,
+        Parameter(
+            help=(
+                "Rerun each case with a simulated crash before and after every step, and "
+                "require the same result."
+            )
+        ),
     ] = False,
-    junit: Annotated[Path | None, Parameter(help="Write the results there, too, as XML.")] = None,
+    junit: Annotated[
+        Path | None, Parameter(help="Also write the results to this file as JUnit XML.")
+    ] = None,
     form: Annotated[
-        output.Form, Parameter(name=["--output", "-o"], help="table (default), json or yaml.")
+        output.Form,
+        Parameter(name=["--output", "-o"], help="Output format: table (default), json or yaml."),
     ] = "table",
 ) -> int:
-    """Try processes with the cases below tests/; needs no cluster."""
+    """Run the test cases in a repository's tests/ folder. No cluster is needed."""
     report = _rehearse(
         {
             "files": {
@@ -50,37 +73,37 @@ def rehearse(
     if report["findings"]:
         found = [Finding(**finding) for finding in report["findings"]]
         raise Failure(
-            f"nothing was tried: {output.count(len(found), 'fault')} in the files",
+            f"no tests were run: {output.count(len(found), 'error')} in the files",
             why="\n".join(repository_files.told(finding, folder) for finding in found),
             then=_MENDED,
         )
     results = report["results"]
     if not results:
         if case:
-            then = "leave --case out to see the names of all"
-            raise Failure(f"no case and no process with cases is called {case}", then=then)
-        then = "see how one looks with: molecule process new NAME"
-        raise Failure(f"there are no cases below {folder / 'tests'}", then=then)
+            then = "omit --case to run all cases and see their names"
+            raise Failure(f"there is no test case or tested process named {case}", then=then)
+        then = "generate an example with: molecule process new NAME"
+        raise Failure(f"there are no test cases in {folder / 'tests'}", then=then)
     if junit is not None:
         _write(junit, junit_text(results))
     if form == "table":
         print(output.visible(told(results)))
         if report["untried"] and not case:
-            output.talk(f"without a case: {', '.join(report['untried'])}")
+            output.talk(f"processes without test cases: {', '.join(report['untried'])}")
     else:
         output.show(report, form=form)
     return ExitCode.FAILED if any(each["problems"] for each in results) else ExitCode.DONE
 
 
 def told(results: Iterable[Mapping[str, Any]]) -> str:
-    """For people: each case below its process, what is wrong below it, and the sum."""
+    """Format results for display: cases grouped by process, their failures, and a total."""
     lines: list[str] = []
     count = failed = 0
     for process, cases in groupby(results, key=lambda each: each["process"]):
         lines.append(process)
         for each in cases:
             count, failed = count + 1, failed + bool(each["problems"])
-            crashes = f" (and with a crash at {each['crashes']} places)" if each["crashes"] else ""
+            crashes = f" (also with a crash at {each['crashes']} points)" if each["crashes"] else ""
             if not each["problems"]:
                 lines.append(f"  ok    {each['name']}{crashes}")
                 continue
@@ -92,7 +115,7 @@ def told(results: Iterable[Mapping[str, Any]]) -> str:
 
 
 def junit_text(results: Iterable[Mapping[str, Any]]) -> bytes:
-    """The results in the form that build servers read."""
+    """Serialize the results as JUnit XML."""
     root = ET.Element("testsuites")
     for process, grouped in groupby(results, key=lambda each: each["process"]):
         cases = list(grouped)
@@ -110,7 +133,7 @@ def junit_text(results: Iterable[Mapping[str, Any]]) -> bytes:
                 line=str(each["line"]),
             )
             if each["problems"]:
-                # XML has no form for most control characters, which steps may quote.
+                # XML cannot represent most control characters, which step errors may contain.
                 told = output.visible("\n".join(each["problems"]))
                 failure = ET.SubElement(case, "failure", message=told.splitlines()[0])
                 failure.text = told
@@ -120,16 +143,16 @@ def junit_text(results: Iterable[Mapping[str, Any]]) -> bytes:
 
 
 def _rehearse(asked: Mapping[str, Any]) -> dict[str, Any]:
-    # -P: the folder where somebody stands must not lend its modules to ours.
+    # -P keeps modules in the working directory from shadowing Molecule's imports.
     command = [sys.executable, "-P", "-m", "molecule.rehearsal"]
     given = orjson.dumps(asked)
     done = subprocess.run(command, input=given, capture_output=True, check=False)  # noqa: S603
     if done.returncode != 0:
         last = done.stderr.decode("utf-8", "replace").strip().splitlines()[-1:]
         raise Failure(
-            "the cases could not be run, which is a fault of ours",
-            why=" ".join(last) or f"it ended with {done.returncode}",
-            then="report it with the process and its case",
+            "the test runner crashed; this is a bug in Molecule",
+            why=" ".join(last) or f"exit code {done.returncode}",
+            then="report the bug, and include the process and its test case",
         )
     report: dict[str, Any] = orjson.loads(done.stdout)
     return report
@@ -139,4 +162,4 @@ def _write(path: Path, content: bytes) -> None:
     try:
         path.write_bytes(content)
     except OSError as error:
-        raise Failure(f"{path} cannot be written", why=error.strerror or str(error)) from None
+        raise Failure(f"cannot write {path}", why=error.strerror or str(error)) from None

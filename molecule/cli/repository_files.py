@@ -1,4 +1,4 @@
-"""The files of a user's repository, for commands that need no cluster."""
+"""Read the files of a process repository, for commands that work without a cluster."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -14,11 +14,14 @@ _FOLDERS: Final = (
 
 
 def read(folder: Path) -> dict[str, bytes]:
-    """What a repository is made of, by path below its folder."""
+    """Return the content of every repository file, keyed by its path relative to `folder`."""
     if not (folder / "processes").is_dir():
         raise Failure(
-            f"{folder} holds no folder processes/",
-            then="name the folder that does, or begin one with: molecule process new NAME",
+            f"{folder} has no processes/ folder",
+            then=(
+                "pass the path of a process repository, or create one with: molecule process "
+                "new NAME"
+            ),
             code=ExitCode.WRONG_USAGE,
         )
     return {
@@ -29,20 +32,20 @@ def read(folder: Path) -> dict[str, bytes]:
 
 
 def below(folder: Path, name: str) -> Iterator[Path]:
-    """The files below the folder of this name, without hidden ones."""
+    """Yield the non-hidden files under the subfolder `name`, recursively and in sorted order."""
     for path in sorted((folder / name).rglob("*")):
         inside = path.relative_to(folder)
         if not path.is_file() or any(part.startswith(".") for part in inside.parts):
             continue
         told = inside.as_posix().encode(errors="surrogateescape").decode(errors="backslashreplace")
         if told != inside.as_posix():
-            what = f"the name of {told} is no UTF-8, so nothing can be called by it"
-            raise Failure(what, then="give the file another name")
+            what = f"the file name {told} is not valid UTF-8"
+            raise Failure(what, then="rename the file")
         yield path
 
 
 def told(finding: Finding, folder: Path) -> str:
-    """A fault with a place that an editor or terminal opens from here."""
+    """Format a finding with a path that an editor can open from the current directory."""
     prefix = "" if folder == Path() else f"{folder.as_posix()}/"
     return f"{prefix}{finding}"
 
@@ -51,4 +54,4 @@ def _content(path: Path) -> bytes:
     try:
         return path.read_bytes()
     except OSError as error:
-        raise Failure(f"{path} cannot be read", why=error.strerror or str(error)) from None
+        raise Failure(f"cannot read {path}", why=error.strerror or str(error)) from None

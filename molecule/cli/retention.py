@@ -1,4 +1,4 @@
-"""`molecule retention`: what is kept, how full the disks are, and purging."""
+"""The `molecule retention` commands: show storage use and purge old data."""
 
 from collections.abc import Mapping
 from typing import Annotated, Any, Final
@@ -10,7 +10,7 @@ from molecule.cli.calls import Call
 from molecule.cli.looking import Seen, look
 from molecule.cli.options import SHARED, Shared, chosen, confirm, milliseconds
 
-app = App(name="retention", help="Look at what is kept of ended executions, and purge it.")
+app = App(name="retention", help="Show storage use and purge the data of finished executions.")
 
 _PATH: Final = "/api/v1/retention"
 _CLASSES: Final = ("class", "kept_ms", "bytes_max", "rows", "bytes", "horizon_at_ms")
@@ -20,7 +20,10 @@ _PLANNED: Final = ("class", "before_at_ms", "executions")
 
 @app.command
 def show(*, shared: Shared = SHARED) -> None:
-    """Show what each class keeps and takes on the answering node, and how full disks are."""
+    """Show the limits and size of each retention class, and each node's disk usage.
+
+    Sizes are those on the node that responds.
+    """
     with shared.cluster() as cluster:
         answer = cluster.ask(Call("show retention", "GET", _PATH)).value
         answer["disks"] = disks(answer, look(cluster, (), ("/readyz", _PATH)))
@@ -28,13 +31,13 @@ def show(*, shared: Shared = SHARED) -> None:
         output.show(answer, form=shared.output)
         return
     where = f" ({answer['fullest_node']})" if answer["fullest_node"] else ""
-    output.talk(f"room: {answer['level']}{where}")
+    output.talk(f"disk pressure level: {answer['level']}{where}")
     output.table([*answer["classes"], *answer["never_purged"]], _CLASSES)
     output.table(answer["disks"], _DISKS)
 
 
 def disks(answer: Mapping[str, Any], seen: Seen) -> list[Any]:
-    """Of all nodes: one that does not lead knows its own disk alone."""
+    """Merge the disk reports of all nodes, because a follower reports only its own disk."""
     told = [answer, *(node.told("retention") for node in seen.nodes)]
     known = {disk["node"]: disk for one in told for disk in one.get("disks", ())}
     return [known[name] for name in sorted(known)]
@@ -47,19 +50,31 @@ def purge(
         str | None,
         Parameter(
             name="--class",
-            help="Only this class: `completed_documents`, `failed_documents`, `timelines`, "
-            "`history`; several separated by commas. Default: all.",
+            help=(
+                "Retention classes to purge (comma-separated): `completed_documents`, "
+                "`failed_documents`, `timelines`, `history`. Default: all."
+            ),
         ),
     ] = None,
     older_than: Annotated[
         str | None,
-        Parameter(help="What ended longer ago: `7d`, `12h`. Default: each class's own time."),
+        Parameter(
+            help=(
+                "Purge executions that finished longer ago than this, such as `7d` or `12h`. "
+                "Default: each class's retention period."
+            )
+        ),
     ] = None,
-    plan: Annotated[bool, Parameter(help="Only tell what would be purged.")] = False,
-    yes: Annotated[bool, Parameter(help="Do not ask.")] = False,
+    plan: Annotated[
+        bool, Parameter(help="Show what would be purged, without deleting anything.")
+    ] = False,
+    yes: Annotated[bool, Parameter(help="Skip the confirmation prompt.")] = False,
     shared: Shared = SHARED,
 ) -> None:
-    """Purge what ended long ago; what waits for a person, and dead letters, stay."""
+    """Permanently delete the data of old, finished executions.
+
+    Dead letters, and executions that are waiting for an operator, are never purged.
+    """
     chosen(**{"class": retention_class, "older-than": older_than})
     body: dict[str, Any] = {"plan": plan}
     if retention_class:
@@ -67,8 +82,12 @@ def purge(
     if older_than:
         body["older_than_ms"] = milliseconds(older_than, "--older-than")
     what = retention_class or "all classes"
-    ended = f"ended more than {older_than} ago" if older_than else "is older than it is kept"
-    confirm(f"Purge for good what {ended} ({what})?", is_sure=yes or plan)
+    ended = (
+        f"of executions that finished more than {older_than} ago"
+        if older_than
+        else "that is past its retention period"
+    )
+    confirm(f"Permanently purge all data {ended} ({what})?", is_sure=yes or plan)
     with shared.cluster() as cluster:
         answer = cluster.ask(Call("purge", "POST", f"{_PATH}/purge", body=body)).value
     if shared.output != "table":

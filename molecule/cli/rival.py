@@ -1,6 +1,6 @@
-"""Ansible's test tool is called `molecule` too, and installs a package of the same name.
+"""Detect Ansible's Molecule test tool, which also installs a package named `molecule`.
 
-Beside each other their files mix and fail in strange ways, so this one refuses to start.
+When both are installed, their files mix and cause confusing failures, so the CLI refuses to start.
 """
 
 from collections.abc import Callable
@@ -12,11 +12,11 @@ _RIVAL = "molecule"
 
 
 def refuse(found: Callable[..., object] = Distribution.discover) -> None:
-    """Raise when the other one is installed in this environment. Reads names only, no metadata."""
+    """Raise `Failure` if Ansible's Molecule is installed. Reads package names, not metadata."""
     if any(True for _ in found(name=_RIVAL)):  # type: ignore[attr-defined]  # an iterable
         raise Failure(
             "Ansible's Molecule is installed in the same Python environment",
             why="both are imported as `molecule`, so neither works reliably",
-            then="make a virtual environment of its own for molecule-runtime and install it there",
+            then="install molecule-runtime in a separate virtual environment",
             code=ExitCode.WRONG_USAGE,
         )

@@ -1,4 +1,4 @@
-"""`molecule route`: by which ways people are told, and whether they work."""
+"""The `molecule route` commands: inspect and test notification routes."""
 
 from typing import Annotated, Final
 
@@ -9,34 +9,38 @@ from molecule.cli.calls import Call
 from molecule.cli.failures import Failure
 from molecule.cli.options import SHARED, Shared, given
 
-app = App(name="route", help="See how people are told; send a test.")
+app = App(name="route", help="Inspect and test notification routes.")
 
 _PATH: Final = "/api/v1/routes"
 _COLUMNS: Final = ("environment", "route", "by", "connection", "alerts", "last_told_at_ms")
 _TESTED: Final = ("node", "result", "duration_us", "seen", "error_code", "error")
-_Environment = Annotated[str, Parameter(help="The environment.")]
+_Environment = Annotated[str, Parameter(help="Environment of the route. Default: dev.")]
+_Route = Annotated[str, Parameter(help="Name of the notification route.")]
 
 
 @app.command(name="list")
 def list_(
     *,
-    environment: Annotated[str, Parameter(help="Only of this environment.")] = "",
+    environment: Annotated[str, Parameter(help="Show only routes in this environment.")] = "",
     shared: Shared = SHARED,
 ) -> None:
-    """List the routes of all environments."""
+    """List the notification routes of all environments."""
     query = given(environment=environment)
     shared.tell(Call("list routes", "GET", _PATH, query=query), columns=_COLUMNS)
 
 
 @app.command
-def show(route: str, *, environment: _Environment = "dev", shared: Shared = SHARED) -> None:
-    """Show one route: what it takes, and how."""
+def show(route: _Route, *, environment: _Environment = "dev", shared: Shared = SHARED) -> None:
+    """Show which notifications a route receives and how it delivers them."""
     shared.tell(Call(f"show {route}", "GET", f"{_PATH}/{environment}/{route}"))
 
 
 @app.command(name="test")
-def send_test(route: str, *, environment: _Environment = "dev", shared: Shared = SHARED) -> None:
-    """Send a message that says that it is a test; ends with 1 when it did not arrive."""
+def send_test(route: _Route, *, environment: _Environment = "dev", shared: Shared = SHARED) -> None:
+    """Send a test notification through a route.
+
+    Exits with 1 if it could not be delivered.
+    """
     call = Call(
         f"test {route}", "POST", f"{_PATH}/{environment}/{route}/test", body={}, is_repeatable=False
     )
@@ -45,6 +49,6 @@ def send_test(route: str, *, environment: _Environment = "dev", shared: Shared =
     output.show(answer.value, form=shared.output, columns=_TESTED)
     if not any(each["result"] == "ok" for each in answer.value["items"]):
         raise Failure(
-            f"nobody is told anything by {route}",
-            then="mend what the lines say, then test again",
+            f"route {route} could not deliver the test notification",
+            then="fix the errors shown above, then test again",
         )

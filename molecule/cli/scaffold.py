@@ -1,6 +1,6 @@
-"""`molecule process new`: a small process with its case, which holds at once.
+"""The `molecule process new` command: generate a small process and a passing test case.
 
-What must stay true: no file that is there is ever changed.
+Invariant: existing files are never modified.
 """
 
 from pathlib import Path
@@ -29,7 +29,7 @@ _TRIGGERS: Final[dict[Begins, str]] = {
 _PROCESS: Final = """\
 molecule: 1
 process: CALLED
-description: Greets whoever comes; say here what yours is for.
+description: Greets each person by name. Replace this with what your process does.
 owner: you@example.com
 trigger:TRIGGER
 OPTIONSsteps:
@@ -42,32 +42,37 @@ _OPTIONS: Final = "options: {timeout: 30m}\n"
 _CASES: Final = """\
 process: CALLED
 cases:
-  - name: who comes is greeted
+  - name: greets a person by name
     input: [{name: Ada}]
     expect:
       documents: [{greeting: Hello Ada}]
 """
 _NO_TEXTS: Final = frozenset({"null", "true", "false", "yes", "no", "on", "off", "y", "n"})
-"""What YAML, or an older version of it, takes for something else than a name."""
+"""Names that need quotes, because YAML 1.1 or 1.2 reads them as null or a boolean."""
 _ENVIRONMENT: Final = "environment: dev\n"
 _INBOX: Final = "connection: inbox\nconnector: file\n"
 _INBOX_THERE: Final = "connections:\n  inbox: {root: /srv/inbox}\n"
 
 
 def new(
-    name: Annotated[str, Parameter(help="Of the process: a-z, 0-9 and -.")],
+    name: Annotated[str, Parameter(help="Name of the process. Use a-z, 0-9 and hyphens.")],
     *,
-    trigger: Annotated[Begins, Parameter(help="What starts it; default: manual.")] = "manual",
+    trigger: Annotated[
+        Begins, Parameter(help="Type of trigger that starts the process. Default: manual.")
+    ] = "manual",
     folder: Annotated[
         Path,
-        Parameter(name=["--folder", "-f"], help="Where processes/ is or shall be; default: here."),
+        Parameter(
+            name=["--folder", "-f"],
+            help="Repository folder, created if needed. Default: the current folder.",
+        ),
     ] = Path(),
 ) -> None:
-    """Write a process and its case, to begin with."""
+    """Create a starter process and a test case for it."""
     if not NAME.fullmatch(name):
         raise Failure(
-            f"{name} is no name of a process",
-            then="use a-z, 0-9 and -, at most 63",
+            f"{name} is not a valid process name",
+            then="use at most 63 characters from a-z, 0-9 and -",
             code=ExitCode.WRONG_USAGE,
         )
     called = f'"{name}"' if name[0].isdigit() or name in _NO_TEXTS else name
@@ -81,19 +86,19 @@ def new(
     there = [str(path) for path in made if path.exists()]
     if there:
         raise Failure(
-            f"nothing was written: there is already {' and '.join(there)}",
-            then="choose another name, or go on with what is there",
+            f"nothing was written, to avoid overwriting {' and '.join(there)}",
+            then="choose another name, or edit the existing files",
         )
     made |= _around(folder, trigger)
     for path, text in made.items():
         _write(path, text)
         print(path)
     place = "" if folder == Path() else f" {folder}"
-    output.talk(f"try it with: molecule process test{place}")
+    output.talk(f"test it with: molecule process test{place}")
 
 
 def _around(folder: Path, trigger: Begins) -> dict[Path, str]:
-    """What a repository needs besides, as far as it is missing."""
+    """Return the supporting files that the repository still lacks."""
     found: dict[Path, str] = {}
     inbox = folder / "connections" / "inbox.yaml"
     needs_inbox = trigger == "file.watch" and not inbox.exists()
@@ -103,7 +108,7 @@ def _around(folder: Path, trigger: Begins) -> dict[Path, str]:
         text = _ENVIRONMENT + (_INBOX_THERE if needs_inbox else "")
         found[folder / "environments" / "dev.yaml"] = text
     elif needs_inbox:
-        output.talk("say in each of environments/ where the connection inbox has its root")
+        output.talk("set the `root` of the connection `inbox` in each file in environments/")
     return found
 
 
@@ -113,4 +118,4 @@ def _write(path: Path, text: str) -> None:
         with path.open("x", encoding="utf-8") as file:
             file.write(text)
     except OSError as error:
-        raise Failure(f"{path} cannot be written", why=error.strerror or str(error)) from None
+        raise Failure(f"cannot write {path}", why=error.strerror or str(error)) from None

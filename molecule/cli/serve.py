@@ -1,4 +1,4 @@
-"""`molecule serve`: check the configuration of a node, then become its supervisor."""
+"""The `molecule serve` command: validate a node's configuration, then become its supervisor."""
 
 import os
 from collections.abc import Mapping
@@ -18,7 +18,7 @@ from molecule.model.backups import BackupSettings
 from molecule.model.errors import InvalidConfig
 
 FILE_VARIABLE: Final = "MOLECULE_CONFIG_FILE"
-"""Where a node's configuration came from: it stands in advice that the node gives."""
+"""Variable with the path of the configuration file, which the node quotes in its hints."""
 _PATHS: Final = ("data", "admin_token_file")
 _TLS: Final = ("tls", "http_tls")
 _FILE: Final = "file:"
@@ -27,17 +27,25 @@ _FILE: Final = "file:"
 def serve(
     *,
     config: Annotated[
-        Path, Parameter(help="YAML file of the node; MOLECULE_* variables override its fields.")
+        Path,
+        Parameter(
+            help=(
+                "The node's YAML configuration file. MOLECULE_* environment variables override "
+                "its fields."
+            )
+        ),
     ],
     recovery: Annotated[
         bool,
         Parameter(
-            help="Only show what the disk of a stopped node knows, to this machine: "
-            "no vote, no work, no certificate needed.",
+            help=(
+                "Serve a stopped node's data read-only, to this machine only. The node does "
+                "not vote or run work, and needs no valid certificate."
+            ),
         ),
     ] = False,
 ) -> None:
-    """Run a node in the foreground until it is stopped."""
+    """Run one node in the foreground until it is stopped."""
     settings = read(config, dict(os.environ))
     os.environ[FILE_VARIABLE] = str(config.resolve())
     os.environ.pop(supervisor.RECOVERY, None)
@@ -46,21 +54,21 @@ def serve(
 
         settings, context = prepared(settings)
         os.environ[supervisor.RECOVERY] = "1"
-        output.talk(f"read-only at https://{settings.http}; look with, for example:")
+        output.talk(f"serving read-only at https://{settings.http}; to query it, run for example:")
         output.talk(f"molecule execution list --context {context}")
     supervisor.run(settings.model_dump_json())
 
 
 def read(path: Path, environ: dict[str, str]) -> NodeConfig:
-    """The checked configuration, its paths taken from the file's folder."""
+    """Load and validate a node configuration, resolving paths against the file's folder."""
     try:
         settings = _parsed(path)
         checked = node_config(settings, environ, source=str(path))
     except InvalidConfig as error:
         raise Failure(
-            f"the configuration {path} cannot be used",
+            f"cannot load the configuration {path}",
             why=error.message,
-            then="mend the file, or the MOLECULE_ variable that overrides it",
+            then="fix the file, or the MOLECULE_* variable that overrides the setting",
             code=ExitCode.WRONG_USAGE,
         ) from None
     return _resolved(checked, path.resolve().parent)
@@ -69,10 +77,10 @@ def read(path: Path, environ: dict[str, str]) -> NodeConfig:
 def node_config(
     settings: Mapping[str, object], environ: Mapping[str, str], *, source: str
 ) -> NodeConfig:
-    """The configuration from a parsed file, overridden by `MOLECULE_<FIELD>` variables.
+    """Build a node configuration from parsed settings and `MOLECULE_<FIELD>` overrides.
 
-    Nested fields use two underscores: `MOLECULE_TIMING__LEASE_MS=5000`. All faults are reported at
-    once as `InvalidConfig`, each with the field and, for an override, the variable's name.
+    Nested fields use two underscores: `MOLECULE_TIMING__LEASE_MS=5000`. Raises one `InvalidConfig`
+    that lists every invalid field.
     """
     merged: dict[str, object] = dict(settings)
     for variable, text in sorted(environ.items()):
@@ -115,12 +123,12 @@ def _parsed(path: Path) -> dict[str, Any]:
         raise InvalidConfig("\n".join(str(finding) for finding in findings.in_order()))
     settings = node.plain() if node is not None else {}
     if not isinstance(settings, dict):
-        raise InvalidConfig(f"{path}:1:1 must be a map of settings")
+        raise InvalidConfig(f"{path}:1:1 must be a mapping of settings")
     return settings
 
 
 def _resolved(config: NodeConfig, folder: Path) -> NodeConfig:
-    """Every path absolute: the processes of a node run elsewhere."""
+    """Make every path absolute, because a node's processes use another working directory."""
     absolute: dict[str, Any] = {
         name: str((folder / getattr(config, name)).resolve()) for name in _PATHS
     }
@@ -143,7 +151,7 @@ def _resolved(config: NodeConfig, folder: Path) -> NodeConfig:
 
 
 def _reference(text: str, folder: Path) -> str:
-    """A path in `file:PATH`, absolute; anything else as it is."""
+    """Make the path in a `file:PATH` reference absolute, and return other values unchanged."""
     if not text.startswith(_FILE):
         return text
     return f"{_FILE}{(folder / text.removeprefix(_FILE)).resolve()}"

@@ -1,7 +1,9 @@
-"""The files of a new cluster whose nodes live on machines of their own.
+"""Generate the files of a new cluster whose nodes run on separate machines.
 
-One folder for each node, complete in itself, to be brought there; what only people need lies beside
-them. What must stay true: the key of the authority and the admin token are in no node's folder.
+Each node gets a self-contained folder to copy to its machine. Files that only operators need are
+written next to those folders.
+
+Invariant: no node's folder contains the CA key or the admin token.
 """
 
 import errno
@@ -29,22 +31,25 @@ VOTERS: Final = (1, 3, 5, 7)
 
 
 def host_of(text: str) -> tuple[str, str]:
-    """Node and host of `NAME=HOST`; `Failure` when it is something else."""
+    """Parse `NAME=HOST` into a node name and a host, or raise a usage `Failure`."""
     node, _, host = text.partition("=")
     if not re.fullmatch(NODE_NAME, node) or not host or ":" in host:
         raise Failure(
-            f"{text!r} is not NAME=HOST",
-            why="a name has lower-case letters, digits and hyphens; the ports are always the same",
-            then="write it like n1=192.0.2.11",
+            f"{text!r} is not in the form NAME=HOST",
+            why=(
+                "NAME may contain lower-case letters, digits and hyphens; HOST takes no "
+                "port, because the ports are fixed"
+            ),
+            then="use a value such as n1=192.0.2.11",
             code=ExitCode.WRONG_USAGE,
         )
     return node, host
 
 
 def make(folder: Path, *, cluster: str, hosts: Mapping[str, str], data: str, days: int) -> None:
-    """Write all files into a folder that does not exist yet. `hosts`: name or address, by node.
+    """Write all files into a new folder. `hosts` maps node names to host names or addresses.
 
-    It appears whole: what was broken off, as by a machine that went down, is begun anew.
+    The folder appears atomically. Leftovers of an interrupted run are discarded.
     """
     if folder.exists():
         raise FileExistsError(errno.EEXIST, os.strerror(errno.EEXIST), str(folder))

@@ -1,4 +1,4 @@
-"""`molecule support`: one file for whoever helps, without secrets and payloads."""
+"""The `molecule support` commands: collect diagnostics without secrets or payloads."""
 
 import io
 import json
@@ -19,7 +19,7 @@ from molecule.cli.failures import Failure
 from molecule.cli.looking import Seen
 from molecule.cli.options import SHARED, Shared
 
-app = App(name="support", help="Pack what others need to help.")
+app = App(name="support", help="Collect diagnostics for a bug report or support request.")
 
 _LISTS: Final = (
     *("nodes", "processes", "triggers", "connections", "retention", "upgrade", "queues"),
@@ -35,8 +35,10 @@ Logs = Annotated[
     tuple[Path, ...],
     Parameter(
         name="--log",
-        help="A node's log on this machine (JSON lines), its end goes along; may be repeated. "
-        "Default: those of `molecule up`.",
+        help=(
+            "Node log file (JSON lines) on this machine whose last lines are included. "
+            "Repeatable. Default: the logs of the `molecule up` cluster."
+        ),
     ),
 ]
 
@@ -44,13 +46,16 @@ Logs = Annotated[
 @app.command
 def bundle(
     *,
-    file: Annotated[Path | None, Parameter(help="Default: molecule-support-TIME.tar.gz.")] = None,
+    file: Annotated[
+        Path | None, Parameter(help="File to write. Default: molecule-support-TIME.tar.gz.")
+    ] = None,
     log: Logs = (),
     shared: Shared = SHARED,
 ) -> None:
-    """Pack status, settings, metrics, changes, post-mortems, logs and timelines' headers.
+    """Write an archive of diagnostics to attach to a bug report.
 
-    Inputs, results, error texts, keys and credentials stay here.
+    The archive contains status, settings, metrics, change history, failover reports, logs and
+    timeline metadata. It excludes inputs, results, error messages, keys and credentials.
     """
     place = file or Path(f"molecule-support-{time.strftime('%Y%m%d-%H%M%S', time.gmtime())}.tar.gz")
     with shared.cluster() as cluster:
@@ -61,8 +66,11 @@ def bundle(
         _write(place, parts)
     except OSError as error:
         why = error.strerror or str(error)
-        raise Failure(f"{place} cannot be written", why=why, then="name another --file") from None
-    output.talk(f"{len(parts)} files, without payloads and secrets. Look before you send it:")
+        raise Failure(f"cannot write {place}", why=why, then="pass a different --file") from None
+    output.talk(
+        f"collected {len(parts)} files, without payloads or secrets. Review the archive "
+        "before you send it:"
+    )
     print(place)
 
 
@@ -91,7 +99,7 @@ def _of_nodes(seen: Seen) -> Iterator[tuple[str, str]]:
 
 
 def _ends(logs: tuple[Path, ...]) -> dict[str, str]:
-    """The last lines of each log, each without what a process wrote."""
+    """Return the last lines of each log, without the fields that user processes logged."""
     told = {}
     for place in logs:
         try:
@@ -99,8 +107,8 @@ def _ends(logs: tuple[Path, ...]) -> dict[str, str]:
                 file.seek(max(0, place.stat().st_size - _LOG_BYTES))
                 lines = file.read().splitlines()[-_LOG_LINES:]
         except OSError as error:
-            raise Failure(f"{place} cannot be read", why=error.strerror or str(error)) from None
-        # Those of `up` lie in a folder for each node, others may share one.
+            raise Failure(f"cannot read {place}", why=error.strerror or str(error)) from None
+        # `molecule up` has one folder per node, whereas other logs may share a folder.
         name = place.parent.name if place.stem == "log" else place.stem
         while f"logs/{name}.jsonl" in told:
             name += "-more"
@@ -111,10 +119,10 @@ def _ends(logs: tuple[Path, ...]) -> dict[str, str]:
 def _log_lines(lines: list[bytes]) -> Iterator[str]:
     for line in lines:
         try:
-            # `journalctl` and `kubectl logs` may put a time and a name before it.
+            # `journalctl` and `kubectl logs` may prefix the line with a time and a name.
             fields = orjson.loads(line[max(0, line.find(b"{")) :])
         except orjson.JSONDecodeError:
-            continue  # cut in two, or of somebody else
+            continue  # A truncated line, or output of another program.
         if isinstance(fields, dict):
             yield json.dumps(support_parts.log_line(fields))
 
@@ -124,7 +132,7 @@ def _json(value: Mapping[str, Any]) -> str:
 
 
 def _write(place: Path, parts: Mapping[str, str]) -> None:
-    """For the eyes of its owner first."""
+    """Write the archive, creating it so that only its owner can read it."""
     place.touch(mode=0o600)
     with tarfile.open(place, "w:gz") as packed:
         for name, text in parts.items():

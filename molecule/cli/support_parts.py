@@ -1,7 +1,8 @@
-"""What may leave the house in a support bundle: fields that are named here, and nothing else. Pure.
+"""Remove payloads and secrets from the content of a support bundle. This module does no I/O.
 
-Payloads are in inputs, results, errors and keys; so of executions, timelines and dead letters only
-fields go along that the cluster itself made up. What is text of people or targets is left out.
+Inputs, results, errors and keys can contain payloads. Executions, timelines and dead letters are
+therefore reduced to an allow list of fields that the cluster generates. Text from users or target
+systems is left out.
 """
 
 import re
@@ -36,28 +37,31 @@ ALLOWED: Final[Mapping[str, frozenset[str]]] = {
     "timeline": _LINE,
     "deadletters": _LETTER,
 }
-"""By the last part of a path, without its query. Others go along but for `_TEXTS`."""
+"""Allowed fields by the last segment of the API path. Other responses keep all but
+`_FREE_TEXT_FIELDS`.
+"""
 _TEXTS: Final = frozenset(
     {
         *("error", "last_error", "trigger_last_error", "files", "track"),
         *("filter", "collects", "concurrency_key", "key"),
     }
 )
-"""What targets said, and what else may quote a document."""
+"""Fields that hold a target system's response or may quote a document."""
 
 _SECRET: Final = (
     re.compile(r"()-----BEGIN [A-Z ]+-----.*?(?:-----END [A-Z ]+-----|$)", re.DOTALL),
     re.compile(r"(://)[^/\s:@\"]*:[^/\s@\"]+(?=@)"),
     re.compile(r"(?i)(bearer |authorization\W+\w+ )[\w.~+/=-]+"),
     re.compile(r"(?i)([?&][\w-]*(?:sig|signature|credential)=)[^&\s\"\\]+"),
-    # In quotes up to their end; they have backslashes where a text stands within another one.
+    # Match a quoted value to its closing quote. Quotes are escaped when one string is nested in
+    # another.
     re.compile(
         r"(?i)((?:password|passwd|secret|token|api_?key)(?:\\*\")?\s*[=:]\s*)"
-        # Not numbers: the tokens of assignments are some.
+        # Skip numbers, because fencing tokens are numeric and not secret.
         r"(?:\"(?:[^\"\\]|\\.)*\"|(?P<quote>\\+\").*?(?P=quote)|(?!\d+(?:[\s,}\])]|$))[^\s\",}]+)"
     ),
 )
-_OUT: Final = "[taken out]"
+_OUT: Final = "[redacted]"
 _LOG: Final = frozenset(
     {
         *("ts", "level", "logger", "msg", "node", "role", "process", "version", "execution"),
@@ -69,7 +73,7 @@ _LOG: Final = frozenset(
 
 
 def reduced(path: str, view: View) -> View:
-    """An answer of the surface without anything that may hold a payload."""
+    """Return an API response without any field that may contain a payload."""
     name = path.partition("?")[0].rpartition("/")[2]
     allowed = ALLOWED.get(name)
     if name == "changes":
@@ -81,7 +85,7 @@ def reduced(path: str, view: View) -> View:
 
 
 def _change(line: View) -> View:
-    """Of an action for many it says by which words of documents they were found."""
+    """Redact the filter from a bulk action's change entry, because it may quote documents."""
     if line.get("kind") != "bulk":
         return line
     done, colon, _ = str(line.get("text", "")).partition(":")
@@ -89,7 +93,7 @@ def _change(line: View) -> View:
 
 
 def without_texts(value: Any) -> Any:
-    """The same value, with texts that may quote a document blanked."""
+    """Return a copy of `value` with every field that may quote a document redacted."""
     if isinstance(value, Mapping):
         return {
             name: _OUT if name in _TEXTS and one else without_texts(one)
@@ -99,12 +103,12 @@ def without_texts(value: Any) -> Any:
 
 
 def log_line(fields: View) -> View:
-    """A line of a log: what the product itself says, not what processes wrote with `log`."""
+    """Keep only a log line's built-in fields, dropping those written by `log` steps."""
     return {name: value for name, value in fields.items() if name in _LOG}
 
 
 def without_secrets(text: str) -> str:
-    """The last sieve: what looks like a credential, wherever it came from."""
+    """Redact anything that looks like a credential, as a final pass over all text."""
     for pattern in _SECRET:
         text = pattern.sub(rf"\1{_OUT}", text)
     return text

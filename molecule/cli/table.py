@@ -1,4 +1,4 @@
-"""`molecule table`: key tables, which steps `table.*` read and write."""
+"""The `molecule table` commands: read and edit the key tables that `table.*` steps use."""
 
 from pathlib import Path
 from typing import Annotated, Any, Final, Literal
@@ -11,35 +11,37 @@ from molecule.cli.calls import Call
 from molecule.cli.failures import ExitCode, Failure
 from molecule.cli.options import PAGE, SHARED, Page, Shared, given
 
-app = App(name="table", help="Look at rows of key tables, and change them.")
+app = App(name="table", help="Read and edit the rows of key tables.")
 
 _PATH: Final = "/api/v1/tables"
-_WHERE: Final = "The environment."
+_WHERE: Final = "Environment of the table. Default: dev."
 _TABLES: Final = ("environment", "table", "rows", "unique")
 _ROWS: Final = ("key", "value", "unique", "changed_at_ms")
+_Table = Annotated[str, Parameter(help="Name of the table.")]
+_Key = Annotated[str, Parameter(help="Key of the row.")]
 
 
 @app.command(name="list")
 def list_(
     *,
-    environment: Annotated[str, Parameter(help="Only in this environment.")] = "",
+    environment: Annotated[str, Parameter(help="Show only tables in this environment.")] = "",
     page: Page = PAGE,
     shared: Shared = SHARED,
 ) -> None:
-    """List the key tables that have rows."""
+    """List the key tables that contain rows."""
     query = given(environment=environment)
     shared.tell(Call("list tables", "GET", _PATH, query=query | page.query()), columns=_TABLES)
 
 
 @app.command
 def show(
-    table: str,
+    table: _Table,
     *,
     environment: Annotated[str, Parameter(help=_WHERE)] = "dev",
     page: Page = PAGE,
     shared: Shared = SHARED,
 ) -> None:
-    """Show the rows of a table, in the order of their keys."""
+    """Show the rows of a table, ordered by key."""
     shared.tell(
         Call(f"show {table}", "GET", _path(environment, table), query=page.query()), columns=_ROWS
     )
@@ -47,41 +49,48 @@ def show(
 
 @app.command
 def get(
-    table: str,
-    key: str,
+    table: _Table,
+    key: _Key,
     *,
     environment: Annotated[str, Parameter(help=_WHERE)] = "dev",
     shared: Shared = SHARED,
 ) -> None:
-    """Show one row."""
+    """Show the row with this key."""
     shared.tell(Call(f"get {key}", "GET", _path(environment, table, key)))
 
 
 @app.command
 def put(
-    table: str,
-    key: str,
-    value: Annotated[str, Parameter(help="The value, as JSON.")] = "",
+    table: _Table,
+    key: _Key,
+    value: Annotated[str, Parameter(help="Value of the row, as JSON.")] = "",
     *,
     file: Annotated[
         Path | None,
-        Parameter(help="Take the value from here; - is stdin.", allow_leading_hyphen=True),
+        Parameter(
+            help="Read the value from this file, or from stdin with -.", allow_leading_hyphen=True
+        ),
     ] = None,
     when: Annotated[
         Literal["always", "absent", "present"],
-        Parameter(name="--if", help="Write only when there is no such row, or when there is one."),
+        Parameter(
+            name="--if",
+            help="Write only if the row is `absent`, or only if it is `present`. Default: always.",
+        ),
     ] = "always",
     unique: Annotated[
-        tuple[str, ...], Parameter(help="A further key as NAME=VALUE; may be repeated.")
+        tuple[str, ...], Parameter(help="An additional unique key as NAME=VALUE. Repeatable.")
     ] = (),
     environment: Annotated[str, Parameter(help=_WHERE)] = "dev",
     shared: Shared = SHARED,
 ) -> None:
-    """Write a row; the answer is the row."""
+    """Create or replace a row, and print it."""
     if not value and file is None:
         raise Failure(
             "no value was given",
-            then=f"molecule table put {table} {key} '{{\"n\": 1}}', or --file",
+            then=(
+                f"pass JSON, as in molecule table put {table} {key} '{{\"n\": 1}}', or use --file"
+            ),
             code=ExitCode.WRONG_USAGE,
         )
     body: dict[str, Any] = {"value": inputs.value(value or None, file), "if": when}
@@ -92,20 +101,20 @@ def put(
         "PUT",
         _path(environment, table, key),
         body=body,
-        is_repeatable=False,  # a second time it takes back what somebody wrote behind the first
+        is_repeatable=False,  # A retry could overwrite a later write.
     )
     shared.tell(call)
 
 
 @app.command
 def delete(
-    table: str,
-    key: str,
+    table: _Table,
+    key: _Key,
     *,
     environment: Annotated[str, Parameter(help=_WHERE)] = "dev",
     shared: Shared = SHARED,
 ) -> None:
-    """Take a row out; the answer is the row as it was."""
+    """Delete a row, and print its last value."""
     path = _path(environment, table, key)
     call = Call(f"delete {key} of {table}", "DELETE", path, is_repeatable=False)
     shared.tell(call)
@@ -119,8 +128,8 @@ def _pair(text: str) -> tuple[str, str]:
     name, equals, value = text.partition("=")
     if not name or not equals:
         raise Failure(
-            f"--unique {text!r} is not NAME=VALUE",
-            then="--unique email=a@example.com",
+            f"--unique {text!r} is not in the form NAME=VALUE",
+            then="use a value such as --unique email=a@example.com",
             code=ExitCode.WRONG_USAGE,
         )
     return name, value

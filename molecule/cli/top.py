@@ -1,7 +1,6 @@
-"""`molecule top`: the cluster live in a terminal, a frame every few seconds.
+"""The `molecule top` command: a live terminal dashboard of the cluster.
 
-What a frame shows is drawn by `top_frame.py`. It asks each node three things a frame, never faster
-than once a second.
+`top_frame.py` renders each frame. Nodes are polled at most once per second.
 """
 
 import sys
@@ -24,21 +23,21 @@ _PIPE_WIDTH: Final = 140
 
 def top(
     *,
-    once: Annotated[bool, Parameter(help="Print one frame and end.")] = False,
-    every: Annotated[str, Parameter(help="How often to look; at least 1s.")] = "2s",
+    once: Annotated[bool, Parameter(help="Print one frame and exit.")] = False,
+    every: Annotated[str, Parameter(help="Refresh interval, at least 1s. Default: 2s.")] = "2s",
     shared: Shared = SHARED,
 ) -> None:
-    """Watch nodes, executions, triggers and connections; ends with Ctrl-C."""
+    """Show a live dashboard of nodes, executions, triggers and connections."""
     pause_s = max(_LEAST_MS, milliseconds(every, "--every")) / 1_000
     if shared.output != "table":
         raise Failure(
-            "top draws for people",
-            then=f"programs take: molecule cluster status -o {shared.output}, or /metrics",
+            "top supports only table output",
+            then=f"for scripts, use `molecule cluster status -o {shared.output}` or /metrics",
             code=ExitCode.WRONG_USAGE,
         )
     with shared.cluster() as cluster:
         before = _look(cluster)
-        # Rates need two looks.
+        # Rates need two snapshots.
         pause(_LEAST_MS / 1_000)
         seen = _look(cluster)
         if once or not sys.stdout.isatty():

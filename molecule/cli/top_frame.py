@@ -1,4 +1,4 @@
-"""One frame of `molecule top`, from two looks at the cluster. Pure but for `rich`."""
+"""Render one frame of `molecule top` from two cluster snapshots. This module does no I/O."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
@@ -15,7 +15,7 @@ _CALM: Final = ("running", "listening", "off")
 
 
 def frame(seen: Seen, before: Seen) -> Any:
-    """Nodes, then processes by what they do now, then what needs a look."""
+    """Render the summary, nodes, busy processes and connections, and current problems."""
     from rich.console import Group
 
     busy = (_processes(seen, before), _targets(seen, before))
@@ -26,7 +26,7 @@ def frame(seen: Seen, before: Seen) -> Any:
 
 
 def rates(seen: Seen, before: Seen) -> dict[str, tuple[float, float]]:
-    """By process: executions that ended per second, and those of them that failed."""
+    """Return finished and failed executions per second, by process."""
     now, then = seen.leader, before.leader
     if now is None or then is None or now.id != then.id or seen.at_ms <= before.at_ms:
         return {}
@@ -38,35 +38,35 @@ def rates(seen: Seen, before: Seen) -> dict[str, tuple[float, float]]:
             of_process[0] += sign * sample.value
             of_process[1] += sign * sample.value * (sample.labels["state"] == "FAILED")
     if any(ended < 0 for ended, _ in counts.values()):
-        return {}  # it was started anew meanwhile
+        return {}  # The leader restarted, which reset its counters.
     return {name: (ended / seconds, failed / seconds) for name, (ended, failed) in counts.items()}
 
 
 def _summary(seen: Seen, before: Seen) -> str:
     cluster = seen.cluster["cluster"]
     counts = cluster.get("counts", {})
-    leader = cluster.get("leader") or "nobody"
+    leader = cluster.get("leader") or "none"
     lost = output.count(cluster.get("may_lose_voters", 0), "voter")
     ended = sum(each for each, _ in rates(seen, before).values())
     oldest = 0.0
     if seen.leader is not None:
         samples = seen.leader.metrics.all("pending_oldest_seconds")
         oldest = max((sample.value for sample in samples), default=0.0)
-    waits = f", the oldest for {lasting(oldest * _SECOND_MS)}" if oldest else ""
+    waits = f" (oldest {lasting(oldest * _SECOND_MS)})" if oldest else ""
     return (
-        f"{leader} leads, may lose {lost}   "
-        f"{ended:.1f} executions/s   {counts.get('ASSIGNED', 0)} run, "
-        f"{counts.get('PENDING', 0)} pending{waits}, {counts.get('WAITING', 0)} waiting"
+        f"leader {leader}, can lose {lost}   {ended:.1f} executions/s   "
+        f"{counts.get('ASSIGNED', 0)} running, {counts.get('PENDING', 0)} pending{waits}, "
+        f"{counts.get('WAITING', 0)} waiting"
     )
 
 
 def _nodes(seen: Seen) -> Any:
-    table = _table("node", "state", "slots", "disk free", "log behind", "memory", "loop late")
+    table = _table("node", "state", "slots", "disk free", "log lag", "memory", "loop lag")
     lags = seen.leader.metrics.all("raft_replica_lag_entries") if seen.leader else ()
     behind = {sample.labels["peer"]: f"{sample.value:.0f}" for sample in lags}
     for node in seen.nodes:
         if node.fault:
-            table.add_row(node.id or node.url, "does not answer", *[""] * 5)
+            table.add_row(node.id or node.url, "unreachable", *[""] * 5)
             continue
         metrics = node.metrics
         used = metrics.sum("node_slots", state="used")
@@ -84,7 +84,7 @@ def _nodes(seen: Seen) -> Any:
 
 def _state(node: NodeSeen) -> str:
     if node.metrics.sum("raft_is_leader"):
-        return "leads"
+        return "leader"
     ready = node.told("/readyz")
     return "ready" if ready.get("ready") else "draining" if ready.get("draining") else "not ready"
 
@@ -94,7 +94,7 @@ def _mean(node: NodeSeen, name: str) -> float:
 
 
 def _processes(seen: Seen, before: Seen) -> Any:
-    """The busiest first; those that do nothing and wait for nothing are left out."""
+    """Build the process table, busiest first, omitting idle processes."""
     table = _table("process", "ended/s", "failed/s", "oldest pending", "waiting", "in doubt")
     if seen.leader is None:
         return table
@@ -112,9 +112,10 @@ def _processes(seen: Seen, before: Seen) -> Any:
 
 
 def answers_in(seen: Seen, before: Seen) -> dict[str, tuple[float, float, float]]:
-    """By connection: requests and seconds for an answer, and seconds that we held calls back.
+    """Return the request count, mean latency and throttled seconds of each connection.
 
-    Between the two looks; of a connection without a request then, since the nodes started.
+    The values cover the interval between the snapshots. For a connection without requests in that
+    interval, they cover the time since the nodes started.
     """
     then = {node.id: _of_targets(node) for node in before.nodes if not node.fault}
     totals: dict[str, list[float]] = defaultdict(lambda: [0.0] * 3)
@@ -122,7 +123,7 @@ def answers_in(seen: Seen, before: Seen) -> dict[str, tuple[float, float, float]
     for node in seen.nodes:
         for name, sums in _of_targets(node).items():
             old = then.get(node.id, {}).get(name, [0.0] * 3)
-            # A node that was started anew counts from nothing.
+            # A restarted node counts from zero again.
             is_anew = any(new < known for new, known in zip(sums, old, strict=True))
             for place, value in enumerate(sums):
                 totals[name][place] += value
@@ -149,8 +150,8 @@ def _of_targets(node: NodeSeen) -> dict[str, list[float]]:
 
 
 def _targets(seen: Seen, before: Seen) -> Any:
-    """Is the partner slow, or are we? The slowest first."""
-    table = _table("connection", "requests", "answers in", "held back by us")
+    """Build the connection table, slowest first, separating target latency from throttling."""
+    table = _table("connection", "requests", "latency", "throttled")
     told = answers_in(seen, before)
     for name in sorted(told, key=lambda one: (-told[one][1], one))[:_PROCESSES]:
         requests, seconds, held = told[name]
@@ -159,9 +160,9 @@ def _targets(seen: Seen, before: Seen) -> Any:
 
 
 def troubles(seen: Seen) -> Iterable[str]:
-    """Alerts, triggers that stand still and connections with open breakers, a line each."""
+    """Yield one line per firing alert, stalled trigger and blocked connection."""
     for alert in seen.items("alerts"):
-        # One fires always, for a dead-man's switch outside.
+        # The Watchdog alert always fires, to feed an external dead man's switch.
         if alert.get("state", "firing") == "firing" and "Watchdog" not in alert["name"]:
             yield f"alert {alert['name']}: {alert.get('summary') or alert.get('text', '')}"
     for trigger in seen.items("triggers"):
@@ -172,7 +173,7 @@ def troubles(seen: Seen) -> Iterable[str]:
         if one["steered"] or one["breaker_state"] not in ("none", "closed"):
             state = one["steered"] or f"breaker {one['breaker_state']}"
             name = f"{one['environment']}/{one['connection']}"
-            yield f"connection {name}: {state}, {one['waiting']} wait"
+            yield f"connection {name}: {state}, {one['waiting']} waiting"
 
 
 def _table(*columns: str) -> Any:

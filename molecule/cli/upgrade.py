@@ -1,4 +1,4 @@
-"""`molecule upgrade`: before, during and at the end of installing another version."""
+"""The `molecule upgrade` commands: check, monitor and finalize a rolling upgrade."""
 
 from collections.abc import Sequence
 from typing import Annotated, Final
@@ -10,7 +10,7 @@ from molecule.cli.calls import WORK_S, Call
 from molecule.cli.failures import Failure
 from molecule.cli.options import SHARED, Shared, confirm
 
-app = App(name="upgrade", help="Check, follow and finish the upgrade of a running cluster.")
+app = App(name="upgrade", help="Check, monitor and finalize a rolling upgrade.")
 
 _PATH: Final = "/api/v1/upgrade"
 _NODES: Final = ("id", "software", "rules", "up", "voter")
@@ -20,9 +20,12 @@ _ANSWERS: Final = {True: "yes", False: "NO", None: "?"}
 
 @app.command
 def preflight(*, shared: Shared = SHARED) -> None:
-    """Tell whether the next version may be installed now; exit code 1 when it may not."""
+    """Check whether the cluster is ready for an upgrade.
+
+    Exits with 1 if any check fails.
+    """
     with shared.cluster() as cluster:
-        look = Call("look before an upgrade", "GET", f"{_PATH}/preflight", wait_s=WORK_S)
+        look = Call("run the upgrade preflight checks", "GET", f"{_PATH}/preflight", wait_s=WORK_S)
         told = cluster.ask(look).value
     if shared.output != "table":
         output.show(told, form=shared.output)
@@ -32,17 +35,17 @@ def preflight(*, shared: Shared = SHARED) -> None:
     failed = [check for check in told["checks"] if check["ok"] is False]
     if failed:
         raise Failure(
-            "do not upgrade yet",
+            "the cluster is not ready for an upgrade",
             why="; ".join(check["told"] for check in failed),
-            then=failed[0]["then"] or "mend what is said above, then ask again",
+            then=failed[0]["then"] or "fix the problems listed above, then run the check again",
         )
 
 
 @app.command
 def status(*, shared: Shared = SHARED) -> None:
-    """Show which version each node runs, and what `finalize` would switch on."""
+    """Show each node's version, and the features that `finalize` would enable."""
     with shared.cluster() as cluster:
-        told = cluster.ask(Call("show the upgrade", "GET", _PATH)).value
+        told = cluster.ask(Call("show the upgrade status", "GET", _PATH)).value
     if shared.output != "table":
         output.show(told, form=shared.output)
         return
@@ -53,18 +56,23 @@ def status(*, shared: Shared = SHARED) -> None:
 
 
 def _in_words(names: Sequence[str]) -> str:
-    """What people can do then. New fields of what was there, `Message.field`, are for programs."""
+    """Format the user-visible features, omitting internal `Message.field` entries."""
     return ", ".join(name.replace("_", " ") for name in names if "." not in name)
 
 
 @app.command
 def finalize(
     *,
-    reason: Annotated[str, Parameter(help="Kept with the time and who asked.")] = "",
-    yes: Annotated[bool, Parameter(help="Do not ask.")] = False,
+    reason: Annotated[str, Parameter(help="Reason, recorded with the time and the user.")] = "",
+    yes: Annotated[bool, Parameter(help="Skip the confirmation prompt.")] = False,
     shared: Shared = SHARED,
 ) -> None:
-    """Begin with all that the new version brought. No node can go back to the old one then."""
-    confirm("Make the upgrade final? The old version can never run here again.", is_sure=yes)
+    """Finalize an upgrade, enabling the features of the new version.
+
+    This cannot be undone: afterwards, no node can run the previous version.
+    """
+    confirm(
+        "Finalize the upgrade? The cluster can never go back to the previous version.", is_sure=yes
+    )
     body = {"reason": reason}
     shared.tell(Call("finalize the upgrade", "POST", f"{_PATH}/finalize", body=body))

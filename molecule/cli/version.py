@@ -1,4 +1,4 @@
-"""`molecule version`."""
+"""The `molecule version` command."""
 
 import platform
 from typing import Annotated
@@ -10,7 +10,13 @@ from molecule.cli import output
 from molecule.cli.output import Form
 
 
-def version(*, form: Annotated[Form, Parameter(name=["--output", "-o"])] = "table") -> None:
-    """Show the version of Molecule and of Python."""
+def version(
+    *,
+    form: Annotated[
+        Form,
+        Parameter(name=["--output", "-o"], help="Output format: table (default), json or yaml."),
+    ] = "table",
+) -> None:
+    """Show the Molecule and Python versions."""
     told = {"molecule": __version__, "python": platform.python_version()}
     output.show(told, form=form)

@@ -1,7 +1,7 @@
-"""`molecule process promote` and `rollback`: which of the versions that are kept is active where.
+"""The `molecule process promote` and `rollback` commands, which change the active version.
 
-What must stay true: neither is said again after an unknown outcome, because somebody may have
-decided otherwise in between.
+Invariant: neither request is retried after an unknown outcome, because another operator may have
+changed the active version in the meantime.
 """
 
 from typing import Annotated, Any
@@ -12,44 +12,54 @@ from molecule.cli import output, versions
 from molecule.cli.calls import Call
 from molecule.cli.options import SHARED, Shared, given
 
+_Process = Annotated[str, Parameter(help="Name of the process.")]
+
 
 def promote(
-    process: str,
+    process: _Process,
     *,
-    from_: Annotated[str, Parameter(name="--from", help="Environment whose version it is.")],
-    to: Annotated[str, Parameter(help="Environment where it becomes active.")],
+    from_: Annotated[
+        str, Parameter(name="--from", help="Environment to take the active version from.")
+    ],
+    to: Annotated[str, Parameter(help="Environment in which to activate the version.")],
     version: Annotated[
-        str, Parameter(help="Refuse when --from runs another one by now; its beginning is enough.")
+        str,
+        Parameter(
+            help="Fail unless this version (hash or prefix) is still the one active in --from."
+        ),
     ] = "",
-    reason: Annotated[str, Parameter(help="Why; shown in `cluster changes`.")] = "",
+    reason: Annotated[
+        str, Parameter(help="Reason for the change, shown by `molecule cluster changes`.")
+    ] = "",
     shared: Shared = SHARED,
 ) -> None:
-    """Make the very version that runs in one environment the active one of another.
-
-    What runs there goes on with the version that it began with.
-    """
+    """Activate in one environment the exact version that is active in another."""
     body = {"from_environment": from_, "environment": to}
     body |= given(version=versions.checked(version), reason=reason)
     _act(f"promote {process} from {from_} to {to}", f"{process}/promote", body, shared)
 
 
 def rollback(
-    process: str,
+    process: _Process,
     *,
     environment: Annotated[
-        str, Parameter(help="Where; needed when it is deployed in more than one place.")
+        str,
+        Parameter(
+            help="Environment to roll back. Required if the process is deployed to more than one."
+        ),
     ] = "",
     to: Annotated[
         str,
-        Parameter(help="A version, by its beginning; default: the one that was active before."),
+        Parameter(
+            help="Version to activate (hash or prefix). Default: the previously active version."
+        ),
     ] = "",
-    reason: Annotated[str, Parameter(help="Why; shown in `cluster changes`.")] = "",
+    reason: Annotated[
+        str, Parameter(help="Reason for the change, shown by `molecule cluster changes`.")
+    ] = "",
     shared: Shared = SHARED,
 ) -> None:
-    """Make the version active again that was so before; again, and it goes one further back.
-
-    What runs goes on with the version that it began with.
-    """
+    """Reactivate the previous version of a process."""
     body = given(environment=environment, version=versions.checked(to), reason=reason)
     _act(f"roll back {process}", f"{process}/rollback", body, shared)
 
@@ -67,9 +77,9 @@ def _act(action: str, path: str, body: dict[str, str], shared: Shared) -> None:
 def _tell(done: dict[str, Any]) -> None:
     process, environment = done["process"], done["environment"]
     if done["replaced"] == done["version"]:
-        output.talk(f"{environment} ran this version of {process} already")
+        output.talk(f"this version of {process} was already active in {environment}")
     if done["has_trigger"] and not done["trigger_on"]:
         output.talk(
-            f"its trigger is off: it is switched on below triggers in environments/"
-            f"{environment}.yaml, by apply"
+            "the trigger is off; enable it under `triggers` in "
+            f"environments/{environment}.yaml, then run `molecule apply`"
         )

@@ -1,6 +1,7 @@
-"""`molecule process diff`: how two versions differ, in their text and in what they leave outside.
+"""The `molecule process diff` command: compare two versions' sources and effects.
 
-Either side is a version that the cluster keeps, or what `apply` of a folder would make.
+Each side is either a version stored in the cluster or the version that `apply` would build from a
+folder.
 """
 
 import difflib
@@ -18,12 +19,12 @@ from molecule.cli.failures import ExitCode, Failure
 from molecule.cli.options import SHARED, Shared
 
 _STEPS: Final = ("change", "step", "type", "effect", "connection")
-_TOLD: Final = "An environment where it is active, or the beginning of a version."
+_TOLD: Final = "Version to compare: a hash prefix, or an environment where it is active."
 
 
 @dataclass(frozen=True, slots=True)
 class Side:
-    """One of the two: what people call it, its texts, its steps with effects by their path."""
+    """One side of a diff: its display name, its source files, and its effect steps by path."""
 
     name: str
     version: str
@@ -32,21 +33,24 @@ class Side:
 
 
 def diff(
-    process: str,
+    process: Annotated[str, Parameter(help="Name of the process.")],
     *,
-    from_: Annotated[str, Parameter(name="--from", help=f"{_TOLD} Default: see below.")] = "",
+    from_: Annotated[
+        str, Parameter(name="--from", help=f"{_TOLD} This is the older side. Default: see above.")
+    ] = "",
     to: Annotated[str, Parameter(help=_TOLD)] = "",
     file: Annotated[
-        Path | None, Parameter(name=["--file", "-f"], help="Instead of --to: this folder.")
+        Path | None,
+        Parameter(
+            name=["--file", "-f"],
+            help="Compare with the process in this repository folder, instead of --to.",
+        ),
     ] = None,
     shared: Shared = SHARED,
 ) -> int:
-    """Show how two versions of a process differ; ends with 4 when they do.
-
-    Without --from: what is active is compared with the folder, or with what it replaced.
-    """
+    """Show the differences between two versions of a process."""
     if file is not None and to:
-        raise Failure("say either --to or --file", code=ExitCode.WRONG_USAGE)
+        raise Failure("--to and --file cannot be used together", code=ExitCode.WRONG_USAGE)
     with shared.cluster() as cluster:
         shown = versions.show(cluster, process)
         if file is not None:
@@ -71,8 +75,8 @@ def _replaced(shown: Mapping[str, Any], place: str) -> str:
         if deployment["environment"] == place and deployment.get("replaced"):
             return str(deployment["replaced"])
     raise Failure(
-        f"nothing is known that {place} replaced: say what to compare it with",
-        then="add --from ENVIRONMENT, or the beginning of a version",
+        f"no previous version is recorded for {place}, so there is nothing to compare with",
+        then="add --from with an environment or a version prefix",
         code=ExitCode.WRONG_USAGE,
     )
 
@@ -80,14 +84,14 @@ def _replaced(shown: Mapping[str, Any], place: str) -> str:
 def _kept(cluster: Cluster, shown: Mapping[str, Any], place: str) -> Side:
     process, version = shown["process"], versions.named(shown, place)
     path = f"{versions.PATH}/{process}/versions/{version}"
-    told = cluster.ask(Call(f"read {process} as in {place}", "GET", path)).value
+    told = cluster.ask(Call(f"fetch version {place} of {process}", "GET", path)).value
     is_environment = any(one["environment"] == place for one in shown["deployments"])
     name = place if is_environment else version[: output.VERSION_SHOWN]
     return Side(name, version, told["files"], {one["step"]: one for one in told["effects"]})
 
 
 def _written(process: str, folder: Path) -> Side:
-    """What the folder would make of the process; it needs no environment for that."""
+    """Build the process from a repository folder. No environment is needed for that."""
     from molecule.component.registry import discover
     from molecule.config import Limits
     from molecule.definition import description, package
@@ -98,8 +102,8 @@ def _written(process: str, folder: Path) -> Side:
     if name not in read.definitions:
         faults = "\n".join(repository_files.told(one, folder) for one in read.findings)
         raise Failure(
-            f"{folder} gives no process {process}",
-            why=faults or f"it has: {', '.join(sorted(read.definitions)) or 'none'}",
+            f"{folder} does not contain a valid process named {process}",
+            why=faults or f"it contains: {', '.join(sorted(read.definitions)) or 'none'}",
             then=f"see: molecule process lint {folder}",
         )
     made = description.of_repository(read, files, name, limits)
@@ -119,7 +123,7 @@ def _files(before: Side, after: Side) -> list[dict[str, str]]:
 
 
 def _steps(before: Side, after: Side) -> list[dict[str, str]]:
-    """Steps with effects that are not the same; in the order of the newer side, then the rest."""
+    """Return the effect steps that differ, in the newer side's order, then the removed ones."""
     found = {**before.effects, **after.effects}
     return [
         {"change": _change(step, before.effects, after.effects), **found[step]}
@@ -140,7 +144,7 @@ def _lines(path: str, before: Side, after: Side) -> Iterator[str]:
         f"{side.name}/{path}" if text is not None else "/dev/null"
         for side, text in zip((before, after), texts, strict=True)
     ]
-    # Only a line feed ends a line: other characters that could belong to the text.
+    # Split only on line feeds. Other Unicode line breaks may be part of the text.
     old, new = (list(io.StringIO(text or "", newline="\n")) for text in texts)
     for line in difflib.unified_diff(old, new, names[0], names[1]):
         yield line if line.endswith("\n") else f"{line}\n\\ No newline at end of file\n"

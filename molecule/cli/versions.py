@@ -1,4 +1,4 @@
-"""Versions as people name them: by the beginning of a hash, or by where one is active."""
+"""Resolve a process version from a hash prefix or the environment where it is active."""
 
 import re
 from collections.abc import Mapping
@@ -13,14 +13,14 @@ _BEGINNING: Final = re.compile(r"[0-9a-f]{6,64}")
 
 
 def show(cluster: Cluster, process: str) -> Mapping[str, Any]:
-    """The process as it is now, whichever node answers."""
+    """Fetch the up-to-date description of a process."""
     call = Call(f"show {process}", "GET", f"{PATH}/{process}", query={"fresh": "true"})
     found: Mapping[str, Any] = cluster.ask(call).value
     return found
 
 
 def named(shown: Mapping[str, Any], place: str) -> str:
-    """The version that is meant by the name of an environment or the beginning of a hash."""
+    """Return the version identified by an environment name or a hash prefix."""
     active = {one["environment"]: str(one["version"]) for one in shown["deployments"]}
     if place in active:
         return active[place]
@@ -29,20 +29,20 @@ def named(shown: Mapping[str, Any], place: str) -> str:
     if len(fitting) == 1:
         return fitting[0]
     process = shown["process"]
-    why = f"{len(fitting)} of its versions begin so" if fitting else _there(active)
+    why = f"{len(fitting)} versions start with this prefix" if fitting else _there(active)
     raise Failure(
-        f"{place} names no version of {process}",
+        f"{place} does not identify a version of {process}",
         why=why,
-        then=f"name an environment, or a version of: molecule process show {process}",
+        then=f"pass an environment, or a version listed by: molecule process show {process}",
         code=ExitCode.WRONG_USAGE,
     )
 
 
 def checked(text: str) -> str:
-    """The beginning of a version as it was given. Refuses what can be none."""
+    """Return `text` if it is empty or a valid version prefix, else raise a usage `Failure`."""
     if text and not _BEGINNING.fullmatch(text):
         raise Failure(
-            f"{text} is no version: write at least six characters of its hash",
+            f"{text} is not a valid version: use at least the first six characters of its hash",
             then="see: molecule process show NAME",
             code=ExitCode.WRONG_USAGE,
         )
@@ -50,18 +50,18 @@ def checked(text: str) -> str:
 
 
 def only_deployment(shown: Mapping[str, Any], option: str) -> Mapping[str, Any]:
-    """Where the process is active, when that is one place."""
+    """Return the process's only deployment, or raise `Failure` unless there is exactly one."""
     found: list[Mapping[str, Any]] = list(shown["deployments"])
     if len(found) == 1:
         return found[0]
     raise Failure(
-        f"{shown['process']} is active in {len(found)} environments: say which is meant",
+        f"{shown['process']} is active in {len(found)} environments, so you must choose a version",
         why=_there({one["environment"]: str(one["version"]) for one in found}),
-        then=f"add {option} ENVIRONMENT, or the beginning of a version",
+        then=f"add {option} with an environment or a version prefix",
         code=ExitCode.WRONG_USAGE,
     )
 
 
 def _there(active: Mapping[str, str]) -> str:
     told = (f"{place} ({version[: output.VERSION_SHOWN]})" for place, version in active.items())
-    return f"it is active in: {', '.join(told) or 'no environment'}"
+    return f"the process is active in: {', '.join(told) or 'no environment'}"

@@ -1,7 +1,7 @@
-"""Bounded waiting for something that another process brings about.
+"""Poll, with a timeout, for a condition that another process makes true.
 
-Nothing in the command line waits for a length of time: it waits for a condition, asks again after a
-short pause, and gives up with the words of the last look.
+Commands never sleep for a fixed time and assume success. They check the condition repeatedly and
+report what they were waiting for if it times out.
 """
 
 import asyncio
@@ -14,11 +14,11 @@ PAUSE_S = 0.1
 
 
 class NotInTime(Exception):
-    """The condition did not come true within its bound; the message says what was waited for."""
+    """Raised when polling times out. The message names the awaited condition."""
 
 
 def pause(seconds: float) -> None:
-    """Between two looks of a command that goes on until somebody stops it."""
+    """Sleep between two polls of a command that runs until it is interrupted."""
     asyncio.run(asyncio.sleep(seconds))
 
 
@@ -29,11 +29,14 @@ async def until(
     within_s: float,
     pause_s: float = PAUSE_S,
 ) -> Found:
-    """The first answer of `look` that is not None; `NotInTime` after `within_s` seconds."""
+    """Poll `check` and return its first result that is not None.
+
+    Raises `PollTimeout` after `within_s` seconds.
+    """
     try:
         async with asyncio.timeout(within_s):
             while (found := await look()) is None:  # noqa: ASYNC110 - see below
-                await asyncio.sleep(pause_s)  # the world outside has no event to wait on
+                await asyncio.sleep(pause_s)  # Other processes offer no event to await.
             return found
     except TimeoutError:
-        raise NotInTime(f"{what}: not within {within_s:.0f} s") from None
+        raise NotInTime(f"timed out after {within_s:.0f} s waiting for {what}") from None

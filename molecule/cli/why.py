@@ -1,4 +1,4 @@
-"""`molecule why`: why an execution is where it is, or what an error code means."""
+"""The `molecule why` command: explain an execution's state or the meaning of a code."""
 
 import textwrap
 from collections.abc import Iterator
@@ -22,21 +22,24 @@ def why(
     what: Annotated[
         str,
         Parameter(
-            help="Id of an execution; a process: its latest one; or a code of an error, a step or "
-            "a reason: `too_old`."
+            help=(
+                "An execution ID, a process name (for its latest execution), or an error or "
+                "reason code such as `too_old`."
+            )
         ),
     ],
     *,
     process: Annotated[
-        bool, Parameter(help="It is a process, though a code has the same name.")
+        bool,
+        Parameter(help="Treat the argument as a process name, even if a code has the same name."),
     ] = False,
     shared: Shared = SHARED,
 ) -> None:
-    """Tell why an execution is where it is, citing the log, or what a code means."""
+    """Explain why an execution is in its current state, or what an error code means."""
     meaning = None if process else meaning_of(what)
     if meaning is not None:
         output.show(meaning, form=shared.output)
-        output.talk(f"of a process that is called so: molecule why {what} --process")
+        output.talk(f"if you meant a process with this name: molecule why {what} --process")
         return
     with shared.cluster() as cluster:
         told = _explained(cluster, what)
@@ -59,22 +62,23 @@ def _explained(cluster: Cluster, what: str) -> Any:
             raise
         if not (latest := _latest(cluster, what)):
             if failure.problem == "not_found":
-                failure.why += f", and no execution of a process {what}"
+                failure.why += f", and no process named {what} has an execution"
             raise
     return cluster.ask(replace(call, path=f"/api/v1/executions/{latest}/why")).value
 
 
 def _latest(cluster: Cluster, process: str) -> str:
-    """The execution of a process that was accepted last; empty when it has none."""
+    """Return the ID of a process's most recently accepted execution, or an empty string."""
     call = Call(f"find {process}", "GET", "/api/v1/executions")
-    # What goes on is listed first, however old it is; what has ended, by its end.
+    # Query twice: active executions are listed first regardless of age, and finished ones by end
+    # time.
     queries = ({"limit": "1"}, {"limit": "20", "state": ",".join(sorted(TERMINAL))})
     found: list[dict[str, Any]] = []
     try:
         for query in queries:
             found += cluster.ask(replace(call, query={"process": process, **query})).value["items"]
     except Failure:
-        return ""  # what was asked for first is the better answer
+        return ""  # The caller's original error is more useful.
     latest = max(found, key=lambda one: one["accepted_at_ms"], default=None)
     return str(latest["id"]) if latest is not None else ""
 
@@ -94,9 +98,9 @@ def _print(answer: dict[str, Any]) -> None:
 
 
 def meaning_of(code: str) -> dict[str, Any] | None:
-    """What a code means: of an error of a request, of a step, of a decision; None: none of these.
+    """Describe a request error code, step error code or reason code; return None if unknown.
 
-    One that is several of these tells each; the meaning in a step then has a name of its own.
+    If a code belongs to several of these categories, each further meaning gets its own key.
     """
     meaning: dict[str, Any] = {}
     for kind in _kinds(MoleculeError):
@@ -126,7 +130,7 @@ def _kinds(root: type[MoleculeError]) -> Iterator[type[MoleculeError]]:
 
 
 def _family(kind: type[MoleculeError]) -> str:
-    """The code of the nearest kind above it for which there is advice."""
+    """Return the code of the nearest error class in the hierarchy that has advice."""
     return next(
         above.code
         for above in kind.__mro__
