@@ -1,5 +1,6 @@
-"""The demo: real flight data through a real cluster, with faults, and a count that trusts nobody.
+"""The demo: process real flight data on a local cluster under faults, then verify the result.
 
-May import model, config and the local cluster of `cli`; speaks HTTPS to the nodes like any user.
-Start with `run.py`; what is decided (`faults.py`, `counts.py`, `report.py`) is pure.
+This package may import `model`, `config` and the local cluster code in `cli`. It uses the nodes'
+HTTPS API like any other client. Start reading at `run.py`. The decision logic (`fault_plan.py`,
+`reconciliation.py` and `report.py`) does no I/O.
 """

@@ -1,7 +1,8 @@
-"""Carrying out one fault of the demo, and measuring what it cost.
+"""Inject one fault into the demo cluster and measure its impact.
 
-`faults.py` says when and to whom; this file kills or freezes every process of that node, watches
-from the other nodes where its executions go, and brings the node back.
+`fault_plan.py` chooses the time and the victim. This module kills or freezes all processes of that
+node, tracks the failover of its executions through the other nodes, and then restores or replaces
+the node.
 """
 
 import asyncio
@@ -24,7 +25,7 @@ PROBE: Final = "probe"
 
 
 class Breaker:
-    """Breaks nodes of one cluster, one at a time. Counts the probes that it submits."""
+    """Injects faults into one node at a time, and counts the probe executions that it submits."""
 
     def __init__(self, cluster: LocalCluster, observer: Observer) -> None:
         self._cluster = cluster
@@ -32,11 +33,11 @@ class Breaker:
         self.probes = 0
 
     async def carry_out(self, due: Due) -> FaultRecord:
-        """Break the victim, measure, mend; returns when the victim takes work again."""
+        """Inject a fault, measure the failover, then restore or replace the node."""
         node = self._cluster.node(due.victim.id)
         mark = self._cluster.mark(node)
         if mark is None:
-            message = f"{node.id} should be broken but does not run"
+            message = f"cannot inject a fault into {node.id}, because it is not running"
             raise RuntimeError(message)
         loop = asyncio.get_running_loop()
         self._observer.avoid(node.id)
@@ -71,7 +72,7 @@ class Breaker:
         )
 
     def _strike(self, kind: FaultKind, mark: ProcessMark) -> asyncio.Event:
-        """Kill or freeze; the event is set when a frozen node was woken, at once for a dead one."""
+        """Kill or freeze a node. The returned event is set on thaw, or at once after a kill."""
         over = asyncio.Event()
         if kind is not FaultKind.FREEZE:
             local_process.signal_all(mark, signal.SIGKILL)
@@ -92,9 +93,9 @@ class Breaker:
         return _ms_since(began)
 
     async def _moved(self, victim: str, began: float) -> Moved:
-        """Follow every execution that the cluster says the victim has, until each goes on."""
+        """Track each execution assigned to the victim until it continues elsewhere or finishes."""
         assigned = await until(
-            self._observer.assigned, what="somebody who answers", within_s=MOVED_WITHIN_S
+            self._observer.assigned, what="any node to respond", within_s=MOVED_WITHIN_S
         )
         before = {each: place for each, place in assigned.items() if place.node == victim}
         waiting = dict(before)
@@ -109,7 +110,7 @@ class Breaker:
                         ended_in_time.add(execution)
             return None if waiting else True
 
-        await until(look, what=f"the work of {victim} to go on", within_s=MOVED_WITHIN_S)
+        await until(look, what=f"the executions of {victim} to fail over", within_s=MOVED_WITHIN_S)
         return Moved(len(before) - len(ended_in_time), _ms_since(began))
 
     async def _now(self, waiting: Mapping[str, Place]) -> dict[str, Place]:

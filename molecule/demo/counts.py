@@ -1,6 +1,7 @@
-"""What the demo's outside world holds, compared with what the flight data says it must hold.
+"""Compare the demo's external systems with the results expected from the flight data.
 
-Counts only what the target and the table wrote themselves; Molecule is not asked. Pure.
+Only the records of the target system and the table are counted; Molecule is not consulted. This
+module does no I/O.
 """
 
 from collections import Counter
@@ -13,7 +14,7 @@ MISSING: Final = "NA"
 
 
 class LateFlight(NamedTuple):
-    """A late departure as the table and the airline get it. `flight` and `at` name it."""
+    """A late departure as sent to the table and the airline, identified by `flight` and `at`."""
 
     flight: str
     airline: str
@@ -22,28 +23,31 @@ class LateFlight(NamedTuple):
 
     @property
     def name(self) -> tuple[str, str]:
-        """What tells it from every other."""
+        """The key that uniquely identifies this flight."""
         return self.flight, self.at
 
 
 @dataclass(frozen=True, slots=True)
 class Counts:
-    """The comparison. Everything but the first two and `questions` must be zero."""
+    """The result of the comparison.
+
+    In a correct run, all fields except `rows_expected`, `rows_found` and `questions` are zero.
+    """
 
     rows_expected: int
     rows_found: int
     duplicates_table: int
     duplicates_target: int
     missing: int
-    """Late flights that the table or the target does not have as they should be."""
+    """Late flights that are absent or incorrect in the table or the target system."""
     unexpected: int
-    """Rows and calls for something that was not late at all, or with wrong values."""
+    """Rows and calls for flights that were not late, or that have wrong values."""
     questions: int
-    """Flights about which `verify` asked the target."""
+    """Flights whose in-doubt call was checked against the target system by `verify`."""
 
 
 def expected(rows: Iterable[Mapping[str, str]], airlines: Mapping[str, str]) -> list[LateFlight]:
-    """The late departures among the rows of the file, worked out without Molecule."""
+    """Compute the late departures from the input rows, independently of Molecule."""
     return [
         LateFlight(
             row["carrier"] + row["flight"],
@@ -61,7 +65,7 @@ def compare(
     table: Iterable[LateFlight],
     target: Iterable[Mapping[str, Any]],
 ) -> Counts:
-    """What is doubled, missing or wrong; `target` are the lines that the target wrote."""
+    """Count duplicate, missing and wrong records. `target` is the target system's ledger."""
     due = {flight.name: flight for flight in wanted}
     rows = list(table)
     calls = [line for line in target if line["kind"] == "told"]
@@ -73,7 +77,7 @@ def compare(
         rows_expected=len(due),
         rows_found=len(rows),
         duplicates_table=len(rows) - len(stored),
-        # The same effect under two keys is as bad as the same key twice.
+        # One effect sent under two keys is a duplicate, just like one key sent twice.
         duplicates_target=len(calls) - min(len(keys), len(told)),
         missing=sum(name not in right or name not in told for name in due),
         unexpected=len(stored.keys() - right) + len(told.keys() - due.keys()),

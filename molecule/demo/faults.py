@@ -1,8 +1,10 @@
-"""When the demo breaks something, and what. Pure: looks at a view of the cluster, names a victim.
+"""Decide when the demo injects a fault and into which node. This module does no I/O.
 
-Faults come at shares of the work, so that they hit its middle on a fast and on a slow machine.
-What must stay true: nothing is broken while an earlier victim is still missing, or where too
-little is in flight to prove anything.
+Faults are scheduled by the percentage of work finished, so that they hit mid-run on both fast and
+slow machines.
+
+Invariant: no fault is injected while an earlier victim is still down, or while too few executions
+are in flight to prove anything.
 """
 
 from collections.abc import Sequence
@@ -15,18 +17,18 @@ FREEZE_S: Final = 5.0
 
 
 class FaultKind(StrEnum):
-    """What is done to a whole node: every process of it."""
+    """A fault that is applied to every process of a node."""
 
     LEADER_KILL = "leader_kill"
     NODE_KILL = "node_kill"
     FREEZE = "freeze"
     DISK_LOSS = "disk_loss"
-    """Its data is deleted too: it never comes back, and a new node replaces it."""
+    """The node's data is deleted too, so a new node must replace it."""
 
 
 @dataclass(frozen=True, slots=True)
 class PlannedFault:
-    """A kind of fault, and the share of the work (percent) from which on it is due."""
+    """A kind of fault, and the percentage of finished work at which it becomes due."""
 
     kind: FaultKind
     percent: int
@@ -42,7 +44,7 @@ PLAN: Final = (
 
 @dataclass(frozen=True, slots=True)
 class NodeView:
-    """A node as the cluster shows it. `is_ready`: up, registered, and answering its probe."""
+    """A node's observed state. `is_ready` means up, registered and passing its readiness probe."""
 
     id: str
     is_ready: bool
@@ -51,7 +53,7 @@ class NodeView:
 
 @dataclass(frozen=True, slots=True)
 class ClusterView:
-    """What one look at the cluster gave."""
+    """The state of the cluster as observed in one poll."""
 
     leader: str
     nodes: tuple[NodeView, ...]
@@ -59,13 +61,13 @@ class ClusterView:
     ended: int
 
     def node(self, node_id: str) -> NodeView | None:
-        """One node by its id."""
+        """Return the node with this ID, if any."""
         return next((node for node in self.nodes if node.id == node_id), None)
 
 
 @dataclass(frozen=True, slots=True)
 class Moved:
-    """What became of the executions that a victim held."""
+    """The number of a victim's executions that failed over, and how long that took."""
 
     count: int
     ms_to_running: int
@@ -73,7 +75,7 @@ class Moved:
 
 @dataclass(frozen=True, slots=True)
 class FaultRecord:
-    """One fault as the report tells it."""
+    """The measurements of one fault, as they appear in the report."""
 
     kind: FaultKind
     node: str
@@ -83,19 +85,19 @@ class FaultRecord:
     ms_to_running: int
     replaced_by: str = ""
     ms_to_replaced: int = 0
-    """From the loss until the new node votes."""
+    """Time from the disk loss until the replacement node became a voter."""
 
 
 @dataclass(frozen=True, slots=True)
 class Due:
-    """A fault that must happen now, to this node."""
+    """A fault to inject now, and its victim."""
 
     kind: FaultKind
     victim: NodeView
 
 
 def due(plan: Sequence[PlannedFault], done: int, view: ClusterView, *, work: int) -> Due | None:
-    """The next fault of the plan, after `done` of them, if now is the time for it."""
+    """Return the next fault if it is due, given that `done` faults were already injected."""
     if done >= len(plan) or view.ended * 100 < plan[done].percent * work:
         return None
     if not all(node.is_ready for node in view.nodes):
@@ -115,7 +117,7 @@ def _victim(kind: FaultKind, view: ClusterView) -> NodeView | None:
 
 @dataclass(frozen=True, slots=True)
 class Place:
-    """Where an execution is: state, node, and how often it was assigned."""
+    """An execution's state, its node, and the number of times it was assigned."""
 
     state: str
     node: str
@@ -123,16 +125,16 @@ class Place:
 
 
 def has_left(before: Place, now: Place) -> bool:
-    """True when an execution is no longer assigned to the victim that held it `before`."""
+    """Return whether an execution is no longer assigned to the victim that had it `before`."""
     return now.node != before.node or now.attempts != before.attempts or now.state != "ASSIGNED"
 
 
 def was_moved(before: Place, now: Place) -> bool:
-    """True when somebody else got it or will; false when the victim had ended it in time."""
+    """Return whether an execution was or will be reassigned, rather than finished by the victim."""
     is_terminal = now.state in {"COMPLETED", "FAILED", "CANCELLED"}
     return now.attempts > before.attempts or not is_terminal
 
 
 def runs_again(before: Place, now: Place) -> bool:
-    """True when it runs elsewhere, has ended, or waits for a good cause."""
+    """Return whether an execution has left the victim and is not waiting to be assigned."""
     return has_left(before, now) and now.state != "PENDING"

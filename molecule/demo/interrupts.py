@@ -1,7 +1,9 @@
-"""What ends a run of the demo from outside: Ctrl-C, a closed terminal, `kill`.
+"""Handle the signals that interrupt a run: Ctrl-C, a closed terminal, or `kill`.
 
-The first signal cancels the run, which then stops all that it started. What must stay true: no
-later signal breaks that off, for whoever presses Ctrl-C closes the terminal a moment later, too.
+The first signal cancels the run, which then stops everything that it started.
+
+Invariant: later signals do not interrupt that cleanup. Users often close the terminal right after
+pressing Ctrl-C.
 """
 
 import asyncio
@@ -14,19 +16,19 @@ SIGNALS: Final = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 
 class Interrupts:
-    """Of one run."""
+    """Cancels one run on the first termination signal and ignores later ones."""
 
     def __init__(self, on_first: Callable[[], None]) -> None:
         self._on_first = on_first
         self.first: signal.Signals | None = None
-        """The signal that ended the run, if one did."""
+        """The signal that interrupted the run, if any."""
 
     @contextlib.contextmanager
     def cancelling(self) -> Iterator[None]:
-        """Cancel the task that is inside at the first signal. Only in the main thread."""
+        """Cancel the current task on the first signal. Must be used in the main thread."""
         loop = asyncio.get_running_loop()
         task = asyncio.current_task()
-        # `nohup` says that a closed terminal shall end nothing.
+        # Respect ignored signals, such as SIGHUP under `nohup`.
         heard = [each for each in SIGNALS if signal.getsignal(each) is not signal.SIG_IGN]
         for number in heard:
             loop.add_signal_handler(number, self._heard, number, task)

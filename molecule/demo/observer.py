@@ -1,7 +1,9 @@
-"""What the demo sees of its cluster: only answers of the REST API, from any node that answers.
+"""Observe the demo cluster through the REST API of any node that responds.
 
-Leaves every decision to `faults.py`. What must stay true: a node that is dead or frozen costs a
-look at most its short time-out, never the run.
+All decisions are made in `fault_plan.py`.
+
+Invariant: a dead or frozen node delays a poll by at most one short timeout, and never stalls the
+run.
 """
 
 from collections.abc import Iterable, Mapping
@@ -21,7 +23,7 @@ _ACCEPT_WITHIN_S: Final = 60.0
 
 
 class Observer:
-    """Asks the nodes of one local cluster. Use as an async context manager."""
+    """Queries the nodes of a local cluster. Use it as an async context manager."""
 
     def __init__(self, cluster: LocalCluster) -> None:
         self._cluster = cluster
@@ -35,11 +37,11 @@ class Observer:
         await self._client.aclose()
 
     def avoid(self, node_id: str) -> None:
-        """Do not ask this node while it is known to be away; an empty id asks all again."""
+        """Skip this node in queries while it is known to be down. An empty ID clears this."""
         self._avoided = node_id
 
     async def look(self) -> ClusterView | None:
-        """The cluster now; None when nobody answers."""
+        """Return the current state of the cluster, or None if no node responds."""
         status = await self.get("/api/v1/cluster")
         listed = await self.get("/api/v1/nodes")
         if status is None or listed is None:
@@ -55,12 +57,12 @@ class Observer:
         )
 
     async def status(self) -> dict[str, Any] | None:
-        """The cluster in numbers."""
+        """Return the cluster status response, or None if no node responds."""
         shown: dict[str, Any] | None = await self.get("/api/v1/cluster")
         return shown
 
     async def assigned(self) -> dict[str, Place] | None:
-        """Every execution that is assigned to a node; None when nobody answers."""
+        """Return all executions that are assigned to a node, or None if no node responds."""
         found: dict[str, Place] = {}
         query = {"state": "ASSIGNED", "limit": str(_PAGE)}
         while True:
@@ -73,7 +75,7 @@ class Observer:
             query["cursor"] = page["next"]
 
     async def places(self, executions: Iterable[str]) -> dict[str, Place]:
-        """Where these executions are; those that nobody can tell are left out."""
+        """Return the placements of these executions, omitting any that cannot be fetched."""
         found = {}
         for execution in executions:
             shown = await self.get(f"/api/v1/executions/{execution}")
@@ -82,7 +84,7 @@ class Observer:
         return found
 
     async def accepted(self, process: str, key: str) -> None:
-        """Submit one execution, again and again with the same key, until somebody accepts it."""
+        """Submit one execution, retrying with the same idempotency key until it is accepted."""
         body = {"process": process, "environment": ENVIRONMENT, "input": {}}
 
         async def submit() -> bool | None:
@@ -99,10 +101,12 @@ class Observer:
                     return True
             return None
 
-        await until(submit, what="an accepted submission", within_s=_ACCEPT_WITHIN_S, pause_s=0.01)
+        await until(
+            submit, what="a submission to be accepted", within_s=_ACCEPT_WITHIN_S, pause_s=0.01
+        )
 
     async def get(self, path: str, query: Mapping[str, str] | None = None) -> Any:
-        """The JSON of the first node that answers well; None when none does."""
+        """Return the JSON of the first successful response, or None if there is none."""
         for place in self._places():
             try:
                 answer = await self._client.get(f"{place.url}{path}", params=dict(query or {}))
@@ -127,5 +131,5 @@ class Observer:
 
 
 def place_of(shown: Mapping[str, Any]) -> Place:
-    """Where an execution is, from its JSON."""
+    """Extract an execution's placement from its JSON representation."""
     return Place(shown["state"], shown["node"], shown["attempts"])

@@ -1,7 +1,7 @@
-"""The world around the demo's cluster: inbox, table, airline desk, and the files of the process.
+"""The demo's external systems (inbox, database table, airline service) and process files.
 
-Everything lies in one folder and is made anew for each run. The table has no unique constraint: it
-would take any duplicate.
+Everything is stored in one folder and recreated for each run. The table has no unique constraint,
+so it would accept any duplicate.
 """
 
 import contextlib
@@ -32,7 +32,7 @@ _CREATE_INDEX: Final = "CREATE INDEX late_flights_by_name ON late_flights (fligh
 
 
 class Outside:
-    """Paths and processes of one run."""
+    """The files and helper processes that act as external systems for one run."""
 
     def __init__(self, folder: Path, environ: dict[str, str]) -> None:
         self._folder = folder
@@ -44,7 +44,7 @@ class Outside:
         self.desk_url = f"http://{local_files.HOST}:{self._port}"
 
     def prepare(self) -> None:
-        """Fresh folders and an empty table."""
+        """Create the folders and an empty table."""
         self._folder.mkdir(parents=True, exist_ok=True)
         self.inbox.mkdir()
         with contextlib.closing(sqlite3.connect(self._table)) as database:
@@ -54,25 +54,26 @@ class Outside:
             database.commit()
 
     def start_desk(self) -> ProcessMark:
-        """Start the airline desk as a process of its own."""
+        """Start the mock airline service as a separate process."""
         command = [sys.executable, "-P", "-m", "molecule.demo.target", "--port", str(self._port)]
         command += ["--file", str(self._ledger)]
         log = self._folder / "airline-desk.log"
         return local_process.start(command, log=log, environ=self._environ)
 
     def deliver(self) -> None:
-        """Put the file of flights into the inbox, whole or not at all."""
+        """Place the flight data file in the inbox atomically."""
         arriving = self.inbox / f".{FLIGHTS_FILE}.part"
         arriving.write_bytes((_PACKAGE / "data" / FLIGHTS_FILE).read_bytes())
         arriving.rename(self.inbox / FLIGHTS_FILE)
 
     def is_put_away(self) -> bool:
-        """True when the trigger has moved the file, because every execution of it has ended."""
-        # One that failed sends it elsewhere; the report tells of it, when somebody gets there.
+        """Return whether the trigger has moved the file, as it does once all executions finish."""
+        # A failed execution sends the file to `failed`. The run must still end so that the report
+        # shows it.
         return any((self.inbox / place / FLIGHTS_FILE).exists() for place in ("done", "failed"))
 
     def repository(self) -> dict[str, str]:
-        """The files to apply: what is shipped, and an environment with this run's addresses."""
+        """Return the files to apply: the bundled ones, plus an environment for this run."""
         files = dict(_shipped(_PACKAGE / "repository", ""))
         addresses = {
             "inbox": {"root": str(self.inbox)},
@@ -84,12 +85,12 @@ class Outside:
             "connections": addresses,
             "triggers": {"late-flights": "on"},
         }
-        # JSON is YAML too, and needs no thought about quoting paths.
+        # JSON is valid YAML and quotes paths correctly.
         files[f"environments/{ENVIRONMENT}.yaml"] = json.dumps(environment, indent=2)
         return files
 
     def count(self) -> Counts:
-        """Compare the table's and the desk's own files with the flights, after the last call."""
+        """Compare the table and the airline's ledger with the flight data, after the run."""
         names = (_PACKAGE / "repository/tables/airlines.csv").read_text(encoding="utf-8")
         airlines = {row["carrier"]: row["name"] for row in csv.DictReader(names.splitlines())}
         wanted = counts.expected(flights(), airlines)
@@ -107,17 +108,17 @@ class Outside:
 
 
 def flights() -> list[dict[str, str]]:
-    """All rows of the shipped file."""
+    """Return all rows of the bundled flight data."""
     packed = (_PACKAGE / "data" / FLIGHTS_FILE).read_bytes()
     return list(csv.DictReader(gzip.decompress(packed).decode().splitlines()))
 
 
 def clear(folder: Path) -> None:
-    """Remove what an earlier run left; refuses a folder that no run made."""
+    """Delete an earlier run's folder. Raises `FileExistsError` if it is not a demo folder."""
     if not folder.exists():
         return
     if any(folder.iterdir()) and not (folder / "inbox").is_dir():
-        message = f"{folder} holds something that is not an earlier demo; name another folder"
+        message = f"{folder} is not empty and is not from an earlier demo; choose another folder"
         raise FileExistsError(message)
     shutil.rmtree(folder)
 

@@ -1,6 +1,6 @@
-"""A voter that is lost for good is replaced, as a person would do it: leave, token, join.
+"""Replace a permanently lost voter as an operator would: leave, create a token, join.
 
-What must stay true: every step is a call of the public interface or a command of the command line.
+Invariant: every step uses the public API or a CLI command's implementation.
 """
 
 import asyncio
@@ -17,14 +17,14 @@ _WITHIN_S: Final = 60.0
 
 
 class Replacing:
-    """The replacement of one node of a local cluster."""
+    """The replacement of one lost node in a local cluster."""
 
     def __init__(self, cluster: LocalCluster, lost: str) -> None:
         self._cluster = cluster
         self._lost = lost
 
     async def carry_out(self) -> str:
-        """Returns the new node's name when it votes."""
+        """Replace the node, and return the new node's name once it is a voter."""
         folder = self._cluster.place.folder
         async with self._cluster.client(timeout_s=30.0) as client:
             await until(
@@ -42,7 +42,7 @@ class Replacing:
         return place.id
 
     async def _left(self, client: httpx2.AsyncClient) -> bool | None:
-        """True once the cluster has seen that the node is lost and has taken it out."""
+        """Try to remove the lost node. Return None until the cluster accepts the removal."""
         try:
             await self._post(client, f"/api/v1/cluster/leave/{self._lost}", {"dead": True})
         except LocalError:
@@ -50,7 +50,7 @@ class Replacing:
         return True
 
     async def _post(self, client: httpx2.AsyncClient, path: str, body: Any) -> dict[str, Any]:
-        why = "no node answers"
+        why = "no node is reachable"
         for node in self._cluster.place.nodes:
             if node.id == self._lost:
                 continue
@@ -63,4 +63,4 @@ class Replacing:
                 found: dict[str, Any] = answer.json()
                 return found
             why = answer.text
-        raise LocalError(f"{path} was refused: {why}")
+        raise LocalError(f"{path} was rejected: {why}")

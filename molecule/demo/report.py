@@ -1,7 +1,6 @@
-"""The verdict of a demo run, as JSON and as sentences. Pure.
+"""Build the result of a demo run, as JSON and as text. This module does no I/O.
 
-What must stay true: a run in which anything was lost, doubled or wrong, or in which a fault proved
-nothing, is not clean.
+Invariant: a run fails if anything was lost, duplicated or wrong, or if a fault had no effect.
 """
 
 import json
@@ -15,7 +14,7 @@ from molecule.demo.faults import PLAN, FaultKind, FaultRecord
 
 @dataclass(frozen=True, slots=True)
 class Ended:
-    """How the executions of the flights ended, as the cluster says; probes are not among them."""
+    """The cluster's counts of the flight executions by outcome, excluding probes."""
 
     executions: int
     completed: int
@@ -25,7 +24,7 @@ class Ended:
 
 @dataclass(frozen=True, slots=True)
 class Report:
-    """One run. The fields are the ones that the report file holds, in its order."""
+    """The result of one run. Its fields are written to the report file in this order."""
 
     executions: int
     completed: int
@@ -44,13 +43,13 @@ class Report:
     faults: tuple[FaultRecord, ...]
 
     def json(self) -> str:
-        """The report file."""
+        """Serialize the report as JSON."""
         fields: dict[str, Any] = asdict(self)
         return json.dumps(fields, indent=2) + "\n"
 
 
 def build(*, flights: int, ended: Ended, counts: Counts, faults: Sequence[FaultRecord]) -> Report:
-    """Put together what the cluster says and what was counted outside."""
+    """Combine the cluster's counts with those taken from the external systems."""
     kinds = [fault.kind for fault in faults]
     without_end = max(0, flights - ended.completed - ended.failed)
     return Report(
@@ -73,10 +72,10 @@ def build(*, flights: int, ended: Ended, counts: Counts, faults: Sequence[FaultR
 
 
 def objections(report: Report, *, flights: int, unexpected: int) -> list[str]:
-    """Why a run is not clean; empty for a clean one."""
+    """Return the reasons why a run failed, or an empty list if it passed."""
     found = []
     if report.executions != flights:
-        found.append(f"{flights} flights became {report.executions} executions")
+        found.append(f"{flights} flights produced {report.executions} executions")
     if report.lost:
         found.append(f"{report.lost} lost")
     if report.failed:
@@ -84,42 +83,52 @@ def objections(report: Report, *, flights: int, unexpected: int) -> list[str]:
     if report.in_doubt:
         found.append(f"{report.in_doubt} left in doubt")
     if report.duplicates_target:
-        found.append(f"{report.duplicates_target} effects doubled at the target")
+        found.append(f"{report.duplicates_target} duplicate effects at the target system")
     if report.duplicates_table:
-        found.append(f"{report.duplicates_table} rows doubled in the table")
+        found.append(f"{report.duplicates_table} duplicate rows in the table")
     if unexpected:
-        found.append(f"{unexpected} rows or calls that should not be")
+        found.append(f"{unexpected} unexpected rows or calls")
     if report.rows_found != report.rows_expected:
         found.append(f"{report.rows_found} rows instead of {report.rows_expected}")
     done = [fault.kind for fault in report.faults]
-    found += [f"the fault {fault.kind} never came" for fault in PLAN if fault.kind not in done]
+    found += [
+        f"the fault {fault.kind} was never injected" for fault in PLAN if fault.kind not in done
+    ]
     found += [
         f"{fault.node} was not replaced"
         for fault in report.faults
         if fault.kind is FaultKind.DISK_LOSS and not fault.replaced_by
     ]
     found += [
-        f"the fault {fault.kind} moved nothing" for fault in report.faults if fault.moved == 0
+        f"the fault {fault.kind} caused no failover" for fault in report.faults if fault.moved == 0
     ]
     return found
 
 
 def sentences(report: Report, *, seconds: float) -> list[str]:
-    """The result for a person."""
+    """Format the report as lines of text."""
     told = [
         f"{report.completed:,} of {report.executions:,} executions completed in {seconds:.0f} s",
         f"{report.rows_found:,} of {report.rows_expected:,} late flights in the table",
-        f"{report.duplicates_table} rows and {report.duplicates_target} calls doubled",
-        f"{report.resolved_by_verify} calls in doubt settled by asking the airline",
+        (
+            f"{report.duplicates_table} duplicate rows and {report.duplicates_target} "
+            "duplicate calls"
+        ),
+        f"{report.resolved_by_verify} in-doubt calls resolved by querying the airline",
     ]
     told += [
-        f"{fault.kind} of {fault.node}: {fault.in_flight} in flight, {fault.moved} moved; accepted "
-        f"again after {fault.ms_to_next_accept} ms, running again after {fault.ms_to_running} ms"
+        (
+            f"{fault.kind} of {fault.node}: {fault.in_flight} in flight, {fault.moved} moved; "
+            f"accepting again after {fault.ms_to_next_accept} ms, running again after "
+            f"{fault.ms_to_running} ms"
+        )
         for fault in report.faults
     ]
     told += [
-        f"{fault.replaced_by} votes in the place of {fault.node}, whose data was deleted, "
-        f"{fault.ms_to_replaced} ms after the loss"
+        (
+            f"{fault.replaced_by} replaced {fault.node} as a voter {fault.ms_to_replaced} ms "
+            "after its data was deleted"
+        )
         for fault in report.faults
         if fault.replaced_by
     ]

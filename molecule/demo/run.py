@@ -1,8 +1,10 @@
-"""One run of the demo from an empty folder to a verdict.
+"""Run the demo from an empty folder to the final report.
 
-Start three nodes, apply the process, drop the file, break nodes at shares of the work, wait for the
-end, stop everything, count outside. What must stay true: no step waits for a length of time, each
-waits for a condition and gives up aloud.
+The run starts three nodes, deploys the process, delivers the input file, and injects faults as the
+work progresses. It then stops everything and counts the results in the external systems.
+
+Invariant: no step sleeps for a fixed time. Each waits for a condition and fails with an error on
+timeout.
 """
 
 import asyncio
@@ -34,11 +36,11 @@ END_WITHIN_S: Final = 240.0
 
 @dataclass(frozen=True, slots=True)
 class WorkOver:
-    """All executions ended before the next fault could come."""
+    """Indicates that all executions finished before the next fault became due."""
 
 
 class Demo:
-    """The state of one run; used once."""
+    """A single run of the demo. Instances are not reusable."""
 
     def __init__(self, folder: Path, view: View) -> None:
         self._folder = folder.resolve()
@@ -49,7 +51,7 @@ class Demo:
         self._began = 0.0
 
     async def run(self) -> tuple[Report, list[str], float]:
-        """The report, what speaks against the run, and how many seconds the work took."""
+        """Run the demo and return the report, any failure reasons, and the duration in seconds."""
         cluster_folder = self._folder / "cluster"
         await self._end_earlier(cluster_folder)
         outside.clear(self._folder)
@@ -73,12 +75,12 @@ class Demo:
         return told, against, seconds
 
     async def _end_earlier(self, cluster_folder: Path) -> None:
-        """A run that was killed left its nodes, which would take the flights of this one, too."""
+        """Stop nodes left by a killed run, which would otherwise also consume this run's input."""
         if not local_files.exists(cluster_folder):
             return
         earlier = LocalCluster.at(cluster_folder)
         if any(earlier.mark(node) for node in earlier.place.nodes):
-            self._view.say("an earlier run left its nodes")
+            self._view.say("stopping nodes left by an earlier run")
             await down(cluster_folder, say=self._view.say)
 
     async def _work_through(self, cluster: LocalCluster, observer: Observer) -> Ended:
@@ -90,7 +92,7 @@ class Demo:
         for _ in PLAN:
             due: Due | WorkOver = await until(
                 lambda: self._due(observer, breaker),
-                what=f"the moment for fault {len(self._records) + 1}",
+                what=f"fault {len(self._records) + 1} to become due",
                 within_s=END_WITHIN_S,
             )
             if isinstance(due, WorkOver):
@@ -102,19 +104,19 @@ class Demo:
                 f"{record.moved} moved, accepting after {record.ms_to_next_accept} ms, "
                 f"running after {record.ms_to_running} ms, "
                 + (
-                    f"{record.replaced_by} votes in its place"
+                    f"{record.replaced_by} replaced it as a voter"
                     if record.replaced_by
                     else f"{record.node} is back"
                 )
             )
         return await until(
             lambda: self._ended(observer, breaker),
-            what="the end of all executions",
+            what="all executions to finish",
             within_s=END_WITHIN_S,
         )
 
     async def _due(self, observer: Observer, breaker: Breaker) -> Due | WorkOver | None:
-        """The next fault when it is time for it, or that it is too late for any."""
+        """Return the next fault if it is due, or `WorkFinished` if it is too late for any."""
         view = await self._look(observer)
         if view is None:
             return None
@@ -125,7 +127,7 @@ class Demo:
     async def _watched(
         self, observer: Observer, breaking: Coroutine[Any, Any, FaultRecord]
     ) -> FaultRecord:
-        """Carry out a fault while the view goes on."""
+        """Await a fault injection while keeping the live view updated."""
         async with asyncio.TaskGroup() as group:
             working = group.create_task(breaking)
 
@@ -134,7 +136,7 @@ class Demo:
                 return True if working.done() else None
 
             watching = group.create_task(
-                until(finished, what="the end of a fault", within_s=END_WITHIN_S, pause_s=0.3)
+                until(finished, what="recovery from the fault", within_s=END_WITHIN_S, pause_s=0.3)
             )
             record = await working
             watching.cancel()
@@ -147,7 +149,7 @@ class Demo:
         return view
 
     async def _ended(self, observer: Observer, breaker: Breaker) -> Ended | None:
-        """How it ended, once all is accepted, nothing is active and the file was put away."""
+        """Return the totals once all executions have finished and the input file is archived."""
         await self._look(observer)
         status = await observer.status()
         if status is None:
@@ -155,7 +157,8 @@ class Demo:
         law, states = status["conservation"], status["counts"]
         if law["active"] or law["accepted"] < self._work + breaker.probes:
             return None
-        # Parked executions wait for a person, and the file for them: that run ends here, badly.
+        # Parked executions need an operator and keep the file in the inbox, so end the run as
+        # failed.
         if not law["parked"] and not self._outside.is_put_away():
             return None
         return Ended(
@@ -174,7 +177,7 @@ class Demo:
                 json={"files": files},
             )
         if not answer.is_success:
-            message = f"the processes were refused: {answer.text}"
+            message = f"the deployment was rejected: {answer.text}"
             raise LocalError(message)
         self._view.say(f"applied {', '.join(sorted(path for path in files if PROBE not in path))}")
 
@@ -183,11 +186,13 @@ class Demo:
 
             async def look() -> bool | None:
                 if not local_process.is_running(desk):
-                    message = f"the airline desk ended; see {self._folder / 'airline-desk.log'}"
+                    message = (
+                        f"the mock airline service exited; see {self._folder / 'airline-desk.log'}"
+                    )
                     raise LocalError(message)
                 try:
                     return (await client.get(self._outside.desk_url)).is_success or None
                 except httpx2.TransportError:
                     return None
 
-            await until(look, what="the airline desk", within_s=START_WITHIN_S)
+            await until(look, what="the mock airline service to start", within_s=START_WITHIN_S)

@@ -1,8 +1,8 @@
-"""The airline desk of the demo: a separate process with a memory of its own, and no mercy.
+"""The demo's mock airline service: a separate process that never deduplicates requests.
 
-It honours no idempotency key: it does what it is told as often as it is told, and writes every call
-into its own file before it answers. Each answer comes after a delay, so that a crash can fall
-between the effect and the answer.
+It ignores idempotency keys, performs every request it receives, and logs each one to its own file
+before responding. Responses are delayed so that a crash can occur between an effect and its
+response.
 """
 
 import argparse
@@ -22,19 +22,19 @@ _KEY_HEADER: Final = "Idempotency-Key"
 
 
 class Ledger:
-    """An append-only file of what happened, and an index of it for questions."""
+    """An append-only log of requests, with an in-memory index of the notified flights."""
 
     def __init__(self, file: Path) -> None:
         self._descriptor = os.open(file, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
         self._told: set[tuple[str, str]] = set()
 
     def told(self, key: str, flight: str, at: str) -> None:
-        """A call had its effect."""
+        """Record a notification about a late flight."""
         self._told.add((flight, at))
         self._append({"kind": "told", "key": key, "flight": flight, "at": at})
 
     def asked(self, flight: str, at: str) -> bool:
-        """Somebody wants to know whether it had."""
+        """Record a query, and return whether a notification for this flight was received."""
         known = (flight, at) in self._told
         self._append({"kind": "asked", "flight": flight, "at": at, "known": known})
         return known
@@ -44,7 +44,10 @@ class Ledger:
 
 
 def application(ledger: Ledger, *, delay_s: float = ANSWER_DELAY_S) -> web.Application:
-    """`POST /late` tells; `GET /late/FLIGHT/AT` asks: 200 known, 404 unknown."""
+    """Build the web application.
+
+    `POST /late` records a flight. `GET /late/FLIGHT/AT` returns 200 if it was recorded, else 404.
+    """
 
     async def tell(request: web.Request) -> web.Response:
         late = await request.json()
@@ -68,7 +71,7 @@ def application(ledger: Ledger, *, delay_s: float = ANSWER_DELAY_S) -> web.Appli
 
 
 async def _end_with_parent(_app: web.Application) -> AsyncIterator[None]:
-    """A run that is killed stops nobody, and only it knows of this process."""
+    """Exit when the parent does, because a killed demo run cannot stop this process."""
     async with asyncio.TaskGroup() as group:
         watching = group.create_task(_end_without(os.getppid()))
         yield
@@ -82,7 +85,7 @@ async def _end_without(parent: int) -> None:
 
 
 def main() -> None:
-    """Serve until killed, or until who started it has ended."""
+    """Serve until killed or until the parent process exits."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--port", type=int, required=True)
     parser.add_argument("--file", type=Path, required=True)

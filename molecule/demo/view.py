@@ -1,4 +1,4 @@
-"""The live view of the demo: nodes, leader, flow, failovers. Draws what it is given."""
+"""Render the demo's live display of nodes, leader, progress and failovers."""
 
 import contextlib
 from collections.abc import Sequence
@@ -16,7 +16,7 @@ from molecule.demo.faults import ClusterView
 
 @dataclass(frozen=True, slots=True)
 class Frame:
-    """One picture: the newest look at the cluster and what was said so far."""
+    """One frame of the display: the latest cluster state and the messages so far."""
 
     work: int
     seconds: float
@@ -25,7 +25,7 @@ class Frame:
 
 
 def picture(frame: Frame) -> Group:
-    """The frame as something that rich can draw."""
+    """Convert a frame into a Rich renderable."""
     table = Table(box=None, pad_edge=False)
     for column in ("node", "role", "state"):
         table.add_column(column)
@@ -33,7 +33,7 @@ def picture(frame: Frame) -> Group:
     view = frame.cluster
     for node in view.nodes if view else ():
         role = "leader" if view and node.id == view.leader else "follower"
-        state = Text("ready", "green") if node.is_ready else Text("away", "bold red")
+        state = Text("ready", "green") if node.is_ready else Text("down", "bold red")
         table.add_row(node.id, role, state, str(node.in_flight))
     ended = view.ended if view else 0
     rate = ended / frame.seconds if frame.seconds else 0
@@ -45,9 +45,9 @@ def picture(frame: Frame) -> Group:
 
 
 class View:
-    """Shows frames: redrawn in place on a terminal, else only the sentences, each once.
+    """Displays the demo: redrawn in place on a terminal, otherwise as plain message lines.
 
-    A terminal that was closed is no fault: what runs must still be ended.
+    Write errors are ignored, so that cleanup still runs after the terminal is closed.
     """
 
     def __init__(self, *, plain: bool, console: Console | None = None) -> None:
@@ -68,7 +68,7 @@ class View:
                 self._live.stop()
 
     def say(self, sentence: str) -> None:
-        """Add a sentence to the story."""
+        """Add a progress message to the display."""
         self._said.append(sentence)
         if self._is_live:
             self._draw()
@@ -77,7 +77,7 @@ class View:
                 self._console.print(sentence, highlight=False, soft_wrap=True)
 
     def show(self, *, work: int, seconds: float, cluster: ClusterView | None) -> None:
-        """Replace the picture; a look that failed keeps the former one."""
+        """Update the display, keeping the previous cluster state if the poll failed."""
         known = cluster or self._frame.cluster
         self._frame = Frame(work, seconds, known)
         if self._is_live:

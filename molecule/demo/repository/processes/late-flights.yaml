@@ -1,6 +1,6 @@
 molecule: 1
 process: late-flights
-description: Keep a table of late departures and tell each airline once.
+description: Store late departures in a table and notify the airline of each exactly once.
 owner: ops@example.com
 trigger:
   type: file.watch
@@ -39,7 +39,7 @@ steps:
         match: [flight, at]
         exactly_once: true
         timeout: 5s
-        # All nodes write into one file, whose lock knows no line: who was unlucky comes again.
+        # All nodes write to one SQLite file. Its lock is not fair, so a writer may need many retries.
         retry: {max: 30, first: 500ms, cap: 5s}
       - id: tell
         type: http.request

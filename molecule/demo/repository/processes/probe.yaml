@@ -1,6 +1,6 @@
 molecule: 1
 process: probe
-description: Does nothing; shows when the cluster accepts work again.
+description: Logs one line. The demo submits it to measure when the cluster accepts work again.
 owner: ops@example.com
 trigger:
   type: manual
