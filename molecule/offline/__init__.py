@@ -1,5 +1,5 @@
-"""Work on the files of nodes that do not run: look, restore a backup, go on with one survivor.
+"""Operations on the files of stopped nodes: inspect, restore a backup, recover one survivor.
 
-Run as a process of its own by the command line, with JSON in and out. Nothing here speaks to a
-cluster, so all of it works without a majority.
+The CLI runs this package as a subprocess, with JSON on stdin and stdout. Nothing here contacts a
+cluster, so no quorum is needed.
 """

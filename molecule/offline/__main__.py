@@ -1,6 +1,6 @@
-"""Reads what to do as JSON on standard input, writes what came of it as JSON on standard output.
+"""Read an offline request as JSON from stdin, run it, and write the result as JSON to stdout.
 
-An error of the tree becomes `{"error": ...}`: it is for a person, and the command line tells it.
+A `MoleculeError` or `OSError` is returned as `{"error": ...}`, which the CLI shows to the user.
 """
 
 import asyncio
@@ -69,14 +69,14 @@ async def _done(asked: Asked) -> dict[str, Any]:
     except MoleculeError as error:
         return {"error": error.message, "code": error.code}
     except OSError as error:
-        # Who writes into a file that is open, as on a full disk, is not told its name.
+        # Errors from writing to an open file, such as a full disk, carry no file name.
         where = f"{error.filename}: " if error.filename else ""
         return {"error": f"{where}{error.strerror or error}", "code": "file"}
 
 
 def main() -> int:
-    """`{do: inspect | verify | restore | recover, ...}`."""
-    logs.configure(node="", role="offline", level="warning")  # not on standard output
+    """Run one request of the form `{do: inspect | verify | restore | recover, ...}`."""
+    logs.configure(node="", role="offline", level="warning")  # Keep logs off stdout.
     told = asyncio.run(_done(orjson.loads(sys.stdin.buffer.read())))
     sys.stdout.buffer.write(orjson.dumps(told))
     return 0

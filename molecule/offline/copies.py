@@ -1,7 +1,9 @@
-"""What lies in a voter's data folder, read without changing anything, also while the node runs.
+"""Read a voter's data directory without modifying it, even while the node is running.
 
-The state is that of the last entry in the journal, committed or not: on a survivor nobody is left
-who could say which. What must stay true: no file in the folder is written.
+The state includes every journal entry, committed or not, because a lone survivor cannot determine
+which entries were committed.
+
+Invariant: no file in the data directory is written.
 """
 
 import asyncio
@@ -26,46 +28,47 @@ from molecule.storage import schema
 
 _STATE: Final = "state.db"
 _LOOKS: Final = 3
-"""What was written half when it was read looks like damage, once."""
+"""Read attempts. A file that is read while it is being written can look damaged once."""
 
 
 class MemoryFiles:
-    """The journal's folder as it was read once; mends of a torn end stay in memory."""
+    """An in-memory copy of the journal folder, so that repairing a torn tail writes nothing."""
 
     def __init__(self, folder: Path) -> None:
         self._files: dict[str, bytearray] = {}
-        # The newest first: the node may go on meanwhile, into the next one and away from the first.
+        # Read newest first, because a running node may add new segments and delete old ones
+        # meanwhile.
         for path in sorted(folder.iterdir(), reverse=True):
             with suppress(FileNotFoundError):
                 self._files[path.name] = bytearray(path.read_bytes())
 
     def names(self) -> list[str]:
-        """Sorted."""
+        """Return the file names in sorted order."""
         return sorted(self._files)
 
     def read(self, name: str) -> bytes:
-        """The whole file."""
+        """Return the whole content of a file."""
         return bytes(self._files[name])
 
     def allocate(self, name: str, size_bytes: int) -> None:
-        """A new file of zeros."""
+        """Create a zero-filled file."""
         self._files[name] = bytearray(size_bytes)
 
     def write(self, name: str, offset: int, data: bytes) -> None:
-        """Overwrite."""
+        """Overwrite part of a file, starting at `offset`."""
         self._files[name][offset : offset + len(data)] = data
 
     def sync(self, name: str) -> None:
-        """Nothing is kept."""
+        """Do nothing, because these files are never persisted."""
 
     def remove(self, name: str) -> None:
-        """Forget it."""
+        """Remove a file from memory."""
         self._files.pop(name, None)
 
 
 @dataclass(frozen=True, slots=True)
 class Copy:
-    """One voter's copy of the cluster."""
+    """One voter's replica as read from disk: its identity, journal and state machine."""
 
     identity: Identity
     journal: Journal
@@ -73,11 +76,11 @@ class Copy:
 
     @property
     def configuration(self) -> Configuration:
-        """The newest that it has."""
+        """The latest membership configuration in this replica."""
         return self.journal.log.configuration or self.identity.formed_with({})
 
     def former(self) -> tuple[tuple[str, str], ...]:
-        """All that ever took part, as far as it is known, itself included."""
+        """Return the node ID and data directory ID of all known past and present members."""
         known = self.configuration
         births = dict(self.identity.formation.births)
         named = [(gone.node, gone.birth) for gone in known.removed]
@@ -85,7 +88,7 @@ class Copy:
         return tuple(dict.fromkeys([*named, (self.identity.node, self.identity.birth)]))
 
     def told(self, *, now_ms: int) -> dict[str, Any]:
-        """For people."""
+        """Summarize the replica for `molecule cluster inspect`."""
         state, known = self.machine.state, self.configuration
         return {
             "cluster": self.identity.cluster,
@@ -105,13 +108,13 @@ class Copy:
 
 
 def by_state(machine: StateMachine) -> dict[str, int]:
-    """How many executions go on or are parked, by state."""
+    """Count the active and parked executions by state."""
     found = Counter(execution.state.value for execution in machine.state.executions.values())
     return dict(sorted(found.items()))
 
 
 async def read(folder: Path) -> Copy:
-    """The copy in a data folder. Raises `DamagedData`, says what is wrong."""
+    """Read the replica in a data directory. Raises `DamagedData` if it cannot be used."""
     return await asyncio.to_thread(_read, folder)
 
 
@@ -124,19 +127,19 @@ def _read(folder: Path) -> Copy:
 
 def _read_once(folder: Path) -> Copy:
     if not (folder / CURRENT).is_file():
-        raise DamagedData(f"{folder} is no data folder of a voter: it has no file {CURRENT}")
+        raise DamagedData(f"{folder} is not a voter's data directory: it has no {CURRENT} file")
     identity = Identity.load(folder)
     place = folder / GENERATIONS / (folder / CURRENT).read_text(encoding="ascii").strip()
     journal = open_journal(MemoryFiles(place / "journal"), where=str(place / "journal"))
     machine = _machine(place / _STATE)
     if journal.head.index > max(machine.index, BEGINNING.index):
         raise DamagedData(
-            f"{place} lacks the state up to entry {journal.head.index}, behind which its journal"
-            f" begins: put {_STATE} back, or look at another voter"
+            f"{place} lacks the state up to entry {journal.head.index}, after which its "
+            f"journal starts: restore {_STATE}, or inspect another voter"
         )
     for index in range(machine.index + 1, journal.last_index + 1):
         term, entry = journal.entry(index)
-        # What is no command of the cluster takes its place in the log all the same.
+        # Entries that are not state machine commands still advance the log index.
         data = entry[1:] if entry[:1] == log.COMMAND else b""
         machine.apply_entry(index, term, data)
     return Copy(identity, journal, machine)
@@ -159,13 +162,13 @@ def _machine(state_file: Path) -> StateMachine:
 
 
 def _connected(state_file: Path) -> sqlite3.Connection:
-    """To read only, without the files that SQLite makes beside a database otherwise."""
+    """Open the database read-only, without creating SQLite's auxiliary files if possible."""
     read_only = f"{state_file.absolute().as_uri()}?mode=ro"
     immutable = f"{read_only}&immutable=1"
     if not state_file.with_name(f"{state_file.name}-wal").exists():
-        # Closed in order, so nobody writes and all is in the one file.
+        # Without a WAL file, the database was closed cleanly and has no writer.
         return sqlite3.connect(immutable, uri=True, isolation_level=None)
-    # Without its shared memory it must be made; where it cannot be, nobody writes, either.
+    # Try the existing shared memory file, then creating one. If both fail, there is no writer.
     for options in ("&readonly_shm=1", ""):
         connection = sqlite3.connect(f"{read_only}{options}", uri=True, isolation_level=None)
         try:

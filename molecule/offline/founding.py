@@ -1,9 +1,10 @@
-"""The data folder of the only voter that a new generation begins with.
+"""Prepare the data directory of the single voter that starts a new cluster generation.
 
-Two entries go behind what is there: a configuration in which this folder alone counts, and the
-command that holds all that was active. The node applies them before anything else, so it never
-works for a moment as if nothing had happened. What must stay true: no other data folder of the
-generations before takes part any more.
+Two entries are appended to the log: a configuration in which this directory is the only voter, and
+a command that holds all active work. The node applies them before anything else, so it never
+resumes work as if no restore had happened.
+
+Invariant: no data directory of an earlier generation can take part in the new one.
 """
 
 import time
@@ -31,31 +32,35 @@ _REMOVED_MAX: Final = 64
 
 @dataclass(frozen=True, slots=True)
 class Founder:
-    """Who begins a generation, and who takes part no more."""
+    """The voter that starts a new generation, and the former members that it excludes."""
 
     config: NodeConfig
     birth: str
-    """Of its data folder from now on: a copy that somebody kept of the old one is another."""
+    """The new data directory ID. A surviving copy of the old directory keeps the old ID."""
     generation: int
     cause: str
     former: tuple[tuple[str, str], ...]
-    """Nodes with the births of their data folders."""
+    """The former members, as pairs of node ID and data directory ID."""
 
     def identity(self) -> Identity:
-        """It has formed a cluster of one."""
+        """Return the Raft identity of the voter as a fully formed single-node cluster."""
         node = self.config.id
         record = FormationRecord({node: self.birth}, is_formed=True, generation=self.generation)
         return Identity(self.config.cluster, node, (node,), self.birth, record)
 
     def entries(self, at_ms: int) -> Iterable[bytes]:
-        """What its log holds first. `at_ms`: the cluster's time, which does not go on by it."""
+        """Yield the log entries that start the generation.
+
+        `at_ms` is the current cluster time, which these entries do not advance.
+        """
         node = self.config.id
         gone = [Removed(*one) for one in self.former if one[1] and one[1] != self.birth]
         configuration = Configuration(
             voters=(Member(node, self.config.rpc, self.birth),), removed=tuple(gone[-_REMOVED_MAX:])
         )
         yield log.CONFIGURATION + configuration.encode()
-        # The state may follow older rules, which do not know of generations: a claim changes them.
+        # The state may use a rules version that predates generations. The leadership claim upgrades
+        # it.
         claim = c.ClaimLeadership(node=node, life="offline", rules_version=RULES_VERSION)
         begin = c.BeginGeneration(generation=self.generation, cause=self.cause)
         commands = [
@@ -66,21 +71,21 @@ class Founder:
 
 
 def new_generation(state: ClusterState) -> int:
-    """Greater than every one before, also than those that a backup does not know of.
+    """Return a generation number above all earlier ones, including any unknown to the backup.
 
-    All that the state has is older, whatever the clock of this machine says.
+    The number also exceeds every timestamp in the state, regardless of this machine's clock.
     """
     return max(state.generation.number + 1, state.time_ms + 1, time.time_ns() // 1_000_000)
 
 
 def append(journal: Journal, founder: Founder, at_ms: int) -> int:
-    """Put its entries behind the last one, durably; the index of the last."""
+    """Durably append the entries that start a generation, and return the last index."""
     term = max(journal.term, journal.last_term) + 1
     journal.set_term(term, founder.config.id)
     for entry in founder.entries(at_ms):
         if not journal.has_room(len(entry), 1):
             allocation = journal.take_allocation()
-            invariant(allocation is not None, "the journal makes room already")
+            invariant(allocation is not None, "a journal allocation is already in progress")
             if allocation is not None:
                 allocation.run()
                 journal.allocated()
@@ -93,7 +98,7 @@ def append(journal: Journal, founder: Founder, at_ms: int) -> int:
 
 
 def place_of_state(folder: Path) -> Path:
-    """Where the state file of a new data folder belongs; made, with all above it."""
+    """Create and return the folder for the state file of a new data directory."""
     place = folder / GENERATIONS / str(_FIRST)
     place.parent.mkdir(mode=0o700, exist_ok=True)
     make_folder(place)
@@ -101,7 +106,7 @@ def place_of_state(folder: Path) -> Path:
 
 
 def found(folder: Path, founder: Founder, *, index: int, term: int, at_ms: int) -> None:
-    """Complete a data folder whose state file is in its place; it counts once this returns."""
+    """Complete a data directory whose state file is in place. It is valid once this returns."""
     place = place_of_state(folder)
     (place / "journal").mkdir()
     files = DiskFiles(place / "journal")

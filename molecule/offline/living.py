@@ -1,7 +1,7 @@
-"""Whether voters that a new generation would overrule still live.
+"""Check that the voters which a new generation would supersede are really down.
 
-What must stay true: whoever answers is never overruled. A single word of a newer generation ends
-every voter of the one before, however much they accepted meanwhile.
+Invariant: a reachable voter is never superseded. One message from a newer generation stops every
+voter of the previous one, regardless of the work that they have accepted since.
 """
 
 import asyncio
@@ -15,7 +15,7 @@ _CONNECT_S: Final = 3.0
 
 
 async def refuse(addresses: Mapping[str, str]) -> None:
-    """Raise `Conflict` when one of these nodes answers; one without an address is not asked."""
+    """Raise `Conflict` if any of these nodes accepts a connection. Skip those without address."""
     for node, address in addresses.items():
         host, _, port = address.rpartition(":")
         if not port:
@@ -25,7 +25,8 @@ async def refuse(addresses: Mapping[str, str]) -> None:
                 _, writer = await asyncio.open_connection(host.strip("[]"), int(port))
             writer.close()
             raise Conflict(
-                f"{node} answers at {address}, so it is not lost: stop it for good first, or "
-                "bring back a majority, which loses nothing",
+                f"{node} is reachable at {address}, so it is not lost: stop it "
+                "permanently first, or restore a majority of the voters, which loses no "
+                "data",
                 node=node,
             )

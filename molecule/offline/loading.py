@@ -1,7 +1,8 @@
-"""A backup read into a state file, every piece of it checked on the way.
+"""Load a backup into a state file, verifying every part of it.
 
-Proving that a backup can be restored and restoring it are the same steps; only where the documents
-go differs. What must stay true: whatever returns here was read to its end and is whole.
+Verification and restore take the same steps. They differ only in whether documents are stored.
+
+Invariant: a backup is returned only if it was read to the end and is complete.
 """
 
 import asyncio
@@ -26,15 +27,15 @@ STATE_FILE = "state.db"
 
 @dataclass(frozen=True, slots=True)
 class Loaded:
-    """What was in the backup; the state is also in the file."""
+    """The content of a backup. Its state has also been written to the state file."""
 
     manifest: Manifest
     machine: StateMachine
     documents: set[str]
-    """Their digests; none of the state's is missing but those in `lost`."""
+    """The digests of the documents. Every document of the state is here or in `lost`."""
     documents_bytes: int
     lost: set[str]
-    """Documents that the cluster had lost before the backup."""
+    """Documents that the cluster had already lost before the backup."""
 
 
 async def load(
@@ -44,9 +45,10 @@ async def load(
     limits: Limits,
     documents: DocumentStore | None = None,
 ) -> Loaded:
-    """Read all of it: the state becomes `STATE_FILE` in `folder`, documents go into their store.
+    """Read a backup, writing its state to `STATE_FILE` in `folder` and storing its documents.
 
-    Without a store they are only checked. Raises `DamagedData` and `CredentialUnavailable`.
+    Without a document store, the documents are only verified. Raises `DamagedData` or
+    `CredentialUnavailable`.
     """
     read = backup_file.opened(file, keys)
     sink = SnapshotSink(folder / STATE_FILE)
@@ -67,14 +69,17 @@ async def load(
     finally:
         await sink.abort()
     if (mark.index, mark.term) != (read.manifest.index, read.manifest.term):
-        raise DamagedData(f"the manifest names entry {read.manifest.index}, the state {mark.index}")
+        raise DamagedData(
+            f"the backup's manifest is at entry {read.manifest.index}, but its state is at "
+            f"entry {mark.index}"
+        )
     machine = await machine_of(folder / STATE_FILE, limits)
     check(machine, here | read.lost)
     return Loaded(read.manifest, machine, here, size_bytes, read.lost)
 
 
 async def machine_of(state_file: Path, limits: Limits) -> StateMachine:
-    """The state in a file that nobody uses. Raises `DamagedData`."""
+    """Load the state machine from a state file that is not in use. Raises `DamagedData`."""
     store = await StateStore.open(state_file, limits=limits)
     try:
         return await opening.restored(store)
@@ -83,10 +88,12 @@ async def machine_of(state_file: Path, limits: Limits) -> StateMachine:
 
 
 def check(machine: StateMachine, here: set[str]) -> None:
-    """Raise `DamagedData` unless the state is whole, and each document of it is here."""
+    """Raise `DamagedData` unless the state is consistent and all its documents are present."""
     missing = [digest for digest in machine.state.documents if digest not in here]
     if missing:
-        raise DamagedData(f"the backup lacks {len(missing)} documents, the first is {missing[0]}")
+        raise DamagedData(
+            f"the backup is missing {len(missing)} documents, starting with {missing[0]}"
+        )
     broken = invariants.broken(machine.state)
     if broken:
-        raise DamagedData(f"the state in the backup contradicts itself: {broken[0]}")
+        raise DamagedData(f"the state in the backup is inconsistent: {broken[0]}")

@@ -1,8 +1,9 @@
-"""Going on with one survivor when a majority of the voters' disks is lost.
+"""Rebuild a cluster from one surviving voter after a majority of the disks is lost.
 
-What only the others had is gone, and nobody can say what that was: so it is refused while another
-way is open, and what is known of the loss is told. What must stay true: a voter that still answers
-is never overruled.
+Data that only the other voters had is gone, and cannot be identified. Recovery is therefore
+rejected while a safer option exists, and its result reports what is known about the loss.
+
+Invariant: a voter that is still reachable is never superseded.
 """
 
 import asyncio
@@ -25,10 +26,10 @@ _NAMED_MAX: Final = 100
 
 
 async def recover(config: NodeConfig, lost: Sequence[str], *, now_ms: int) -> dict[str, Any]:
-    """Make this node's data folder the whole cluster; what is known of the loss.
+    """Turn this node's data directory into a single-voter cluster, and describe the data loss.
 
-    Raises `Conflict` while a lost voter answers or a majority is left, `DamagedData` for a folder
-    that is in use or cannot be trusted. Broken off, it can be repeated.
+    Raises `Conflict` if a lost voter is reachable or a majority remains, and `DamagedData` if the
+    directory is in use or damaged. An interrupted recovery can be run again.
     """
     folder = Path(config.data)
     copy = await copies.read(folder)
@@ -64,7 +65,7 @@ async def recover(config: NodeConfig, lost: Sequence[str], *, now_ms: int) -> di
 
 
 def _was_broken_off(copy: Copy) -> bool:
-    """True when the log names this node alone already, and its folder is not yet the new one."""
+    """Return whether an earlier recovery appended its entries but did not save the identity."""
     voters = copy.configuration.voters
     alone = len(voters) == 1 and voters[0].node == copy.identity.node
     return alone and voters[0].birth not in ("", copy.identity.birth)
@@ -73,25 +74,29 @@ def _was_broken_off(copy: Copy) -> bool:
 def _check_lost(copy: Copy, lost: Sequence[str]) -> None:
     me, voters = copy.identity.node, copy.configuration.voter_ids
     if me not in voters:
-        raise Conflict(f"{me} was no voter: recover from one of {', '.join(voters)}")
+        raise Conflict(f"{me} was not a voter: recover from one of {', '.join(voters)}")
     unknown = sorted(set(lost) - set(voters))
     if unknown or me in lost:
-        raise InvalidInput(f"{', '.join(unknown) or me} cannot be lost: voters are {list(voters)}")
+        raise InvalidInput(
+            f"{', '.join(unknown) or me} cannot be listed as lost: list only the other voters "
+            f"among {list(voters)}"
+        )
     others = sorted(set(voters) - set(lost) - {me})
     if 2 * (len(others) + 1) > len(voters):
         raise Conflict(
-            f"{', '.join([me, *others])} are a majority of the voters: start them, and let the "
-            "others leave (molecule cluster leave --dead)"
+            f"{', '.join([me, *others])} form a majority of the voters: start them, then "
+            "remove the others with `molecule cluster leave --dead`"
         )
     if others:
         raise Conflict(
-            f"{', '.join(others)} may know more than {me}: look with `cluster inspect`, recover "
-            "from the one with the highest last term and index, and name all others as lost"
+            f"{', '.join(others)} may have newer data than {me}: compare them with "
+            "`molecule cluster inspect`, recover from the one with the highest last term "
+            "and index, and list all others as lost"
         )
 
 
 async def _take_over(folder: Path, copy: Copy, founder: Founder) -> frozenset[str]:
-    """Write the new generation; the documents that are referred to and not here."""
+    """Write the new generation, and return the referenced documents that this node lacks."""
     who = copy.identity
     held = await asyncio.to_thread(
         open_data_folder,

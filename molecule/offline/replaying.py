@@ -1,8 +1,9 @@
-"""The log behind a backup, applied to its state up to an instant or as far as it goes.
+"""Replay the archived log on top of a backup, up to a point in time or to its end.
 
-The state machine that every voter has does it, so the result is what the cluster was. What must
-stay true: entries are applied in their order and without a gap; where the next one is missing or
-cannot be trusted, it ends there and says why.
+Replay uses the same state machine as the voters, so it reproduces the cluster's state exactly.
+
+Invariant: entries are applied in order and without gaps. If the next entry is missing or damaged,
+the replay stops there and reports why.
 """
 
 import asyncio
@@ -29,40 +30,42 @@ from molecule.vault.master_keys import MasterKey
 from molecule.wire.v1 import commands_pb2 as c
 
 _AT_ONCE: Final = 1_000
-"""Entries in one transaction."""
+"""Number of entries applied per transaction."""
 
 Take = Callable[[Digest, bytes], Awaitable[None]]
-"""Keep a document that the log brings."""
+"""A callback that stores a document found in the archived log."""
 
 
 @dataclass(slots=True)
 class Replayed:
-    """How far it came."""
+    """The progress and outcome of a replay."""
 
     index: int
     members: tuple[tuple[str, str], ...]
     pieces: int = 0
     entries: int = 0
     is_reached: bool = False
-    """An entry behind the instant was seen, so none before it is missing."""
+    """Whether an entry after the target time was seen, which proves that none before it is
+    missing.
+    """
     ends_because: str = ""
-    """Why not all pieces were used; empty: there are no more."""
+    """Why the replay stopped before the last archived piece. Empty if it used them all."""
     damaged: dict[PieceName, str] = field(default_factory=dict)
 
 
 class Replay:
-    """One replay into the state file of a backup."""
+    """Replays the archived log into the state file of a loaded backup."""
 
     def __init__(
         self, machine: StateMachine, place: Place, keys: Sequence[MasterKey], take: Take
     ) -> None:
-        """`machine`: as the backup has it; it is changed."""
+        """Prepare a replay. `machine` holds the backup's state and is modified in place."""
         self._machine, self._place, self._keys, self._take = machine, place, keys, take
 
     async def run(
         self, state_file: Path, manifest: Manifest, limits: Limits, *, until_ms: int | None
     ) -> Replayed:
-        """Go on from the backup. Raises `DamagedData` when the log gives another state."""
+        """Apply the log after the backup. Raises `DamagedData` if the resulting state differs."""
         told = Replayed(manifest.index, manifest.members)
         names = [PieceName.of(name) for name in await self._place.names(log_file.SUFFIX)]
         log = (manifest.cluster, manifest.generation)
@@ -81,7 +84,7 @@ class Replay:
         return told
 
     async def _read(self, name: PieceName, backup: Manifest) -> tuple[LogManifest, list[Committed]]:
-        """All of it, or an error: nothing is applied of a piece that is damaged further on."""
+        """Read and verify a whole piece, so that nothing is applied from a partly damaged one."""
         with backup_places.scratch() as folder:
             path = await self._place.fetch(str(name), Path(folder))
             with path.open("rb") as file:
@@ -89,9 +92,9 @@ class Replay:
                 found = read.manifest
                 inside = (found.cluster, found.generation, found.above, found.index)
                 if inside != (name.cluster, name.generation, name.above, name.index):
-                    raise DamagedData("it was renamed, and holds something else")
+                    raise DamagedData("its name does not match its content")
                 if not set(found.members).intersection(backup.members):
-                    raise DamagedData("it is of an earlier cluster of that name")
+                    raise DamagedData("it belongs to an earlier cluster with the same name")
                 while (document := await asyncio.to_thread(next, read.documents, None)) is not None:
                     await self._take(*document)
         return found, read.entries
@@ -121,8 +124,9 @@ class Replay:
         is_whole = not told.is_reached and bool(piece.hash)
         if is_whole and piece.hash != self._machine.rolling_hash.hex():
             raise DamagedData(
-                f"the log up to entry {piece.index} gives another state than the cluster had: "
-                "restore with the version that made the backup, or without the log"
+                f"replaying the log up to entry {piece.index} produces a state that "
+                "differs from the cluster's: restore with the Molecule version that took "
+                "the backup, or without the log"
             )
 
     def _apply_entry(self, store: StateStore, entry: Committed) -> None:
@@ -130,7 +134,8 @@ class Replay:
             changes = self._machine.apply_entry(entry.index, entry.term, entry.data).changes
         except StopNode as stopped:
             raise DamagedData(
-                f"entry {entry.index} is of a newer version ({stopped}): restore with that one"
+                f"entry {entry.index} was written by a newer Molecule version "
+                f"({stopped}): restore with that version"
             ) from None
         store.stage(rows.batch(changes))
 
@@ -140,7 +145,7 @@ class Replay:
 
 
 def _next(pieces: Sequence[PieceName], told: Replayed) -> PieceName | None:
-    """The piece that leads furthest from here; without one `told` says why."""
+    """Return the usable piece that reaches furthest, or record in `result` why there is none."""
     joined = [one for one in pieces if one.above <= told.index < one.index]
     whole = [one for one in joined if one not in told.damaged]
     if whole:
@@ -148,7 +153,7 @@ def _next(pieces: Sequence[PieceName], told: Replayed) -> PieceName | None:
     if joined:
         told.ends_because = told.damaged[joined[0]]
     elif any(one.index > told.index for one in pieces):
-        told.ends_because = f"the piece of the log behind entry {told.index} is missing"
+        told.ends_because = f"the archived log after entry {told.index} has a gap"
     return None
 
 

@@ -1,8 +1,9 @@
-"""A backup proved, and made into the data folder of the first voter of a new cluster.
+"""Verify a backup, or restore it into the data directory of a new cluster's first voter.
 
-With the log that lies beside it the state is that of any instant behind the backup. What must stay
-true: nothing that is there is overwritten, and a folder is a voter's only when all of it is in
-place.
+With the archived log stored next to it, a backup can be restored to any later point in time.
+
+Invariant: existing files are never overwritten, and the directory becomes valid for a voter only
+once it is complete.
 """
 
 import asyncio
@@ -38,10 +39,10 @@ _TOLERATED: Final = frozenset({"lock", "lost+found"})
 
 @dataclass(frozen=True, slots=True)
 class Goal:
-    """How far the log is to be followed behind the backup."""
+    """How far to replay the archived log after the backup."""
 
     until_ms: int | None = None
-    """Cluster time; None: as far as it goes."""
+    """The target in cluster time, or None to replay the whole log."""
 
 
 async def verify(
@@ -52,9 +53,9 @@ async def verify(
     now_ms: int,
     settings: BackupSettings | None = None,
 ) -> dict[str, Any]:
-    """Do all that a restore does, in a folder that is thrown away; what is there.
+    """Perform a full restore in a temporary folder, and return a summary of the backup.
 
-    `settings`: where a backup is that is no file here.
+    `settings` gives the backup location to search if `file` is not a local file.
     """
     began = time.monotonic()
     with tempfile.TemporaryDirectory(prefix="molecule-verify-") as name:
@@ -75,11 +76,12 @@ async def restore(
     now_ms: int,
     goal: Goal | None = None,
 ) -> dict[str, Any]:
-    """Fill the empty data folder of `config`; what was in the backup, and the new generation.
+    """Restore into the empty data directory of `config`, and return a summary.
 
-    `goal`: follow the log behind the backup; None: what the backup has. Raises `Conflict` when
-    something is there, or the cluster has another name and is no `sandbox`, or one of its other
-    voters answers, or the log does not lead to the goal. Then the folder is empty again.
+    `target` says how far to replay the archived log; None restores only the backup. Raises
+    `Conflict` if the directory is not empty, the cluster name differs without `sandbox`, another
+    voter is reachable, or the log does not reach the target. A failed restore leaves the directory
+    as it was.
     """
     began = time.monotonic()
     folder = Path(config.data)
@@ -92,7 +94,8 @@ async def restore(
             await living.refuse(others)
         held = await asyncio.to_thread(lock_folder, folder)
         try:
-            # Once more: to bring a backup takes long, and somebody may have started the node.
+            # Check again, because fetching a backup is slow and the node may have been started
+            # meanwhile.
             await asyncio.to_thread(_check_empty, folder)
             loaded, log, founder = await _filled(source, config, goal)
         finally:
@@ -104,7 +107,7 @@ async def restore(
 async def _filled(
     source: Source, config: NodeConfig, goal: Goal | None
 ) -> tuple[Loaded, Replayed | None, Founder]:
-    """All of a data folder, or nothing."""
+    """Populate the data directory completely, or leave it empty on failure."""
     folder = Path(config.data)
     try:
         loaded, log = await _loaded(source, config, goal)
@@ -118,7 +121,7 @@ async def _filled(
 async def _loaded(
     source: Source, config: NodeConfig, goal: Goal | None
 ) -> tuple[Loaded, Replayed | None]:
-    """State and documents in their places, up to the goal."""
+    """Load the state and documents into the data directory, and replay the log to the target."""
     folder = Path(config.data)
     state_folder = founding.place_of_state(folder)
     documents = await DocumentStore.open(
@@ -147,11 +150,12 @@ async def _forward(
     limits: Limits,
     documents: DocumentStore | None = None,
 ) -> tuple[Loaded, Replayed]:
-    """Follow the log behind the backup, as far as `goal` says."""
+    """Replay the archived log on top of a loaded backup, up to `target`."""
     state, here, size_bytes = loaded.machine.state, set(loaded.documents), loaded.documents_bytes
     if goal.until_ms is not None and goal.until_ms < state.time_ms:
         raise Conflict(
-            f"the backup is of {_instant(state.time_ms)}, which is later: take one from before"
+            f"the backup is from {_instant(state.time_ms)}, which is after --until: use "
+            "an earlier backup"
         )
 
     async def take(digest: Digest, body: bytes) -> None:
@@ -166,8 +170,8 @@ async def _forward(
     if goal.until_ms is not None and not log.is_reached and state.time_ms < goal.until_ms:
         why = log.ends_because or "nothing later was archived"
         raise Conflict(
-            f"the log leads to {_instant(state.time_ms)} only: {why}. Restore with --latest to get"
-            " that, or with an earlier --until"
+            f"the archived log reaches only {_instant(state.time_ms)}: {why}. Use "
+            "--latest to restore to that time, or an earlier --until"
         )
     loading.check(loaded.machine, here | loaded.lost)
     manifest = replace(
@@ -200,13 +204,13 @@ def _check_empty(folder: Path) -> None:
     if strangers := _strangers(folder):
         names = ", ".join(path.name for path in strangers[:5])
         raise Conflict(
-            f"{folder} is not empty, it has {names}: a backup is restored into an empty data folder"
-            " only"
+            f"{folder} is not empty (it contains {names}): a backup can be restored only "
+            "into an empty data directory"
         )
 
 
 def _empty(folder: Path) -> None:
-    """Take away what was begun here: it was empty before."""
+    """Remove a partial restore. The directory was empty before, so nothing else is lost."""
     for path in _strangers(folder):
         shutil.rmtree(path) if path.is_dir() else path.unlink()
 
@@ -215,11 +219,13 @@ def _check_name(file: Path, config: NodeConfig, *, sandbox: bool) -> None:
     with file.open("rb") as given:
         name = sealed_file.read_head(given.readline(sealed_file.HEAD_BYTES_MAX))["cluster"]
     if sandbox and name == config.cluster:
-        raise Conflict(f"a sandbox has a name of its own: the backup is of {name!r}, too")
+        raise Conflict(
+            f"a sandbox needs a different cluster name, but the backup is also of {name!r}"
+        )
     if not sandbox and name != config.cluster:
         raise Conflict(
-            f"the backup is of cluster {name!r}, and {config.id} belongs to {config.cluster!r}:"
-            " give the configuration that name, or say --sandbox"
+            f"the backup is of cluster {name!r}, but {config.id} belongs to "
+            f"{config.cluster!r}: set that name in the configuration, or pass --sandbox"
         )
 
 
@@ -243,7 +249,7 @@ def _told(loaded: Loaded, log: Replayed | None, now_ms: int) -> dict[str, Any]:
 
 
 def _instant(at_ms: int) -> str:
-    """For people, in the form that --until takes."""
+    """Format a timestamp in the form that `--until` accepts."""
     at = datetime.fromtimestamp(at_ms / 1000, UTC)
     return f"{at:%Y-%m-%dT%H:%M:%S}.{at_ms % 1000:03d}Z"
 

@@ -1,6 +1,6 @@
-"""Where a backup is read from: a file, or a name at the place to which the node's backups go.
+"""Locate a backup: either a local file, or a name in the node's configured backup location.
 
-The log lies beside it.
+The archived log is stored in the same location as the backup.
 """
 
 import asyncio
@@ -17,7 +17,7 @@ from molecule.vault.master_keys import MasterKey
 
 @dataclass(frozen=True, slots=True)
 class Source:
-    """A backup as a file here, where its log is, and what opens both."""
+    """A local backup file, the location of its archived log, and the keys that decrypt both."""
 
     path: Path
     place: Place
@@ -27,15 +27,17 @@ class Source:
 async def found(
     file: Path, keys: Sequence[MasterKey], settings: BackupSettings | None, scratch: Path
 ) -> Source:
-    """The backup in `file`, else the one of that name where `settings` say.
+    """Return the backup at `file`, or else fetch the one with that name from `settings`.
 
-    `scratch`: for what must be copied. Raises `NotFound`.
+    A remote backup is downloaded into `scratch`. Raises `NotFound` if neither exists.
     """
     if await asyncio.to_thread(file.is_file):
         return Source(file, Folder(file.parent), keys)
     if settings is None:
-        raise NotFound(f"there is no backup {file}")
+        raise NotFound(f"the backup {file} does not exist")
     place = backup_places.place_of(settings)
     if file.name not in await place.names():
-        raise NotFound(f"there is no backup {file}, and none of that name in {settings.to}")
+        raise NotFound(
+            f"the backup {file} does not exist, and {settings.to} has none with that name"
+        )
     return Source(await place.fetch(file.name, scratch), place, keys)
