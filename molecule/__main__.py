@@ -1,4 +1,4 @@
-"""`python -m molecule`: the command line, without needing its script on the path."""
+"""Run the CLI as `python -m molecule`, for when the `molecule` script is not on the PATH."""
 
 import sys
 

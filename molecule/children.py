@@ -1,7 +1,9 @@
-"""The processes that a supervisor starts: their commands, and how each is started.
+"""The commands and the restart backoff of the supervisor's child processes.
 
-Standard library only, as in `serve.py`. What stays true: a machine that has no room for another
-process ends nobody who runs; what is wanted is started when there is room.
+Like the rest of the supervisor, this module uses only the standard library.
+
+Invariant: if the machine cannot start another process, running processes are unaffected, and the
+start is retried until it succeeds.
 """
 
 import asyncio
@@ -18,17 +20,17 @@ _HEALTHY_AFTER_S: Final = 5.0
 
 @dataclass(frozen=True, slots=True)
 class Programs:
-    """The command line of each kind of child."""
+    """The command line of each kind of child process."""
 
     node: tuple[str, ...] = (sys.executable, "-m", "molecule.node")
     worker: tuple[str, ...] = (sys.executable, "-m", "molecule.worker")
     gateway: tuple[str, ...] = (sys.executable, "-m", "molecule.gateway")
     report: tuple[str, ...] = (sys.executable, "-m", "molecule.node.death_report")
     server: tuple[str, ...] = (sys.executable, "-m", "molecule.forkserver")
-    """Forks the others where they are started by `-m`, as here."""
+    """The fork server, which forks the other children if their commands use `python -m`."""
 
     def of(self, node: str, data: str) -> "Programs":
-        """The same with two words that nobody reads but people who look at a list of processes."""
+        """Return the commands with the node ID and data directory appended, for display in `ps`."""
         words = (node, data)
         return Programs(
             self.node + words,
@@ -40,31 +42,31 @@ class Programs:
 
 
 def is_healthy(lived_s: float) -> bool:
-    """Whether a child that lived so long had come to what it is for."""
+    """Return whether a child that ran this long counts as having started successfully."""
     return lived_s > _HEALTHY_AFTER_S
 
 
 class Backoff:
-    """How long to wait before a child is started again: longer while it keeps dying young."""
+    """The delay before restarting a child, which doubles while the child keeps exiting early."""
 
     def __init__(self) -> None:
         self._pause_s = _BACKOFF_FIRST_S
 
     def after(self, lived_s: float) -> float:
-        """The pause in seconds after a life of this length."""
+        """Return the delay in seconds after a run that lasted `lived_s` seconds."""
         longer_s = min(self._pause_s * 2, _BACKOFF_MAX_S)
         self._pause_s = _BACKOFF_FIRST_S if is_healthy(lived_s) else longer_s
         return self._pause_s
 
 
 def watch_without_threads() -> None:
-    """Before the first child: know its end by a descriptor. Newer Pythons do so by themselves.
+    """Make asyncio watch children through pidfds. Call this before starting the first child.
 
-    Python 3.11 has a thread wait for each child. A machine without room for a process has none for
-    that either, and the child would run unknown to everybody.
+    Python 3.12 and later do this by default, but 3.11 starts one thread per child. At the process
+    limit, that thread cannot start either, and the child would run untracked.
     """
     if sys.version_info < (3, 12):
-        # A kernel before 5.3 knows no such descriptors, and some builds of Python do not either.
+        # Kernels before 5.3 and some Python builds do not support pidfds.
         with contextlib.suppress(OSError, AttributeError):
             os.close(os.pidfd_open(os.getpid()))
             watcher = asyncio.PidfdChildWatcher()

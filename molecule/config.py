@@ -1,7 +1,8 @@
-"""What a node is told: its identity, folders, peers, timings and limits. Layer 0, no I/O.
+"""The configuration of a node: identity, folders, peers, timings and limits.
 
-`NodeConfig` is built from a mapping (the parsed file) and the environment (`MOLECULE_*`); roots
-read both. Every bound of the product is a named field of `Limits`, every duration of `Timing`.
+This module does no I/O. Entry points build `NodeConfig` from the parsed file and the `MOLECULE_*`
+environment variables. Every limit in the product is a named field of `Limits`, and every protocol
+duration is a field of `Timing`.
 """
 
 from typing import Annotated, Final, Literal, Self
@@ -18,7 +19,7 @@ Name = Annotated[str, Field(pattern=NODE_NAME)]
 
 
 class Timing(Settings):
-    """Durations in milliseconds. The profile `relaxed` multiplies all of them by four."""
+    """Protocol durations in milliseconds. The `relaxed` profile multiplies them by four."""
 
     election_min_ms: int = Field(300, ge=50)
     election_max_ms: int = Field(600, ge=100)
@@ -32,20 +33,20 @@ class Timing(Settings):
     link_redial_max_ms: int = Field(1000, ge=50)
 
     def scaled(self, factor: int) -> "Timing":
-        """Every duration times `factor`."""
+        """Return a copy with every duration multiplied by `factor`."""
         return Timing(**{name: value * factor for name, value in self.model_dump().items()})
 
     @model_validator(mode="after")
     def _ordered(self) -> Self:
         if self.election_min_ms >= self.election_max_ms:
-            raise ValueError("election_min_ms must be below election_max_ms")
+            raise ValueError("election_min_ms must be less than election_max_ms")
         if self.heartbeat_ms * 3 > self.lease_ms:
-            raise ValueError("lease_ms must be at least three heartbeats")
+            raise ValueError("lease_ms must be at least three times heartbeat_ms")
         return self
 
 
 class Limits(Settings, ExpressionLimits, WatchdogLimits):
-    """Every bound on a wait, queue, retry or size. A refusal names the field."""
+    """Limits on waits, queues, retries and sizes. A rejection names the field it exceeded."""
 
     submission_body_bytes_max: int = 8 * 1024 * 1024
     submissions_per_batch_max: int = 1000
@@ -82,7 +83,9 @@ class Limits(Settings, ExpressionLimits, WatchdogLimits):
     drain_ms_default: int = 60_000
     drain_ms_max: int = 86_400_000
     clock_offset_ms_max: int = 2_000
-    """A voter further off the median of all raises an alarm and does not lead."""
+    """A voter whose clock differs from the median by more than this raises an alert and does not
+    lead.
+    """
     drain_plan_items_max: int = 1_000
     change_members_ms_max: int = 10_000
     join_token_ms_default: int = 3_600_000
@@ -99,7 +102,9 @@ class Limits(Settings, ExpressionLimits, WatchdogLimits):
     page_size_max: int = 1_000
     timeline_rows_per_execution_max: int = 2_000
     rounds_told_max: int = 10
-    """Steps inside of later rounds of a `repeat` have no line of the timeline, but for errors."""
+    """Iterations of a `repeat` whose steps appear in the timeline. Later ones record only
+    errors.
+    """
     timeline_text_length_max: int = 2_000
     trigger_error_length_max: int = 300
     late_words_told_max: int = 20
@@ -107,7 +112,9 @@ class Limits(Settings, ExpressionLimits, WatchdogLimits):
     intents_open_per_execution_max: int = 1_000
     undo_per_execution_max: int = 1_000
     intent_age_ms_max: int = 1_000
-    """A `once` request that has not left by then is announced anew before it does."""
+    """If a `once` request has not been sent this long after its intent, the intent is committed
+    again first.
+    """
     flush_rows_max: int = 6_000
     flush_interval_ms: int = 300
     flush_slice_rows: int = 256
@@ -146,7 +153,7 @@ class Limits(Settings, ExpressionLimits, WatchdogLimits):
     paths_per_step_max: int = 50
     call_depth_max: int = 8
     dispatch_depth_max: int = 16
-    """So many executions may have started each other in a row."""
+    """Maximum length of a chain of executions that dispatch one another."""
     findings_max: int = 100
     wait_in_worker_ms_max: int = 2_000
     awaited_per_execution_max: int = 1_000
@@ -177,7 +184,9 @@ class Limits(Settings, ExpressionLimits, WatchdogLimits):
     retry_after_ms_max: int = 3_600_000
     effects_per_checkpoint_max: int = 500
     work_per_checkpoint_ms_max: int = 10_000
-    """When steps took longer together, what they did is kept: a crash repeats no more than that."""
+    """A checkpoint is written once steps have run this long in total, which limits the work that a
+    crash repeats.
+    """
     step_timeout_ms: int = 30_000
     schedule_missed_max: int = 1_000
     staged_rows_max: int = 50_000
@@ -204,26 +213,43 @@ class Limits(Settings, ExpressionLimits, WatchdogLimits):
     rpc_message_bytes_max: int = 24 * 1024 * 1024
     rpc_metadata_bytes_max: int = 128 * 1024
     rpc_calls_max: int = 10_000
-    volatile_executions_max: int = Field(64, ge=1, le=10_000, description="at once on this node")
+    volatile_executions_max: int = Field(
+        64,
+        ge=1,
+        le=10_000,
+        description="Maximum number of concurrent volatile executions on this node.",
+    )
     volatile_tries_max: int = Field(3, ge=1, le=10)
     volatile_bytes_max: int = Field(8 * 1024 * 1024, ge=64 * 1024, le=12 * 1024 * 1024)
     volatile_grace_ms: int = Field(300, ge=0, le=5_000)
     volatile_steps_told_max: int = Field(50, ge=0, le=100)
-    volatile_sample_every: int = Field(100, ge=0, le=1_000_000, description="1: all; 0: none")
-    volatile_records_max: int = Field(50, ge=1, le=1_000, description="in one report of a node")
+    volatile_sample_every: int = Field(
+        100,
+        ge=0,
+        le=1_000_000,
+        description=(
+            "Record one in this many volatile executions. 1 records all, and 0 records none."
+        ),
+    )
+    volatile_records_max: int = Field(
+        50,
+        ge=1,
+        le=1_000,
+        description=("Maximum number of volatile execution records in one report from a node."),
+    )
     volatile_record_bytes_max: int = Field(4 * 1024, ge=512, le=4 * 1024)
     volatile_report_ms: int = Field(1_000, ge=100, le=60_000)
 
 
 class Peer(Settings):
-    """Where another voter's internal port is."""
+    """The ID and internal address of a voter."""
 
     id: Name
-    rpc: str = Field(description="host:port of the internal gRPC port")
+    rpc: str = Field(description="The host:port of the voter's internal gRPC port.")
 
 
 class TlsFiles(Settings):
-    """PEM files. The certificate's SPIFFE URI must name this cluster and this node."""
+    """Paths of PEM files. The certificate's SPIFFE URI must name this cluster and this node."""
 
     ca: str
     certificate: str
@@ -231,42 +257,70 @@ class TlsFiles(Settings):
 
 
 class NodeConfig(Settings):
-    """One node. Relative paths are taken from the configuration file's folder by the root."""
+    """The configuration of one node. Relative paths start at the configuration file's folder."""
 
     cluster: Name = "molecule"
     id: Name
     data: str
     rpc: str = "127.0.0.1:7400"
     http: str = "127.0.0.1:7443"
-    rpc_listen: str = Field("", description="bound instead of `rpc`, such as 0.0.0.0:7400")
-    http_listen: str = Field("", description="bound instead of `http`")
+    rpc_listen: str = Field(
+        "", description="Address to bind instead of `rpc`, such as 0.0.0.0:7400."
+    )
+    http_listen: str = Field(
+        "", description="Address to bind instead of `http`, such as 0.0.0.0:7443."
+    )
     peers: tuple[Peer, ...] = Field(
-        (), description="every voter, this node included; empty: a cluster of one"
+        (),
+        description=("All voters, including this node. Leave it empty for a single-node cluster."),
     )
     role: Literal["voter", "worker"] = Field(
-        "voter", description="worker: no vote, log or state; `peers` are voters, without this node"
+        "voter",
+        description=(
+            "The node's role. A `worker` node has no vote, log or state, and its "
+            "`peers` are the voters, without this node."
+        ),
     )
     join: bool = Field(
-        False, description="this node joins a cluster that exists; `peers` are members of it"
+        False,
+        description=(
+            "Whether this node joins an existing cluster. If so, `peers` lists "
+            "members of that cluster."
+        ),
     )
     labels: dict[str, str] = Field({})
     zone: str = ""
-    slots: int = Field(128, ge=1, le=10_000, description="executions at once on this node")
+    slots: int = Field(
+        128, ge=1, le=10_000, description="Maximum number of concurrent executions on this node."
+    )
     workers: int = Field(1, ge=1, le=64)
     tls: TlsFiles
-    http_tls: TlsFiles | None = Field(None, description="default: the same files as `tls`")
+    http_tls: TlsFiles | None = Field(
+        None, description="TLS files for the HTTPS API. Default: the same files as `tls`."
+    )
     ca_key: str | None = Field(
-        None, description="PEM key of the authority in `tls.ca`; a node that has it signs newcomers"
+        None,
+        description=(
+            "Path of the PEM key of the CA in `tls.ca`. A node that has it signs the "
+            "certificates of joining nodes."
+        ),
     )
     master_key: str | None = Field(
-        None, pattern="^(env|file):.", description="seals credentials; env:NAME or file:PATH"
+        None,
+        pattern="^(env|file):.",
+        description=("The key that encrypts credentials, given as env:NAME or file:PATH."),
     )
     credentials_from: tuple[Annotated[str, Field(pattern="^(env:.|file:/)")], ...] = Field(
         (),
-        description="where `env:` and `file:` credentials of connections may come from, such as "
-        "`env:APP_` and `file:/run/secrets`; empty: anywhere but the node's own files and keys",
+        description=(
+            "Prefixes from which connections may read `env:` and `file:` "
+            "credentials, such as `env:APP_` and `file:/run/secrets`. If empty, any "
+            "source is allowed except the node's own files and keys."
+        ),
     )
-    admin_token_file: str = Field(description="holds the sha256 (hex) of the admin token")
+    admin_token_file: str = Field(
+        description=("Path of the file that contains the SHA-256 digest (hex) of the admin token.")
+    )
     timing_profile: Literal["normal", "relaxed"] = "normal"
     timing: Timing = Timing()
     limits: Limits = Limits()
@@ -282,35 +336,44 @@ class NodeConfig(Settings):
     def _nothing_unlimited(cls, limits: Limits) -> Limits:
         small = [name for name, value in limits.model_dump().items() if value < 1]
         if small:
-            message = f"{', '.join(small)} must be at least 1; no limit can be switched off"
+            message = f"{', '.join(small)} must be at least 1; limits cannot be disabled"
             raise ValueError(message)
         return limits
 
     @model_validator(mode="after")
     def _self_among_peers(self) -> Self:
         if self.join and self.role == "worker":
-            raise ValueError("a worker node needs no join: it has no vote")
+            raise ValueError(
+                "`join` cannot be used with `role: worker`, because a worker node "
+                "never becomes a voter"
+            )
         if self.join or self.role == "worker":
             if not self.peers or self.id in {peer.id for peer in self.peers}:
-                message = "with join or role: worker, peers must name members other than this node"
+                message = (
+                    "with `join` or `role: worker`, peers must list cluster members "
+                    "and must not include this node"
+                )
                 raise ValueError(message)
             return self
         if self.peers and self.id not in {peer.id for peer in self.peers}:
-            message = f"peers must name this node ({self.id}) too"
+            message = f"peers must include this node ({self.id})"
             raise ValueError(message)
         if len({peer.id for peer in self.peers}) != len(self.peers):
-            raise ValueError("a peer is named twice")
+            raise ValueError("peers lists the same node more than once")
         if len(self.peers) % 2 == 0 and self.peers:
-            message = f"{len(self.peers)} voters: use 1, 3, 5 or 7, an even number adds no safety"
+            message = (
+                f"peers lists {len(self.peers)} voters: use 1, 3, 5 or 7, because an "
+                "even number adds no fault tolerance"
+            )
             raise ValueError(message)
         return self
 
     @property
     def voters(self) -> tuple[str, ...]:
-        """Ids of all voters in order; this node alone when no peers are named."""
+        """The sorted IDs of all voters, or only this node's ID if no peers are configured."""
         return tuple(sorted(peer.id for peer in self.peers)) or (self.id,)
 
     @property
     def effective_timing(self) -> Timing:
-        """The timings of the profile."""
+        """The durations after applying the timing profile."""
         return self.timing.scaled(4) if self.timing_profile == "relaxed" else self.timing

@@ -1,7 +1,9 @@
-"""Children of the supervisor that are forked from one process which has imported all they need.
+"""Start the supervisor's children through a fork server that has preloaded their modules.
 
-Standard library only, as in `serve.py`. What stays true: a child begins when the supervisor knows
-its number, and whatever becomes of the fork server, a process can be started without it.
+Like the rest of the supervisor, this module uses only the standard library.
+
+Invariant: a child starts running only after the supervisor has its PID. If the fork server fails,
+children are started directly instead.
 """
 
 import asyncio
@@ -19,34 +21,34 @@ from molecule import kernel_calls
 
 _PR_SET_CHILD_SUBREAPER: Final = 36
 _BORN_S: Final = 60.0
-"""Longer than it takes to import everything on a machine that has hardly any time for it."""
+"""Long enough to import everything on a heavily loaded machine."""
 _TRIES: Final = 3
-"""Fork servers in a row that gave us nothing, before we do without."""
+"""Consecutive fork server failures after which children are always started directly."""
 _ORPHANS_S: Final = 1.0
 
 HANDED: Final = "MOLECULE_FORK_SERVER"
-"""In the environment of a supervisor that has a fork server already: its number and our line."""
+"""Variable that passes an existing fork server to a supervisor: its PID and socket descriptor."""
 
 
 class Child(Protocol):
-    """What the supervisor needs of a child; `asyncio.subprocess.Process` is one."""
+    """The supervisor's interface to a child. `asyncio.subprocess.Process` implements it."""
 
     @property
     def pid(self) -> int:
-        """Its number."""
+        """The process ID."""
 
     async def wait(self) -> int:
-        """Its exit code, once it has ended; the negative number of the signal that ended it."""
+        """Wait for the child and return its exit code, or `-N` if signal N killed it."""
 
     def terminate(self) -> None:
-        """Ask it to end. `ProcessLookupError` when it has ended."""
+        """Send SIGTERM. Raises `ProcessLookupError` if the child has exited."""
 
     def kill(self) -> None:
-        """End it. `ProcessLookupError` when it has ended."""
+        """Send SIGKILL. Raises `ProcessLookupError` if the child has exited."""
 
 
 class Forked:
-    """A child that somebody else forked for us. Its end is known by a descriptor."""
+    """A child created by the fork server. Its exit is detected through a pidfd."""
 
     def __init__(self, pid: int) -> None:
         self.pid: Final = pid
@@ -56,15 +58,15 @@ class Forked:
         self._loop.add_reader(self._process, self._reap)
 
     async def wait(self) -> int:
-        """As `Child.wait`."""
+        """Wait for the child and return its exit code, or `-N` if signal N killed it."""
         return await asyncio.shield(self._ended)
 
     def terminate(self) -> None:
-        """As `Child.terminate`."""
+        """Send SIGTERM. Raises `ProcessLookupError` if the child has exited."""
         self._send(signal.SIGTERM)
 
     def kill(self) -> None:
-        """As `Child.kill`."""
+        """Send SIGKILL. Raises `ProcessLookupError` if the child has exited."""
         self._send(signal.SIGKILL)
 
     def _send(self, number: signal.Signals) -> None:
@@ -78,16 +80,16 @@ class Forked:
         try:
             code = os.waitstatus_to_exitcode(os.waitpid(self.pid, 0)[1])
         except ChildProcessError:
-            code = -signal.SIGKILL  # somebody else was told how it ended
+            code = -signal.SIGKILL  # Already reaped elsewhere, so the status is unknown.
         self._ended.set_result(code)
 
 
 class _NoServer(Exception):
-    """Nobody forks for us: start the process by its command."""
+    """Raised when no fork server is available, so the process must be started directly."""
 
 
 class Starter:
-    """Starts the children of the supervisor: by the fork server, and else by their command."""
+    """Starts the supervisor's children through the fork server, or directly as a fallback."""
 
     def __init__(self, server: Sequence[str], environ: Mapping[str, str]) -> None:
         self._server = server
@@ -98,7 +100,7 @@ class Starter:
         self._tries = _TRIES
         self._handed = os.environ.pop(HANDED, "").split()
         self._newer: dict[str, str] = {}
-        """What of the environment is younger than the fork server."""
+        """Environment variables that were set after an inherited fork server was started."""
         if self._handed:
             self._newer = {
                 name: value
@@ -113,16 +115,17 @@ class Starter:
         *,
         hands: Mapping[str, int] | None = None,
     ) -> Child:
-        """A child with this besides the environment, and with the descriptors in `hands`.
+        """Start a child with extra environment variables and inherited file descriptors.
 
-        It reads their numbers from variables of these names. `OSError`: the machine has no room.
+        `descriptors` maps variable names to descriptors, and the child reads each number from that
+        variable. Raises `OSError` if the machine cannot create another process.
         """
         hands = hands or {}
         if tuple(program[:2]) == (sys.executable, "-m") and self._tries:
             try:
                 child = await self._forked(program[2:], told, hands)
             except _NoServer:
-                # One that was killed has a successor; one that cannot live has none.
+                # Replace a server that was killed, but give up on one that keeps failing.
                 self._tries -= 1
             else:
                 self._tries = _TRIES
@@ -134,13 +137,13 @@ class Starter:
         )
 
     async def close(self) -> None:
-        """End the fork server; its children go on."""
+        """Stop the fork server. The children that it forked keep running."""
         if self._line is not None:
             await self._give_up(self._line)
 
     async def _give_up(self, line: socket.socket) -> None:
         if self._line is not line or self._process is None:
-            return  # another one was asked meanwhile
+            return  # A newer server has already replaced this one.
         process, self._line, self._process = self._process, None, None
         line.close()
         with contextlib.suppress(ProcessLookupError):
@@ -177,9 +180,9 @@ class Starter:
                 raise OSError(born["errno"], os.strerror(born["errno"]))
             try:
                 child = Forked(born["pid"])
-                ours.send(b"\n")  # only now does it begin
+                ours.send(b"\n")  # The child waits for this before it runs.
             except OSError as error:
-                raise _NoServer from error  # it was killed
+                raise _NoServer from error  # The child was killed.
             return child
 
     async def _open(self) -> socket.socket:
@@ -214,9 +217,9 @@ class Starter:
 
 
 def adopt_orphans() -> bool:
-    """Become the parent of every process below this one whose own parent ended.
+    """Make this process the subreaper, which adopts all of its orphaned descendants.
 
-    False where the system cannot do that, or does not tell the end of a process by a descriptor.
+    Returns False if the system does not support subreapers or pidfds.
     """
     try:
         os.close(kernel_calls.pidfd_open(os.getpid()))
@@ -226,9 +229,10 @@ def adopt_orphans() -> bool:
 
 
 class Orphans:
-    """Takes adopted processes off the process table when they have ended, as nobody waits for them.
+    """Reaps adopted processes that have exited, because no other code waits for them.
 
-    Those that somebody waits for are gone before it looks at them a second time.
+    A process is reaped only when seen on two consecutive checks. Tracked children have been
+    collected by their owners before that.
     """
 
     def __init__(self) -> None:
@@ -238,7 +242,7 @@ class Orphans:
         self._loop.add_signal_handler(signal.SIGCHLD, self._later)
 
     def close(self) -> None:
-        """Look no more."""
+        """Stop reaping."""
         self._loop.remove_signal_handler(signal.SIGCHLD)
         if self._look is not None:
             self._look.cancel()
@@ -249,7 +253,7 @@ class Orphans:
 
     def _reap(self) -> None:
         self._look = None
-        with contextlib.suppress(ChildProcessError):  # no child at all
+        with contextlib.suppress(ChildProcessError):  # There are no children.
             ended = os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT)
             if ended is None:
                 return

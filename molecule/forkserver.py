@@ -1,12 +1,14 @@
-"""The fork server of a node: imports once what its processes consist of, and forks them.
+"""A node's fork server: imports the modules of the node's processes once, then forks them.
 
-Started by the supervisor (`forked.py`), which asks over a socket for one process after the other.
-What must stay true: this process has one thread and uses no library, it only imports them, for a
-fork copies every lock as it stands. Who is forked is a child of the supervisor, not of this one,
-and begins when the supervisor says so: nothing runs that nobody knows of.
+The supervisor (`child_starter.py`) starts this process and sends it fork requests over a socket.
+
+Invariant: this process is single-threaded and only imports libraries without using them, because a
+fork copies every lock in its current state. A forked process becomes a child of the supervisor and
+runs only after the supervisor confirms it, so no process runs untracked.
 """
 
-from molecule.telemetry import lean  # noqa: F401  # first: it leaves out what nobody needs
+# First, to keep unneeded modules from loading.
+from molecule.telemetry import lean  # noqa: F401
 
 # isort: split
 import contextlib
@@ -31,44 +33,44 @@ from molecule import kernel_calls
 from molecule.worker import kernel
 
 ASKED_BYTES: Final = 262_144
-"""More than a message over such a line can have."""
+"""Receive buffer size, larger than any message that the socket can carry."""
 _HANDLES: Final = 8
 
 _DEFAULTS: Final[dict[signal.Signals, Any]] = {
     signal.SIGINT: signal.default_int_handler,
     signal.SIGTERM: signal.SIG_DFL,
 }
-"""What a Python that was just started does about signals that this process ignores."""
+"""Python's default handlers for the signals that this process ignores."""
 
 _ROOTS: Final = {
     "molecule.node": "molecule.node.__main__",
     "molecule.worker": "molecule.worker.__main__",
 }
-"""What `-m` runs, where it is a package."""
+"""The module that `python -m` runs for each package."""
 
 
 @dataclass(frozen=True, slots=True)
 class Asked:
-    """One process that is wanted."""
+    """A request to fork one process."""
 
     program: tuple[str, ...]
-    """A module, and the words behind it."""
+    """The module to run, followed by its arguments."""
     environ: dict[str, str]
-    """What it has besides the environment of the fork server."""
+    """Variables to set in addition to the fork server's environment."""
 
 
 def main() -> int:
-    """Fork until the supervisor closes the line; a child becomes what it is to be."""
+    """Serve fork requests until the socket closes. Each child runs the module it was forked for."""
     line = socket.socket(fileno=int(os.environ.pop("MOLECULE_FORK_FD")))
     run(line, int(os.environ["MOLECULE_SUPERVISOR_PID"]))
     return 0
 
 
 def run(line: socket.socket, supervisor: int) -> None:
-    """As `main`, for who is a child of the supervisor already."""
+    """Serve fork requests on `connection`. The caller must be a child of the supervisor."""
     kernel.die_with_parent(supervisor)
-    # Ctrl-C in a terminal and `systemctl stop` reach every process of a node. Its supervisor still
-    # needs this one, for whoever reports the end of the node process, and ends it last.
+    # Ctrl-C and `systemctl stop` signal every process of a node. Ignore them: the supervisor still
+    # needs this process to fork the death reporter, and stops it last.
     for number in _DEFAULTS:
         signal.signal(number, signal.SIG_IGN)
     with line:
@@ -78,7 +80,7 @@ def run(line: socket.socket, supervisor: int) -> None:
 
 
 def _serve(line: socket.socket, supervisor: int) -> Asked | None:
-    """Returns in each child with what it is to be, and here when the supervisor is gone."""
+    """Return the request in each forked child, or None in the server once the socket closes."""
     while True:
         text, handles, _, _ = socket.recv_fds(line, ASKED_BYTES, _HANDLES, socket.MSG_CMSG_CLOEXEC)
         if not text:
@@ -96,30 +98,30 @@ def _serve(line: socket.socket, supervisor: int) -> Asked | None:
 
 
 def load(module: str) -> None:
-    """Import what `python -m MODULE` runs, and all that it needs."""
+    """Preload the code that `python -m MODULE` runs, and everything that it imports."""
     root = _ROOTS.get(module, module)
     if root in _loaded:
         return
     spec: Any = importlib.import_module(root).__spec__
     if module == "molecule.worker":
-        # A worker looks for its components when it runs.
+        # A worker discovers its components at run time, so import them now.
         deque(importlib.import_module("molecule.component.registry").modules(), maxlen=0)
-    # It runs as `__main__` in the child, and would else be there twice.
+    # The child runs it as `__main__`, so the module would otherwise be loaded twice.
     del sys.modules[root]
     _loaded[root] = spec, spec.loader.get_code(root)
-    # What is here stays: a child that looked through it for cycles would copy all of its pages.
+    # Exempt these objects from garbage collection, which would copy all their pages in each child.
     gc.freeze()
 
 
 _loaded: dict[str, tuple[ModuleSpec, CodeType]] = {}
-"""By root. The code, for the file may be that of another version by the time it runs."""
+"""Preloaded code by module name. It is cached because an upgrade may replace the file on disk."""
 
 
 def _fork(birth: socket.socket, supervisor: int) -> bool:
-    """True in the new process, once the supervisor wants it to begin.
+    """Fork a process. Return True in the child once the supervisor lets it run, else False.
 
-    Forked twice: the one between ends at once, and the supervisor, which adopts orphans, is the
-    parent of what is left.
+    This is a double fork. The intermediate process exits at once, so the supervisor, as subreaper,
+    becomes the parent.
     """
     try:
         between = os.fork()
@@ -139,17 +141,17 @@ def _fork(birth: socket.socket, supervisor: int) -> bool:
     _await_end(between)
     if os.getppid() != supervisor:
         os._exit(1)
-    # Once its number is known it may be asked to end, which it must not miss.
+    # Restore SIGTERM before sending the PID, so that an early signal is not ignored.
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
     say(birth, pid=os.getpid())
     if not birth.recv(1):
-        os._exit(1)  # nobody waits for it any more
+        os._exit(1)  # The supervisor no longer waits for this process.
     birth.close()
     return True
 
 
 def _await_end(process: int) -> None:
-    """Of somebody else's child. Whoever it leaves behind has its new parent by then."""
+    """Wait for a non-child process to exit, by which time its children have been reparented."""
     with contextlib.suppress(ProcessLookupError):
         handle = kernel_calls.pidfd_open(process)
         select.select([handle], [], [])
@@ -157,7 +159,7 @@ def _await_end(process: int) -> None:
 
 
 def say(birth: socket.socket, **told: Any) -> None:
-    """Tell whoever wants a process of its number, or why there is none."""
+    """Send the requester the new process's PID, or the error number if the fork failed."""
     try:
         birth.sendall(json.dumps(told).encode())
     except OSError:
@@ -165,7 +167,7 @@ def say(birth: socket.socket, **told: Any) -> None:
 
 
 def become(asked: Asked) -> None:
-    """Be what `python -m MODULE WORDS` would be; its exit code leaves as `SystemExit`."""
+    """Run as `python -m MODULE ARGS` would. The exit code propagates as `SystemExit`."""
     for number, default in _DEFAULTS.items():
         signal.signal(number, default)
     os.environ.update(asked.environ)
@@ -179,9 +181,9 @@ def become(asked: Asked) -> None:
 
 
 def call_oneself(*words: str) -> None:
-    """Change what lists of processes show: people and tools tell the processes of a node by it."""
+    """Set the command line shown by `ps`, which users and tools use to identify processes."""
     fields = Path("/proc/self/stat").read_text(errors="replace").rpartition(")")[2].split()
-    start, end = int(fields[45]), int(fields[46])  # of the command line, by `man 5 proc`
+    start, end = int(fields[45]), int(fields[46])  # arg_start and arg_end in `man 5 proc`
     command = "\0".join((Path(sys.executable).name, *words)).encode(errors="replace")
     room = end - start
     if start and room > 0:

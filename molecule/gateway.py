@@ -1,7 +1,7 @@
-"""The gateway process of a node: HTTPS outside, the node process behind a unix socket.
+"""A node's gateway process: serves HTTPS and calls the node process over a Unix socket.
 
-Started by the supervisor, which tells it everything by environment; it ends with the supervisor. It
-keeps nothing, so it may be killed at any time, and it imports neither Raft nor storage.
+The supervisor starts it, passes its settings in environment variables, and outlives it. The gateway
+is stateless, so it can be killed at any time. It imports neither Raft nor storage.
 """
 
 from molecule.telemetry import lean
@@ -55,48 +55,48 @@ from molecule.worker import kernel
 log = structlog.get_logger()
 
 EXIT_CONFIG: Final = 78
-"""Said what is wrong with the configuration: starting again is useless (see `serve.py`)."""
+"""Exit code for a configuration error. It signals to the supervisor that a restart cannot help."""
 
 _OBJECTS: Final = 20_000
-"""New ones before the collector looks at them; a request makes some hundred."""
+"""Garbage collection threshold in new objects. One request creates a few hundred."""
 
 _SPANS_S: Final = 1.0
-"""How long a gateway that ends waits for its last spans to be taken."""
+"""How long a stopping gateway waits for its last trace spans to be exported."""
 
 _BIND_PAUSE_MS: Final = 100
 _LONG_S: Final = 1e9
-"""Longer than anybody may be held."""
+"""A clock jump that exceeds the deadline of every waiting request."""
 
 
 class GrpcDoor:
-    """The gateway's `DoorClient` over the unix socket of the node process."""
+    """The gateway's gRPC client for the node process, connected over its Unix socket."""
 
     def __init__(self, channel: Any, limits: Limits) -> None:
         self._stub: Any = DoorStub(channel)
         self._submissions = SubmissionCalls(SubmissionsStub(channel), limits, _of_link)
 
     async def run(self) -> None:
-        """Carry submissions until cancelled."""
+        """Forward submissions to the node process until cancelled."""
         await self._submissions.run()
 
     async def submit(self, request: SubmitRequest, *, timeout_s: float) -> SubmitReply:
-        """As `DoorClient.submit`."""
+        """Send a submission request to the node process."""
         return await self._submissions.submit(request, timeout_s=timeout_s)
 
     async def wait_for(self, request: AwaitRequest, *, timeout_s: float) -> AwaitReply:
-        """As `DoorClient.wait_for`."""
+        """Send a request that waits for an execution's result."""
         with _from_node_process():
             reply: AwaitReply = await self._stub.Await(request, timeout=timeout_s)
         return reply
 
     async def read(self, request: ReadRequest, *, timeout_s: float) -> ReadReply:
-        """As `DoorClient.read`."""
+        """Send a read request to the node process."""
         with _from_node_process():
             reply: ReadReply = await self._stub.Read(request, timeout=timeout_s)
         return reply
 
     async def act(self, request: ActRequest, *, timeout_s: float) -> ReadReply:
-        """As `DoorClient.act`."""
+        """Send an action request to the node process."""
         with _from_node_process():
             reply: ReadReply = await self._stub.Act(request, timeout=timeout_s)
         return reply
@@ -104,7 +104,7 @@ class GrpcDoor:
 
 @contextlib.contextmanager
 def _from_node_process() -> Iterator[None]:
-    """Errors as the node process raised them; those of the link without places of this machine."""
+    """Re-raise the node's errors, and replace transport errors, which reveal local paths."""
     try:
         with errors.translated():
             yield
@@ -115,25 +115,25 @@ def _from_node_process() -> Iterator[None]:
 
 
 def _of_link(error: MoleculeError) -> MoleculeError:
-    """What callers are told of a failure of the link itself."""
+    """Convert a transport failure into the error that API callers receive."""
     if not isinstance(error, Unavailable | DeadlineExceeded):
         return error
     if isinstance(error, DeadlineExceeded):
-        return OutcomeUnknown("the node process of this node did not answer in time")
+        return OutcomeUnknown("the node process did not respond in time")
     if not error.definite:
-        return OutcomeUnknown("the node process of this node went away during the call")
-    return Unavailable("the node process of this node is away, it is being started")
+        return OutcomeUnknown("the connection to the node process was lost during the request")
+    return Unavailable("the node process is not running yet; it is being started")
 
 
 def _was_sent(cause: BaseException | None) -> bool:
-    """True for an error that the node process itself told."""
+    """Return whether the error was sent by the node process, rather than by the transport."""
     trailing: Any = getattr(cause, "trailing_metadata", tuple)()
     return any(key == errors.METADATA_KEY for key, _ in trailing or ())
 
 
 @dataclass(frozen=True, slots=True)
 class Told:
-    """What the supervisor told by environment."""
+    """The gateway's startup settings, which the supervisor passes in environment variables."""
 
     config: NodeConfig
     socket_path: Path
@@ -142,7 +142,7 @@ class Told:
 
     @classmethod
     def by(cls, environ: Mapping[str, str]) -> "Told":
-        """Read once at the start; `InvalidConfig` when this was not started by a supervisor."""
+        """Read the settings. Raises `InvalidConfig` if no supervisor started this process."""
         try:
             return cls(
                 config=NodeConfig.model_validate_json(environ["MOLECULE_NODE_CONFIG"]),
@@ -156,7 +156,7 @@ class Told:
 
 
 async def run(told: Told) -> None:
-    """Answer callers until SIGTERM or SIGINT. Raises `InvalidConfig` when it cannot start."""
+    """Serve requests until SIGTERM or SIGINT. Raises `InvalidConfig` if it cannot start."""
     config = told.config
     files = config.http_tls or config.tls
     context = listener.tls_context(files, setting="http_tls")
@@ -200,11 +200,11 @@ async def run(told: Told) -> None:
 
 
 def main() -> int:
-    """The exit code: 0 after a stop, 78 when the configuration is at fault, 1 when it may pass."""
+    """Run the gateway. Return 0 on a stop, 78 on a configuration error, 1 on a transient one."""
     logs.configure(node="", role="gateway", level="info")
     try:
         told = Told.by(os.environ)
-        # At once and not gracefully: the next gateway of this node needs the port.
+        # Die immediately with the supervisor, because the node's next gateway needs the port.
         kernel.die_with_parent(told.supervisor)
         config = told.config
         logs.configure(
@@ -213,14 +213,17 @@ def main() -> int:
         lean.settle(objects=_OBJECTS)
         uvloop.run(run(told))
     except InvalidConfig as error:
-        # The reason is for the operator; a traceback would hide it.
+        # Log the reason without a traceback, which would bury it.
         log.error("gateway_not_started", reason=error.message, **error.facts)  # noqa: TRY400
         return 1 if shortages.may_pass(error) else EXIT_CONFIG
     return 0
 
 
 def _until(stopping: asyncio.Event, limits: Limits) -> Patience:
-    """Patience that ends with the gateway: whoever is held is told what is known, and the key."""
+    """Return a retry policy whose deadlines all expire when the gateway stops.
+
+    Waiting callers then receive the last known state and their idempotency key.
+    """
     patience = patient(limits)
     return replace(
         patience, now_s=lambda: patience.now_s() + (_LONG_S if stopping.is_set() else 0.0)
@@ -228,14 +231,15 @@ def _until(stopping: asyncio.Event, limits: Limits) -> Patience:
 
 
 async def _bind(config: NodeConfig) -> socket.socket:
-    """The listening socket. A port in use is tried for a while: the last gateway may still end."""
+    """Bind the listening socket, retrying briefly while a previous gateway holds the port."""
     for _ in range(config.limits.http_bind_ms_max // _BIND_PAUSE_MS):
         try:
             return listener.bind(config.http_listen or config.http, setting="http")
         except InvalidConfig as error:
             if error.facts.get("errno") != errno.EADDRINUSE:
                 raise
-        await asyncio.sleep(_BIND_PAUSE_MS / 1000)  # nothing tells when a port becomes free
+        # There is no event for a port becoming free.
+        await asyncio.sleep(_BIND_PAUSE_MS / 1000)
     return listener.bind(config.http_listen or config.http, setting="http")
 
 

@@ -1,7 +1,8 @@
-"""Calls of the kernel that some builds of Python lack, though the system below has them.
+"""Fallbacks for system calls that some Python builds lack although the kernel has them.
 
-Who builds one Python for all of Linux, as conda and uv do, builds it for an old one. What must stay
-true: each behaves as its namesake in the standard library, with the same errors.
+Portable Python builds, such as those of conda and uv, are compiled for old Linux systems.
+
+Invariant: each function behaves like its standard library namesake and raises the same errors.
 """
 
 import ctypes
@@ -10,21 +11,21 @@ import signal
 from typing import Final
 
 _LIBC: Final = ctypes.CDLL(None, use_errno=True)
-# Since Linux 5.1 new calls have the same number on every kind of processor.
+# System calls added since Linux 5.1 have the same number on every architecture.
 _PIDFD_SEND_SIGNAL: Final = 424
 _PIDFD_OPEN: Final = 434
 _CLOSE_ON_EXEC: Final = 1
 
 
 def pidfd_open(pid: int) -> int:
-    """A descriptor of a process, as `os.pidfd_open` gives it."""
+    """Return a file descriptor that refers to a process, like `os.pidfd_open`."""
     if hasattr(os, "pidfd_open"):
         return os.pidfd_open(pid)
     return _checked(_LIBC.syscall(_PIDFD_OPEN, pid, 0))
 
 
 def pidfd_send_signal(process: int, number: signal.Signals) -> None:
-    """Signal the process of a descriptor, as `signal.pidfd_send_signal` does."""
+    """Send a signal through a process descriptor, like `signal.pidfd_send_signal`."""
     if hasattr(signal, "pidfd_send_signal"):
         signal.pidfd_send_signal(process, number)
     else:
@@ -32,7 +33,7 @@ def pidfd_send_signal(process: int, number: signal.Signals) -> None:
 
 
 def memfd_create(name: str) -> int:
-    """A descriptor of a file that has no place on any disk, as `os.memfd_create` gives it."""
+    """Return the descriptor of an anonymous in-memory file, like `os.memfd_create`."""
     if hasattr(os, "memfd_create"):
         return os.memfd_create(name)
     return _checked(_LIBC.memfd_create(name.encode(), _CLOSE_ON_EXEC))

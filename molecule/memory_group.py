@@ -1,8 +1,9 @@
-"""A memory limit for one worker, kept by the kernel: a control group, of version 2 or 1.
+"""Enforce a worker's memory limit with a control group (cgroup v1 or v2).
 
-The supervisor makes one for each worker; the agent decides how much a worker may have, and looks at
-it from time to time, too. Standard library only. What stays true: where the kernel or our rights do
-not allow a group, everything works without it, and nothing raises.
+The supervisor creates one cgroup per worker. The agent chooses the limit and also samples the
+worker's usage itself. This module uses only the standard library.
+
+Invariant: if cgroups are unavailable or not permitted, workers run without one and nothing raises.
 """
 
 import contextlib
@@ -15,7 +16,7 @@ _MOUNT: Final = Path("/sys/fs/cgroup")
 
 
 class MemoryGroup:
-    """The group of one worker. `None` from `make` means: not here."""
+    """The memory cgroup of one worker."""
 
     def __init__(self, folder: Path, *, events: str) -> None:
         self._folder = folder
@@ -23,24 +24,24 @@ class MemoryGroup:
 
     @classmethod
     def make(cls, name: str, *, bytes_max: int, mount: Path = _MOUNT) -> "MemoryGroup | None":
-        """A new group below this process's own, for at most so many bytes."""
+        """Create a cgroup under this process's own, limited to `bytes_max`; None if impossible."""
         for parent, limit, events in _places(mount):
             group = cls(parent / f"molecule-{os.getpid()}-{name}", events=events)
             with contextlib.suppress(OSError):
                 group._folder.mkdir()
             if group._set(limit, str(bytes_max)):
-                # Without it a worker at its limit would crawl instead of ending.
+                # Disable swap, or a worker at its limit would thrash instead of being killed.
                 group._set("memory.swap.max", "0")
                 return group
             group.remove()
         return None
 
     def add(self, pid: int) -> None:
-        """Count what this process takes from now on."""
+        """Move a process into the cgroup, so that its future allocations count toward the limit."""
         self._set("cgroup.procs", str(pid))
 
     def out_of_memory(self) -> bool:
-        """True when the kernel ended a process here because of the limit."""
+        """Return whether the kernel killed a process in this cgroup for exceeding the limit."""
         with contextlib.suppress(OSError, ValueError, IndexError):
             for line in (self._folder / self._events).read_text(encoding="ascii").splitlines():
                 if line.startswith("oom_kill "):
@@ -48,13 +49,14 @@ class MemoryGroup:
         return False
 
     def remove(self) -> None:
-        """Give it back, once its process has ended."""
+        """Delete the cgroup after its process has exited."""
         with contextlib.suppress(OSError):
             self._folder.rmdir()
 
     def _set(self, file: str, value: str) -> bool:
         try:
-            # Never created: a plain file in a folder that is no group would be no limit.
+            # Never create the file: outside a real cgroup, that would succeed without enforcing
+            # anything.
             with (self._folder / file).open("r+", encoding="ascii") as opened:
                 opened.write(value)
         except OSError:
@@ -63,7 +65,7 @@ class MemoryGroup:
 
 
 def _places(mount: Path) -> Iterator[tuple[Path, str, str]]:
-    """Where a group could be made: parent folder, file of the limit, file of the kills."""
+    """Yield each candidate parent cgroup with the names of its limit and OOM event files."""
     try:
         lines = Path("/proc/self/cgroup").read_text(encoding="ascii").splitlines()
     except OSError:

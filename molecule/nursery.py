@@ -1,11 +1,13 @@
-"""The nursery: forks the supervisors of local nodes, each beside a fork server that has all loaded.
+"""The shared fork server, which forks a supervisor and a fork server for each local node.
 
-Each node of one machine (`molecule up`) would else import the same for more than a second of a
-processor. `cli/nurseries.py` starts it and asks over a socket. What must stay true, as in
-`forkserver.py`: this process has one thread, and nothing runs that nobody knows of.
+Without it, every node of `molecule up` would spend more than a CPU second importing the same
+modules. The CLI (`cli/local/fork_client.py`) starts this process and sends requests over a socket.
+
+Invariant: as in `fork_server.py`, this process is single-threaded and no process runs untracked.
 """
 
-from molecule.telemetry import lean  # noqa: F401  # first: it leaves out what nobody needs
+# First, to keep unneeded modules from loading.
+from molecule.telemetry import lean  # noqa: F401
 
 # isort: split
 import json
@@ -29,8 +31,8 @@ _HANDLES: Final = 2
 
 
 def main() -> int:
-    """Fork until whoever started this one ends; each child becomes a supervisor."""
-    # Nobody waits for supervisors: the kernel takes them off the process table.
+    """Serve fork requests until the socket closes. Each child becomes a supervisor."""
+    # Nothing waits for the supervisors, so let the kernel reap them.
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)
     line = socket.socket(fileno=int(os.environ.pop("MOLECULE_FORK_FD")))
     for module in _LOADED:
@@ -56,7 +58,7 @@ def main() -> int:
 
 
 def _begin(told: dict[str, Any], birth: socket.socket, log: int) -> None:
-    """Be the supervisor, or its fork server, in a session of their own."""
+    """Start a new session, then fork into a node's supervisor and its fork server."""
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)
     os.setsid()
     os.chdir(told["folder"])
@@ -68,16 +70,16 @@ def _begin(told: dict[str, Any], birth: socket.socket, log: int) -> None:
     forkserver.call_oneself("-m", *told["program"])
     forkserver.say(birth, pid=os.getpid())
     if not birth.recv(1):
-        os._exit(1)  # nobody waits for it any more
+        os._exit(1)  # The requester no longer waits for this process.
     birth.close()
-    # All else is here already, with what libraries read that was set when they were imported.
+    # The other variables are inherited, including those that libraries read at import time.
     os.environ.update(told["environ"])
     module, *words = told["program"]
     supervisor = os.getpid()
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     try:
         server = os.fork()
-    except OSError:  # no room for another process now: the supervisor starts one when there is
+    except OSError:  # At the process limit. The supervisor starts a fork server later.
         forkserver.become(forkserver.Asked((module, *words), {}))
         return
     if server:

@@ -1,10 +1,11 @@
-"""`molecule serve`: the supervisor, parent of all processes of one node.
+"""The supervisor that `molecule serve` runs: the parent of all processes of one node.
 
-It starts the node process and the gateway, starts workers when the node process asks, restarts what
-ends, and leaves every decision about work to the node process. One thing must stay true: when a
-node process has ended, its workers are killed and reaped *before* that end is reported to the
-cluster, because the report lets the leader give their work away at once. Standard library only: it
-must not die of what kills its children.
+It starts the node process and the gateway, starts workers at the node process's request, and
+restarts processes that exit. All decisions about work are left to the node process. It uses only
+the standard library, so that a broken dependency cannot take it down along with its children.
+
+Invariant: when the node process exits, its workers are killed and reaped *before* the exit is
+reported to the cluster, because that report lets the leader reassign their work immediately.
 """
 
 import asyncio
@@ -30,52 +31,53 @@ from molecule.forked import Child, Orphans, Starter
 from molecule.memory_group import MemoryGroup
 
 EXIT_CONFIG: Final = 78
-"""A child ends with this (EX_CONFIG) when it said what is wrong: starting it again is useless."""
+"""Exit code (EX_CONFIG) of a child that reported a configuration error. It is not restarted."""
 
 EXIT_RESTART: Final = 75
-"""A child that ends with this asks to be started again at once (a snapshot was installed)."""
+"""Exit code of a child that requests an immediate restart, after installing a snapshot."""
 
 EXIT_STALLED: Final = 70
-"""Of a node process whose loop stood still: it ended itself."""
+"""Exit code of a node process that terminated itself because its event loop stalled."""
 
 RECOVERY: Final = "MOLECULE_RECOVERY"
-"""Set in the environment of a node that only shows what its disk knows."""
+"""Environment variable that puts a node in read-only recovery mode."""
 
-# These bounds are not in `config.Limits`: the supervisor imports nothing, and must also bring up a
-# node whose settings stop its every start.
+# These limits are not in `config.Limits`, because the supervisor does not import it and must keep
+# working even when a node's settings prevent that node from starting.
 _MEMORY: Final = {"MALLOC_MMAP_THRESHOLD_": "1048576", "MALLOC_TRIM_THRESHOLD_": "8388608"}
-"""For glibc, which else keeps room for large documents long after they are gone."""
+"""glibc settings that return the memory of large documents to the system once they are freed."""
 _GRACE_S: Final = 20.0
 _GRACE_BESIDE_DRAIN_S: Final = 12.0
-"""What a stopping node process may take beside `stop_drain_ms_max`."""
+"""Shutdown time allowed to the node process in addition to `stop_drain_ms_max`."""
 _REPORT_S: Final = 10.0
 _REPORT_STOPPING_S: Final = 2.0
-"""Short, because a whole cluster that is stopped has nobody left to be told."""
+"""Short, because when the whole cluster is stopping, no node may be left to take the report."""
 
 
 def program(settings: str) -> tuple[list[str], dict[str, str]]:
-    """Command line and environment of the supervisor of a node.
+    """Return the command line and environment for a node's supervisor.
 
-    `settings` is the node's checked configuration as JSON.
+    `settings` is the node's validated configuration as JSON.
     """
     environ = {**_MEMORY, **os.environ, "MOLECULE_NODE_CONFIG": settings}
-    # Else `-m` would load modules and extensions that lie in the folder where somebody starts it.
+    # Otherwise `-m` would import modules and extensions from the working directory.
     environ["PYTHONSAFEPATH"] = "1"
     told = json.loads(settings)
     return [sys.executable, "-m", "molecule.serve", told["id"], told["data"]], environ
 
 
 def run(settings: str) -> NoReturn:
-    """Become the supervisor of the node whose checked configuration (JSON) is `settings`."""
+    """Replace this process with the supervisor for a validated JSON configuration."""
     command, environ = program(settings)
     os.execve(sys.executable, command, environ)  # noqa: S606
 
 
 def local_folder(data: str) -> Path:
-    """A 0700 folder for this node's unix socket, short enough for the 107-byte limit of its path.
+    """Return a private (0700) folder for this node's Unix socket, creating it if needed.
 
-    It lies in the user's runtime folder and is named by the data folder, so that a node killed by
-    force leaves nothing that its next start would not find. `PermissionError`: somebody else's.
+    The folder is in the user's runtime directory, to stay within the 107-byte limit on socket
+    paths. Its name is derived from the data directory, so a restart reuses whatever a killed node
+    left. Raises `PermissionError` if another user owns it.
     """
     parent = os.environ.get("XDG_RUNTIME_DIR") or tempfile.gettempdir()
     name = hashlib.sha256(str(Path(data).resolve()).encode()).hexdigest()[:16]
@@ -84,20 +86,23 @@ def local_folder(data: str) -> Path:
         folder.mkdir(mode=0o700)
     found = folder.lstat()
     if not stat.S_ISDIR(found.st_mode) or found.st_uid != os.getuid():
-        message = f"{folder} belongs to somebody else; remove it or set XDG_RUNTIME_DIR"
+        message = (
+            f"{folder} belongs to another user or is not a directory; remove it or set "
+            "XDG_RUNTIME_DIR"
+        )
         raise PermissionError(message)
     folder.chmod(0o700)
     return folder
 
 
 def grace_s(settings: Mapping[str, Any]) -> float:
-    """How long a child may take to end once it was asked: longer where a drain may be longer."""
+    """Return the seconds that a child gets to exit after SIGTERM, allowing for the drain."""
     drain_ms = settings.get("limits", {}).get("stop_drain_ms_max", 0)
     return max(_GRACE_S, float(drain_ms) / 1000 + _GRACE_BESIDE_DRAIN_S)
 
 
 class Supervisor:
-    """Owns the children of one node. Built once, run once."""
+    """Starts, restarts and stops the processes of one node. An instance runs only once."""
 
     def __init__(
         self,
@@ -120,18 +125,20 @@ class Supervisor:
         self._stopping = asyncio.Event()
         self._exit_code = 0
         self._node_ends: Counter[str] = Counter()
-        """How the node processes ended that were started again, for the metrics of the next one."""
+        """Counts of node process exits by cause, passed to the next node process for its
+        metrics.
+        """
         self._gateway_ends: Counter[str] = Counter()
         self._workers: dict[str, Child] = {}
         self._control: socket.socket | None = None
         self._group = asyncio.TaskGroup()
 
     def stop(self) -> None:
-        """Begin a graceful end; safe to call from a signal handler and more than once."""
+        """Start a graceful shutdown. Safe to call repeatedly and from a signal handler."""
         self._stopping.set()
 
     async def run(self) -> int:
-        """Keep the node running until `stop`; the exit code for the operating system."""
+        """Keep the node running until `stop` is called, and return the process exit code."""
         try:
             async with self._group:
                 self._group.create_task(self._keep_node())
@@ -155,7 +162,7 @@ class Supervisor:
             if code == EXIT_CONFIG:
                 self._end(EXIT_CONFIG)
                 return
-            # The next life may start while the report is still on its way.
+            # The next incarnation may start while the report is still being sent.
             evidence = f"node process ended with {_told(code)}, workers reaped"
             self._group.create_task(self._report_death(life, evidence))
             if self._stopping.is_set():
@@ -166,7 +173,7 @@ class Supervisor:
                 await self._pause(backoff.after(time.monotonic() - started))
 
     async def _one_node_life(self, life: str) -> int | None:
-        """How it ended; `None` when it never began, for `stop` came first."""
+        """Run one node process and return its exit code, or None if stopped before it started."""
         ours, theirs = socket.socketpair()
         ours.setblocking(False)
         with theirs:
@@ -184,8 +191,8 @@ class Supervisor:
             await self._tell_node({"gateway_ends": self._gateway_ends})
         try:
             async with asyncio.TaskGroup() as group:
-                # Ends with the line and is not cancelled: a worker whose start were cut off half
-                # way would run unknown to everybody.
+                # This task ends when the socket closes and is never cancelled. Cancelling it
+                # halfway through a worker's start would leave that worker untracked.
                 group.create_task(self._serve_requests(ours))
                 code = await self._wait_or_stop(process)
         finally:
@@ -194,10 +201,10 @@ class Supervisor:
         return code
 
     async def _serve_requests(self, control: socket.socket) -> None:
-        """Obey the node process: lines of JSON, `start_worker` (`memory_max`) or `kill_worker`."""
+        """Handle the node process's JSON-line requests: `start_worker` and `kill_worker`."""
         loop = asyncio.get_running_loop()
         buffer = b""
-        # A node process that dies resets the line; its end is seen by whoever waits for it.
+        # The connection is reset if the node process dies. The task that waits for it handles that.
         with contextlib.suppress(ConnectionError):
             while received := await loop.sock_recv(control, 65536):
                 buffer += received
@@ -207,7 +214,7 @@ class Supervisor:
                     if worker := request.get("start_worker"):
                         await self._start_worker(worker, int(request.get("memory_max", 0)))
                     elif (worker := request.get("kill_worker")) in self._workers:
-                        with contextlib.suppress(ProcessLookupError):  # it ended just now
+                        with contextlib.suppress(ProcessLookupError):  # It has just exited.
                             self._workers[worker].kill()
 
     async def _start_worker(self, worker: str, memory_max: int) -> None:
@@ -217,7 +224,7 @@ class Supervisor:
         try:
             process = await self._starter.start(self._programs.worker, told)
         except OSError as error:
-            # Too many processes, or no memory: the node asks for another one after a while.
+            # Out of processes or memory. The node process requests another worker later.
             _say("worker_not_started", worker=worker, reason=str(error))
             await self._tell_node({"worker_died": worker, "pid": 0, "exit": 1})
             return
@@ -251,9 +258,12 @@ class Supervisor:
             await process.wait()
 
     async def _report_death(self, life: str, evidence: str) -> None:
-        """Tell the cluster, by a short-lived child that may import what the supervisor must not."""
+        """Report a node process's exit to the cluster.
+
+        A short-lived child does this, because it needs imports that the supervisor must avoid.
+        """
         if self._environ.get(RECOVERY):
-            return  # this life was none of the cluster's
+            return  # A node in recovery mode never registered with the cluster.
         process = await self._started(
             self._programs.report,
             MOLECULE_LIFE=life,
@@ -280,7 +290,8 @@ class Supervisor:
             code = await self._wait_or_stop(process)
             if self._stopping.is_set():
                 return
-            # A file of its certificate that is wrong since then is no reason to lose a voter.
+            # Stop only if the gateway never worked. A certificate file that broke later must not
+            # cost a voter.
             if code == EXIT_CONFIG and not has_served:
                 self._end(EXIT_CONFIG)
                 return
@@ -291,12 +302,12 @@ class Supervisor:
             await self._tell_node({"gateway_ends": self._gateway_ends})
             await self._pause(backoff.after(lived_s))
 
-    # ---- starting, waiting and ending
+    # ---- starting, waiting and stopping
 
     async def _started(
         self, program: Sequence[str], *, hands: Mapping[str, int] | None = None, **told: str
     ) -> Child | None:
-        """A child, as soon as the machine has room for one; `None` when `stop` came before that."""
+        """Start a child, retrying while resources are exhausted. Return None if stopped first."""
         backoff = Backoff()
         while True:
             try:
@@ -308,7 +319,10 @@ class Supervisor:
             await self._pause(backoff.after(0))
 
     async def _wait_or_stop(self, process: Child) -> int:
-        """The child's exit code; if the supervisor stops first, the child is asked, then killed."""
+        """Return the child's exit code.
+
+        On shutdown, send SIGTERM, and SIGKILL after a grace period.
+        """
         async with asyncio.TaskGroup() as group:
             ending = group.create_task(self._end_when_asked(process))
             code = await process.wait()
@@ -345,7 +359,7 @@ def _told(code: int) -> str:
 
 
 def _say(event: str, **facts: object) -> None:
-    """As `telemetry/logs.py` writes lines, which this process must not import."""
+    """Write a log line in the format of the telemetry package, which this must not import."""
     settings = json.loads(os.environ.get("MOLECULE_NODE_CONFIG", "{}"))
     now = datetime.now(UTC).isoformat(timespec="microseconds").replace("+00:00", "Z")
     line: dict[str, object] = {"ts": now, "level": "warning", "logger": "molecule.serve"}
@@ -353,7 +367,7 @@ def _say(event: str, **facts: object) -> None:
     text = json.dumps(line)
     if settings.get("log_format") == "text":
         text = " ".join(str(value) for value in line.values())
-    # A log on a full disk, or that nobody reads any more, must not end who starts the others.
+    # A full disk or a closed log pipe must not crash the supervisor.
     with contextlib.suppress(OSError, ValueError):
         print(text, file=sys.stderr, flush=True)  # noqa: T201
 
@@ -366,7 +380,7 @@ async def _main() -> int:
     except OSError as error:
         print(f"molecule serve: {error}", file=sys.stderr)  # noqa: T201
         return EXIT_CONFIG
-    # A worker node has no copy of anything that a caller could ask for.
+    # A worker node has no replica to serve requests from, so it has no gateway.
     supervisor = Supervisor(
         folder,
         Programs().of(settings["id"], data),
@@ -381,7 +395,7 @@ async def _main() -> int:
     try:
         return await supervisor.run()
     finally:
-        # Not empty while another node process has its socket there.
+        # This fails if another node process still has its socket there.
         with contextlib.suppress(OSError):
             folder.rmdir()
 
