@@ -1,4 +1,5 @@
-"""Nouns: ids, states, documents, effects, errors. Layer 0: imports nothing of molecule.
+"""Core data types: ids, states, documents, effects and errors.
 
-Start with `execution.py` (the states and the one transition table), then `errors.py`.
+This is layer 0 and imports no other Molecule package. Start with `runtime/execution_states.py` (the
+states and their transition table), then `errors.py`.
 """

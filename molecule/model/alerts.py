@@ -1,7 +1,7 @@
-"""All alerts: what each is called, when it fires, whom it wakes and what to do first.
+"""Define every built-in alert: its name, condition, severity, owner and first action.
 
-The rules for Prometheus, the leader's own evaluator, the command line and the table of the docs
-read this one. Each has a page `docs/runbooks/NAME.md`.
+The Prometheus rules, the leader's alert evaluator, the CLI and the table in the docs all use this
+catalog. Each alert has a runbook at `docs/runbooks/NAME.md`.
 """
 
 from collections.abc import Mapping
@@ -26,28 +26,31 @@ _HOUR: Final = 3_600
 _DAY: Final = 24 * _HOUR
 
 Owner = Literal["platform", "processes"]
-"""Who runs the cluster, or who wrote what runs on it."""
+"""The team responsible for an alert: the cluster operators or the process authors."""
 
 
 @dataclass(frozen=True, slots=True)
 class Alert:
-    """One alert. `summary` and `first` may name labels: `{process}`."""
+    """The definition of one alert.
+
+    `summary` and `first_action` may contain label placeholders such as `{process}`.
+    """
 
     name: str
     severity: Literal["page", "ticket"]
     owner: Owner
     for_s: int
-    """How long its condition must hold."""
+    """How long the condition must hold before the alert fires."""
     condition: Condition
     summary: str
     first: str
-    """What to do first."""
+    """The first thing an operator should do when the alert fires."""
     rests: bool = False
-    """Silent while the cluster is in maintenance: what it tells is then meant."""
+    """True if the alert is suppressed during maintenance, when its condition is expected."""
 
     @property
     def runbook(self) -> str:
-        """Its page, below the root of the repository."""
+        """The path of the alert's runbook, relative to the repository root."""
         return f"docs/runbooks/{self.name}.md"
 
 
@@ -58,8 +61,8 @@ _PAGES: Final = (
         "platform",
         30,
         Compared("molecule_raft_has_leader", 1, below=True, or_absent=True),
-        "No voter knows a leader: nothing is accepted and nothing moves.",
-        "Start voters that are down: a majority must run and reach each other.",
+        "No voter has a leader, so the cluster cannot accept or run any work.",
+        "Start the voters that are down. A majority must be running and able to reach each other.",
     ),
     Alert(
         "QuorumAtRisk",
@@ -67,8 +70,8 @@ _PAGES: Final = (
         "platform",
         2 * _MINUTE,
         NoVoterToSpare(),
-        "A voter is down, and the loss of one more stops the cluster.",
-        "Bring the voter back; restart no other one.",
+        "A voter is down, and losing one more would stop the cluster.",
+        "Bring the voter back. Do not restart any other voter until then.",
     ),
     Alert(
         "ConservationGap",
@@ -76,8 +79,8 @@ _PAGES: Final = (
         "platform",
         _MINUTE,
         Compared("molecule_conservation_gap", 0, measure=Measure.SIZE),
-        "Accepted executions are not accounted for.",
-        "Change nothing; keep the logs and the data folders, and report it.",
+        "Some accepted executions are missing from the cluster state.",
+        "Change nothing. Preserve the logs and data directories, and report this as a bug.",
     ),
     Alert(
         "DiskFull24h",
@@ -85,8 +88,9 @@ _PAGES: Final = (
         "platform",
         30 * _MINUTE,
         RunsOut("molecule_storage_free_bytes", _HOUR, _DAY),
-        "A disk is full within a day if it goes on like in the last hour.",
-        "See what grows (`molecule retention show`), then purge or enlarge the volume.",
+        "A disk will be full within 24 hours at the growth rate of the last hour.",
+        "Run `molecule retention show` to see what is growing, then purge data or "
+        "enlarge the volume.",
     ),
     Alert(
         "DiskReserveInUse",
@@ -94,8 +98,8 @@ _PAGES: Final = (
         "platform",
         _MINUTE,
         Apart("molecule_storage_reserve_bytes", "molecule_storage_free_bytes", 0),
-        "A disk is full but for the reserve, on which accepted work lives now.",
-        "Make room now: `molecule retention purge --plan`.",
+        "A disk is full except for its reserve, which accepted work is now using.",
+        "Free disk space now, starting with `molecule retention purge --plan`.",
     ),
     Alert(
         "AdmissionRefusing",
@@ -103,8 +107,8 @@ _PAGES: Final = (
         "platform",
         _MINUTE,
         Compared("molecule_storage_level", 1),
-        "A disk is so full that submissions are refused.",
-        "Make room on the fullest voter: `molecule retention show` names it.",
+        "Submissions are being rejected because a disk is nearly full.",
+        "Free disk space on the fullest voter. `molecule retention show` identifies it.",
     ),
     Alert(
         "InDoubtOldest",
@@ -113,7 +117,8 @@ _PAGES: Final = (
         _MINUTE,
         Compared("molecule_effects_in_doubt_oldest_seconds", 15 * _MINUTE),
         "An effect of {process} has been in doubt for more than 15 minutes.",
-        "Ask the target whether it happened, then `molecule execution resolve`.",
+        "Check in the target system whether the effect happened, then run `molecule "
+        "execution resolve`.",
     ),
     Alert(
         "TriggerUnplaced",
@@ -121,8 +126,9 @@ _PAGES: Final = (
         "platform",
         5 * _MINUTE,
         Compared("molecule_trigger_state", 0, where=(("state", ("waiting",)),), without=("state",)),
-        "No node runs the trigger of {process}: nothing comes in there.",
-        "See which nodes may run it: `molecule process show {process}`, `molecule node list`.",
+        "No node is running the trigger of {process}, so it starts no executions.",
+        "Check which nodes can run the trigger with `molecule process show {process}` "
+        "and `molecule node list`.",
         rests=True,
     ),
     Alert(
@@ -131,8 +137,8 @@ _PAGES: Final = (
         "processes",
         0,
         Grown("molecule_deadline_breached_total", _HOUR, where=(("kind", ("late", "documents")),)),
-        "{process} broke its deadline: {kind}.",
-        "See the execution that the process names: `molecule process show {process}`.",
+        "{process} breached its deadline: {kind}.",
+        "Run `molecule process show {process}` to find the execution that caused the breach.",
     ),
     Alert(
         "LeaderFlapping",
@@ -140,8 +146,8 @@ _PAGES: Final = (
         "platform",
         0,
         Grown("molecule_raft_leader_changes_total", 15 * _MINUTE, 4, Fold.MOST),
-        "Leadership changed more than four times in a quarter of an hour.",
-        "Compare clocks, disks and links of the voters before you restart any.",
+        "The leader changed more than four times in 15 minutes.",
+        "Compare the clocks, disks and network links of the voters before restarting any of them.",
     ),
     Alert(
         "CertificateExpires72h",
@@ -156,8 +162,8 @@ _PAGES: Final = (
             fold=Fold.LEAST,
             by_node=True,
         ),
-        "A certificate ({kind}) ends within three days; then its node is shut out.",
-        "Renew it today; see which one, and why it was not renewed.",
+        "A certificate ({kind}) expires within three days, which will lock its node out.",
+        "Renew the certificate today, and find out why it was not renewed earlier.",
     ),
     Alert(
         "ClockOffset",
@@ -165,8 +171,8 @@ _PAGES: Final = (
         "platform",
         _MINUTE,
         Compared("molecule_raft_clock_offset_seconds", 2, measure=Measure.SIZE),
-        "The clock of {peer} is more than two seconds off.",
-        "Mend the time service of {peer}; no restart is needed.",
+        "The clock of {peer} is off by more than two seconds.",
+        "Fix time synchronization on {peer}. No restart is needed.",
     ),
     Alert(
         "BackupTooOld",
@@ -180,8 +186,8 @@ _PAGES: Final = (
             fold=Fold.LEAST,
             or_absent=True,
         ),
-        "There is no backup that is younger than 26 hours.",
-        "Make one by hand, then see why the last one failed.",
+        "No backup has succeeded in the last 26 hours.",
+        "Create a backup manually, then find out why the last one failed.",
     ),
     Alert(
         "NotificationsFailing",
@@ -194,8 +200,8 @@ _PAGES: Final = (
             where=(("outcome", ("failed",)),),
             without=("outcome",),
         ),
-        "Notices do not arrive by the route {route}.",
-        "Look at `molecule alert list` yourself: others may be waiting to be told.",
+        "Notifications are not being delivered through route {route}.",
+        "Run `molecule alert list`, because other alerts may not have been delivered.",
     ),
     Alert(
         "Watchdog",
@@ -203,8 +209,8 @@ _PAGES: Final = (
         "platform",
         0,
         Always(),
-        "Always firing: when it stops to arrive, nobody hears of the others.",
-        "Nothing, as long as it arrives.",
+        "This alert always fires. If it stops arriving, alert delivery is broken.",
+        "No action is needed as long as this alert keeps arriving.",
     ),
 )
 
@@ -215,8 +221,8 @@ _TICKETS: Final = (
         "processes",
         5 * _MINUTE,
         Grown("molecule_dead_letters_kept_total", _HOUR),
-        "Documents of {process} fail and are kept as dead letters.",
-        "See what they have in common: `molecule deadletter list --process {process}`.",
+        "Documents of {process} are failing and being stored as dead letters.",
+        "Look for a common cause with `molecule deadletter list --process {process}`.",
     ),
     Alert(
         "Quarantined",
@@ -224,8 +230,8 @@ _TICKETS: Final = (
         "processes",
         5 * _MINUTE,
         Compared("molecule_quarantined", 0),
-        "Executions of {process} are in quarantine: their workers died too often.",
-        "Ask one of them why: `molecule why EXECUTION`.",
+        "Executions of {process} are quarantined because their workers crashed too often.",
+        "Run `molecule why EXECUTION` on one of the quarantined executions.",
     ),
     Alert(
         "CertificateExpires21d",
@@ -240,8 +246,8 @@ _TICKETS: Final = (
             fold=Fold.LEAST,
             by_node=True,
         ),
-        "A certificate ({kind}) ends within three weeks and was not renewed.",
-        "See why it was not renewed; there is time.",
+        "A certificate ({kind}) expires within three weeks and has not been renewed.",
+        "Find out why the certificate was not renewed. This is not urgent yet.",
     ),
     Alert(
         "CredentialExpires",
@@ -255,8 +261,9 @@ _TICKETS: Final = (
             measure=Measure.LEFT,
             fold=Fold.LEAST,
         ),
-        "The credential {credential} of {environment} ends within a week.",
-        "Get a new one: `molecule credential rotate {credential} --environment {environment}`.",
+        "Credential {credential} in {environment} expires within a week.",
+        "Get a new secret, then run `molecule credential rotate {credential} "
+        "--environment {environment}`.",
     ),
     Alert(
         "RetentionBehind",
@@ -264,18 +271,20 @@ _TICKETS: Final = (
         "platform",
         _HOUR,
         Compared("molecule_storage_level", 0),
-        "What has ended is purged before its time, because a disk fills.",
-        "Keep less, or give the voters more disk: `molecule retention show`.",
+        "Finished executions are being purged early because a disk is filling up.",
+        "Check `molecule retention show`, then retain less data or give the voters more "
+        "disk space.",
     ),
     Alert(
         "BreakerOpen",
         "ticket",
         "processes",
         15 * _MINUTE,
-        # Now and then it is half open, for as long as a try takes: then it was not closed.
+        # The breaker is half-open during each probe. The window keeps that from resetting the
+        # alert.
         Compared("molecule_connection_breaker_state", 1, over_s=5 * _MINUTE),
-        "The breaker of {connection} in {environment} has not closed for ten minutes.",
-        "`molecule connection test {connection} --environment {environment}`.",
+        "The circuit breaker of {connection} in {environment} has not closed for ten minutes.",
+        "Run `molecule connection test {connection} --environment {environment}`.",
     ),
     Alert(
         "ConnectionUnreachableFromNode",
@@ -283,8 +292,9 @@ _TICKETS: Final = (
         "platform",
         10 * _MINUTE,
         Compared("molecule_connection_reachable", 1, below=True, fold=Fold.LEAST),
-        "{node} does not reach the target of {connection} in {environment}.",
-        "`molecule connection test {connection} --environment {environment}` compares the nodes.",
+        "{node} cannot reach the target system of {connection} in {environment}.",
+        "Compare the nodes with `molecule connection test {connection} --environment "
+        "{environment}`.",
     ),
     Alert(
         "SnapshotStale",
@@ -292,8 +302,8 @@ _TICKETS: Final = (
         "platform",
         10 * _MINUTE,
         Apart("molecule_raft_applied_index", "molecule_raft_snapshot_index", 100_000),
-        "A voter has not written its snapshot for long: its journal grows.",
-        "Read the log of that voter; its disk is slow, full or broken.",
+        "A voter has not written a snapshot for a long time, so its journal is growing.",
+        "Check that voter's log. Its disk is probably slow, full or failing.",
     ),
     Alert(
         "VersionSkew",
@@ -301,8 +311,8 @@ _TICKETS: Final = (
         "platform",
         4 * _HOUR,
         Differs("molecule_build_info", "version"),
-        "Nodes have run different versions for hours.",
-        "Finish the upgrade or go back: `molecule upgrade status`.",
+        "Nodes have been running different software versions for hours.",
+        "Check `molecule upgrade status`, then finish the upgrade or roll it back.",
     ),
     Alert(
         "ProcessNeverRan",
@@ -315,8 +325,8 @@ _TICKETS: Final = (
             where=(("kind", ("never_ran",)),),
             without=("kind",),
         ),
-        "{process} was to run by its schedule, and nothing ran.",
-        "See its trigger: `molecule process show {process}`.",
+        "{process} was scheduled to run but did not.",
+        "Check the trigger with `molecule process show {process}`.",
     ),
     Alert(
         "GatewayRestarts",
@@ -324,23 +334,23 @@ _TICKETS: Final = (
         "platform",
         0,
         Grown("molecule_gateway_restarts_total", _HOUR, 2, without=("reason",), by_node=True),
-        "The gateway of a node died more than twice within an hour.",
-        "Read why in the log of that node: `gateway_ended` and its `exit`.",
+        "The gateway of a node crashed more than twice within an hour.",
+        "Search that node's log for `gateway_ended`. Its `exit` field gives the cause.",
     ),
     Alert(
         "TelemetryDropped",
         "ticket",
         "platform",
         10 * _MINUTE,
-        # Lines of the log that were counted instead of repeated are nothing that is lost.
+        # Only spans count. Repeated log lines that were suppressed are summarized, not lost.
         Grown(
             "molecule_telemetry_dropped_total",
             15 * _MINUTE,
             where=(("kind", ("span",)),),
             without=("kind",),
         ),
-        "Traces are lost on their way out; the work itself is not held up.",
-        "See whether the collector answers.",
+        "Trace spans are being dropped before export. Executions are not affected.",
+        "Check that the trace collector is responding.",
     ),
     Alert(
         "PendingOldest",
@@ -348,8 +358,9 @@ _TICKETS: Final = (
         "processes",
         5 * _MINUTE,
         Compared("molecule_pending_oldest_seconds", 10 * _MINUTE),
-        "An execution of {process} has waited for a place for more than ten minutes.",
-        "Ask it: `molecule execution list --process {process} --state PENDING`, `molecule why ID`.",
+        "An execution of {process} has been waiting for a worker slot for more than ten minutes.",
+        "Find it with `molecule execution list --process {process} --state PENDING`, "
+        "then run `molecule why ID`.",
         rests=True,
     ),
     Alert(
@@ -363,17 +374,17 @@ _TICKETS: Final = (
             where=(("reason", ("approval",)),),
             without=("reason",),
         ),
-        "{process} has waited for a person's decision for more than a day.",
-        "`molecule approval list --process {process}`.",
+        "{process} has been waiting for an approval for more than a day.",
+        "Run `molecule approval list --process {process}`.",
     ),
 )
 
 ALERTS: Final[Mapping[str, Alert]] = {one.name: one for one in (*_PAGES, *_TICKETS)}
-"""By name."""
+"""All alerts by name."""
 
 
 def text(template: str, labels: Mapping[str, str]) -> str:
-    """`summary` or `first` with the labels of one alert; one that is missing shows as `?`."""
+    """Fill in an alert's text template with its labels; a missing label becomes `?`."""
     return template.format_map(_Known(labels))
 
 

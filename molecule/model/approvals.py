@@ -1,7 +1,10 @@
-"""How approvals are named: each is one document that waits for a person at one step.
+"""Build and parse the ids and signal names of approvals.
 
-An execution waits for its decisions as it does for signals. What must stay true: no signal that a
-caller may tell has such a name, so nothing but a decision ends an approval.
+An approval is one document waiting at one step for a user's decision. An execution waits for
+decisions the same way it waits for signals.
+
+Invariant: callers cannot send a signal with an approval's name, so only a decision ends an
+approval.
 """
 
 from typing import Final
@@ -10,21 +13,27 @@ _MARK: Final = "approval:"
 
 
 def signal_of(step: str) -> str:
-    """The name under which the documents of this step wait; the colon is in no caller's signal."""
+    """Return the signal name that documents wait for at an approval step.
+
+    The name contains a colon, which is not allowed in signals sent by callers.
+    """
     return f"{_MARK}{step}"
 
 
 def step_of(signal: str) -> str:
-    """The path of the step that waits under this name; empty: it is a signal like others."""
+    """Return the path of the approval step for `signal`, or "" for any other signal."""
     return signal.removeprefix(_MARK) if signal.startswith(_MARK) else ""
 
 
 def name_of(execution: str, correlation: str) -> str:
-    """The id of an approval, unique in the cluster."""
+    """Return the cluster-wide unique id of an approval."""
     return f"{execution}.{correlation}"
 
 
 def parts_of(name: str) -> tuple[str, str]:
-    """Execution and correlation of an approval's id; the latter is empty when it is none."""
+    """Split an approval id into execution id and correlation.
+
+    The correlation is empty if `name` is not an approval id.
+    """
     execution, _, correlation = name.partition(".")
     return execution, correlation

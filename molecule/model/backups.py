@@ -1,4 +1,4 @@
-"""Where backups go, how often one is made, and how many are kept: settings of a node. No I/O."""
+"""Define the node settings for backups: destination, frequency and retention."""
 
 from typing import Literal
 
@@ -6,38 +6,64 @@ from pydantic import BaseModel, ConfigDict, Field
 
 
 class BackupSettings(BaseModel):
-    """The same on every voter: one of them makes each backup, and any of them may be that one."""
+    """Backup settings. Use the same values on every voter, because any voter may run a backup."""
 
     model_config = ConfigDict(frozen=True, extra="forbid")
 
     to: str = Field(
         min_length=1,
-        description="a folder of the node that makes it, best on a disk of another machine; or "
-        " s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://ACCOUNT/CONTAINER/PREFIX",
+        description=(
+            "Where backups are stored: a directory on the node that runs the backup "
+            "(ideally mounted from another machine), s3://BUCKET/PREFIX, "
+            "gs://BUCKET/PREFIX or az://ACCOUNT/CONTAINER/PREFIX."
+        ),
     )
     every_ms: int = Field(3_600_000, ge=1_000, le=31 * 86_400_000)
     log_every_ms: int = Field(
         60_000,
         ge=0,
         le=3_600_000,
-        description="how often the log behind the last backup is brought there, too; 0: never",
+        description=(
+            "How often log entries committed after the last backup are archived to "
+            "the backup destination. 0 disables archiving."
+        ),
     )
     keep: int = Field(
-        48, ge=1, le=10_000, description="newer ones; older ones are removed, with their log"
+        48,
+        ge=1,
+        le=10_000,
+        description=(
+            "Number of most recent backups to keep. Older backups are deleted "
+            "together with their archived log."
+        ),
     )
-    verify: bool = Field(True, description="read each one back and prove it")
+    verify: bool = Field(True, description="Whether to read each backup back and verify it.")
     key: str | None = Field(
         None,
         pattern="^(env|file):.",
-        description="seals backups, as `master_key` does, which is the default",
+        description=(
+            "Key that encrypts backups, as env:NAME or file:PATH. Defaults to `master_key`."
+        ),
     )
     server: str | None = Field(
-        None, description="https://HOST of another store than the provider's"
+        None,
+        description=(
+            "URL of the object store (https://HOST), if it is not the provider's default."
+        ),
     )
-    region: str | None = Field(None, description="of the bucket (S3)")
-    access_key: str | None = Field(None, description="id of the access key (S3)")
+    region: str | None = Field(None, description="Region of the S3 bucket.")
+    access_key: str | None = Field(None, description="Access key ID for S3.")
     credential: str | None = Field(
-        None, pattern="^(env|file):.", description="its secret; default: the machine's identity"
+        None,
+        pattern="^(env|file):.",
+        description=(
+            "Secret for the object store, as env:NAME or file:PATH. Defaults to the "
+            "machine's identity."
+        ),
     )
-    tls: Literal["verify", "off"] = Field("verify", description="off: the server may be http://")
-    ca: str | None = Field(None, description="PEM file to trust besides the machine's own")
+    tls: Literal["verify", "off"] = Field(
+        "verify", description="Set to `off` to allow an http:// URL in `server`."
+    )
+    ca: str | None = Field(
+        None, description="PEM file of CA certificates to trust in addition to the system's."
+    )

@@ -1,4 +1,4 @@
-"""Actions that can be done to many at once, and what each is for."""
+"""Define the bulk actions and the execution states that each applies to."""
 
 from typing import Final
 
@@ -13,14 +13,14 @@ OF_EXECUTIONS: Final[dict[str, frozenset[ExecutionState]]] = {
     "release": frozenset(PARKED) - {_S.IN_DOUBT},
     "fail": frozenset(PARKED),
 }
-"""By action: the states of executions that it is for."""
+"""The execution states that each action applies to."""
 BY_DEFAULT: Final[dict[str, frozenset[ExecutionState]]] = {"retry": frozenset({_S.FAILED})}
-"""Which states are meant when none is named, where that is not all that it is for."""
+"""The states selected when the filter names none, if fewer than in `EXECUTION_ACTIONS`."""
 
 OF_LETTERS: Final = ("redrive", "discard")
 
 ACTIONS: Final = (*OF_EXECUTIONS, *OF_LETTERS)
 DONE: Final = "done"
-"""How the outcome of an item begins for which it was done; any other outcome is a refusal."""
+"""The prefix of a successful item's outcome. Any other outcome is a rejection."""
 ITEMS_MAX: Final = 10_000
-"""Of one action; more are done by another one behind it."""
+"""The maximum number of items in one bulk action. Further items need a follow-up action."""

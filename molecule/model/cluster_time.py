@@ -1,15 +1,17 @@
-"""What the cluster's time promises to whoever has to wait for something real by it.
+"""Convert real durations to cluster time, allowing for clock slew.
 
-It moves towards the clocks of a majority, and until it is there it does not run as they do. What
-must stay true: `node/clock.py` never lets it gain more than is counted with here.
+Cluster time converges on the clocks of a majority of voters. Until it has converged, it runs faster
+or slower than real time.
+
+Invariant: the node's cluster clock never gains more than this module allows for.
 """
 
 from typing import Final
 
 SLEW_PART: Final = 2
-"""In any time the cluster's own gains or loses at most one part in so many."""
+"""Over any interval, cluster time gains or loses at most 1/`SLEW_DIVISOR` of that interval."""
 
 
 def covering_ms(real_ms: int) -> int:
-    """So long a wait in the cluster's time lasts `real_ms` or more, however fast it runs."""
+    """Return a duration in cluster time that lasts at least `real_ms` of real time."""
     return real_ms + -(-real_ms // SLEW_PART)

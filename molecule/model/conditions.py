@@ -1,18 +1,19 @@
-"""When an alert holds, as data: read by the rules for Prometheus and by the leader itself.
+"""Describe alert conditions as data.
 
-Both must come to the same verdict, so there is no free text here. Each condition is about metrics
-of `docs/reference/metrics.md`. Times are in seconds.
+Both the Prometheus rule generator and the leader's evaluator read these conditions. They must reach
+the same result, so free-form queries are not supported. The metrics are listed in
+`docs/reference/metrics.md`. Times are in seconds.
 """
 
 from dataclasses import dataclass
 from enum import StrEnum
 
 Where = tuple[tuple[str, tuple[str, ...]], ...]
-"""Label -> the values that count."""
+"""Pairs of a label name and the label values that match."""
 
 
 class Fold(StrEnum):
-    """What counts when several nodes tell a value."""
+    """How values are combined when several nodes report the same series."""
 
     MOST = "max"
     LEAST = "min"
@@ -20,20 +21,20 @@ class Fold(StrEnum):
 
 
 class Measure(StrEnum):
-    """What of a value is compared."""
+    """How a metric value is transformed before it is compared."""
 
     AS_IT_IS = "as it is"
     SIZE = "size"
-    """Without its sign."""
+    """The absolute value."""
     AGE = "age"
-    """It is an instant: how long ago."""
+    """The time elapsed since the timestamp."""
     LEFT = "left"
-    """It is an instant: how long until then."""
+    """The time remaining until the timestamp."""
 
 
 @dataclass(frozen=True, slots=True)
 class Compared:
-    """A value is beyond a limit: above it, or below it with `below`."""
+    """True when a value is above `limit`, or below it if `below` is set."""
 
     metric: str
     limit: float
@@ -42,18 +43,18 @@ class Compared:
     fold: Fold = Fold.MOST
     where: Where = ()
     without: tuple[str, ...] = ()
-    """Labels that the alert does not have."""
+    """Labels that are aggregated away and do not appear on the alert."""
     by_node: bool = False
-    """Each node is judged alone."""
+    """Whether each node is evaluated separately."""
     or_absent: bool = False
-    """It also holds when nobody tells the metric."""
+    """Whether the condition is also true when no node reports the metric."""
     over_s: int = 0
-    """The highest value within so long counts, where one goes down for a moment and comes back."""
+    """If set, the highest value within this window is used, so brief dips are ignored."""
 
 
 @dataclass(frozen=True, slots=True)
 class Grown:
-    """A counter grew by more than `more_than` within the last `over_s`."""
+    """True when a counter increased by more than `more_than` within the last `over_s`."""
 
     metric: str
     over_s: int
@@ -62,12 +63,12 @@ class Grown:
     where: Where = ()
     without: tuple[str, ...] = ()
     by_node: bool = False
-    """Each node is judged alone."""
+    """Whether each node is evaluated separately."""
 
 
 @dataclass(frozen=True, slots=True)
 class Apart:
-    """One gauge of a node is more than `limit` above another one."""
+    """True when the gauge `metric` exceeds the gauge `less` by more than `limit` on a node."""
 
     metric: str
     less: str
@@ -76,7 +77,10 @@ class Apart:
 
 @dataclass(frozen=True, slots=True)
 class RunsOut:
-    """A gauge of a node is below 0 `within_s` from now, if it goes on as in the last `over_s`."""
+    """True when a node's gauge will fall below 0 within `within_s`.
+
+    The prediction extrapolates the trend of the last `over_s`.
+    """
 
     metric: str
     over_s: int
@@ -85,12 +89,12 @@ class RunsOut:
 
 @dataclass(frozen=True, slots=True)
 class NoVoterToSpare:
-    """A voter is down, and without one more there is no majority."""
+    """True when a voter is down and losing one more would leave no majority."""
 
 
 @dataclass(frozen=True, slots=True)
 class Differs:
-    """Nodes tell different values of a label."""
+    """True when nodes report different values for a label."""
 
     metric: str
     label: str
@@ -98,14 +102,14 @@ class Differs:
 
 @dataclass(frozen=True, slots=True)
 class Always:
-    """It holds: its silence is the alarm."""
+    """Always true. Used for a dead man's switch, where silence signals the failure."""
 
 
 Condition = Compared | Grown | Apart | RunsOut | NoVoterToSpare | Differs | Always
 
 
 def metrics(condition: Condition) -> tuple[str, ...]:
-    """What somebody must read to judge it."""
+    """Return the names of the metrics needed to evaluate `condition`."""
     match condition:
         case Apart():
             return (condition.metric, condition.less)
@@ -118,5 +122,5 @@ def metrics(condition: Condition) -> tuple[str, ...]:
 
 
 def looks_back_s(condition: Condition) -> int:
-    """How much of the past somebody must have seen to say that it does not hold."""
+    """Return how many seconds of history are needed to conclude that `condition` is false."""
     return condition.over_s if isinstance(condition, Compared | Grown | RunsOut) else 0

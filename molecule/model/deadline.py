@@ -1,6 +1,6 @@
-"""By when executions of a process are to have ended, and how many documents are to come out.
+"""Define a process's deadline: when executions must finish and with how many documents.
 
-What stays true: a breach is only told, nothing is ended by it.
+Invariant: a breach is only reported. It never stops an execution.
 """
 
 from dataclasses import dataclass
@@ -13,40 +13,41 @@ DOCUMENTS: Final = "documents"
 NEVER_RAN: Final = "never_ran"
 
 _DAYS: Final = (-2, -1, 0, 1, 2)
-"""Around an instant: where clocks change by a day, one on each side would not do."""
+"""Day offsets to search. One day on each side is not enough where a time zone skips a day."""
 
 
 @dataclass(frozen=True, slots=True)
 class Deadline:
-    """The option `deadline` of a process; `at` and `within_ms` are never both given."""
+    """The `deadline` option of a process. `at` and `within_ms` are mutually exclusive."""
 
     at: str = ""
-    """A time of the clock, `03:00`: the first one behind the acceptance."""
+    """A time of day such as `03:00`. Its first occurrence after acceptance is the deadline."""
     zone: str = "UTC"
     within_ms: int = 0
-    """From the acceptance on; 0: no such bound."""
+    """The time allowed after acceptance; 0 means no limit."""
     documents_min: int = 0
     documents_max: int = 0
-    """0: documents are not counted."""
+    """The maximum number of output documents; 0 means that documents are not counted."""
     notify: str = ""
-    """Route by which people are told of a breach; empty: nobody is."""
+    """The notification route for breaches; empty means that no notification is sent."""
 
 
 class Breaches(NamedTuple):
-    """How often a process broke its deadline in one way, and when it last did."""
+    """The count and the latest occurrence of one kind of deadline breach of a process."""
 
     kind: str
     """`late`, `documents` or `never_ran`."""
     times: int
     last_at_ms: int
     execution: str
-    """The last one; empty for `never_ran`."""
+    """The execution that caused the latest breach; empty for `never_ran`."""
 
 
 def around(at: str, zone: str, now_ms: int) -> tuple[int, int]:
-    """The last such time of the clock that is not behind `now_ms`, and the next one.
+    """Return the occurrences of the time of day `at` on either side of `now_ms`.
 
-    Raises `ZoneInfoNotFoundError` or `ValueError` for a zone or a time that does not exist.
+    The first is at or before `now_ms`, and the second is after it. Raises `ZoneInfoNotFoundError`
+    for an unknown zone and `ValueError` for an invalid time.
     """
     clock, moment = ZoneInfo(zone), time.fromisoformat(at)
     day = datetime.fromtimestamp(now_ms / 1000, clock).date()

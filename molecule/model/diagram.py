@@ -1,14 +1,15 @@
-"""The states of an execution as a picture, drawn from the one table.
+"""Generate the execution state diagram from the transition table.
 
-The docs hold the result, and a test holds them to it. What stays true: the picture shows exactly
-the transitions that the table has.
+The docs contain the output, and a test keeps them in sync.
+
+Invariant: the diagram shows exactly the transitions in the table.
 """
 
 from molecule.model.execution import TERMINAL, TRANSITIONS, ExecutionState
 
 
 def state_diagram() -> str:
-    """The transition table as the text of a mermaid state diagram, in the order of the enum."""
+    """Return the transition table as a Mermaid state diagram, in enum order."""
     lines = ["stateDiagram-v2", f"    [*] --> {ExecutionState.PENDING}"]
     lines += [
         f"    {state} --> {target}"

@@ -1,6 +1,7 @@
-"""How full a volume is, as a node reports it, and what that means for new work.
+"""Define a node's disk usage report and the disk pressure levels.
 
-Pure numbers: measuring belongs to `storage/reserve.py`, deciding to `scheduler/headroom.py`.
+This module holds only data. The storage layer measures the disk, and the scheduler decides the
+level.
 """
 
 from dataclasses import dataclass
@@ -8,36 +9,36 @@ from enum import IntEnum
 
 
 class Level(IntEnum):
-    """What a disk leaves room for; a higher one is worse and includes the lower ones."""
+    """The disk pressure level. Each level includes the restrictions of the lower ones."""
 
     ROOMY = 0
     PURGE_EARLY = 1
-    """Purge runs before its time, and an alarm goes out."""
+    """Data is purged before its retention period ends, and an alarm is raised."""
     NO_DOCUMENTS = 2
-    """Submissions that bring stored documents are refused."""
+    """Submissions that include stored documents are rejected."""
     NO_SUBMISSIONS = 3
-    """All submissions are refused; what was accepted goes on, out of the reserve."""
+    """All submissions are rejected. Accepted work continues, using the disk reserve."""
 
 
 @dataclass(frozen=True, slots=True)
 class DiskReport:
-    """A volume as this user sees it; what the reserve holds counts as available."""
+    """The usage of a volume as seen by the node's OS user. The reserve counts as available."""
 
     total_bytes: int
     available_bytes: int
     reserve_bytes: int
-    """How much of it is kept back for what was accepted."""
+    """The part of the available space that is reserved for accepted work."""
     reserve_held_bytes: int = 0
-    """How much of that is allocated now."""
+    """The part of the reserve that is currently allocated on disk."""
     sync_us: int = 0
-    """How long a sync of the journal took lately, on average; 0: there were too few."""
+    """The recent average duration of a journal sync; 0 if there were too few syncs."""
 
     @property
     def is_sensible(self) -> bool:
-        """False for numbers that no volume can have: then nothing is known."""
+        """False if the numbers are impossible, in which case the usage is unknown."""
         return 0 <= self.available_bytes <= self.total_bytes and self.total_bytes > 0
 
     @property
     def used_percent(self) -> float:
-        """Of the whole volume."""
+        """The used space as a percentage of the whole volume."""
         return 100.0 * (self.total_bytes - self.available_bytes) / max(1, self.total_bytes)

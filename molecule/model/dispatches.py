@@ -1,6 +1,6 @@
-"""How the end of an execution is told to the one that started it and waits: like a signal.
+"""Name the signal that notifies a waiting execution that one it dispatched has finished.
 
-What must stay true: no signal that a caller may tell has such a name.
+Invariant: callers cannot send a signal with such a name.
 """
 
 from typing import Final
@@ -11,10 +11,10 @@ _MARK: Final = "ended:"
 
 
 def signal_of(execution: str) -> str:
-    """Under which name the end of this execution is waited for, and the id of that signal."""
+    """Return the name, which is also the id, of the signal sent when `execution` finishes."""
     return f"{_MARK}{execution}"
 
 
 def execution_of(signal: str) -> ExecutionId | None:
-    """Whose end a signal of this name tells; None: it is a signal like others."""
+    """Return the execution whose completion `signal` reports, or None for any other signal."""
     return ExecutionId(signal.removeprefix(_MARK)) if signal.startswith(_MARK) else None

@@ -1,7 +1,7 @@
-"""Documents: what moves between steps, and the references by which the cluster keeps them.
+"""Define the documents that pass between steps, and references to stored payloads.
 
-A document's value is JSON-shaped (None, bool, int, float, str, list, dict), bytes, or `Stored`. Its
-id comes from its parent and position, so a repeat of a step gives the same ids.
+A document's value is JSON-like (None, bool, int, float, str, list, dict), bytes, or `Stored`. A
+document's id is derived from its parent and position, so repeating a step produces the same ids.
 """
 
 from collections.abc import Iterable
@@ -13,19 +13,20 @@ from molecule.model.ids import Digest, DocumentId
 
 @dataclass(frozen=True, slots=True)
 class DocumentRef:
-    """A payload in the document store: sha256 of its bytes in hex, and their number."""
+    """A reference to a payload in the document store: its SHA-256 digest in hex and its size."""
 
     digest: Digest
     size_bytes: int
 
 
 class Stored:
-    """Bytes that may be too many for memory: the cluster has them in parts, in this order.
+    """Binary content that may be too large for memory, stored by the cluster as ordered parts.
 
-    The whole value of a document, never a part of one. `name` tells people where they come from.
+    A `Stored` is always a document's entire value and is never nested in one. `name` identifies the
+    content's origin for users.
     """
 
-    # No dataclass: the JSON library would write one as an object, and nobody would notice.
+    # Not a dataclass, because the JSON library would silently serialize one as an object.
     __slots__ = ("name", "parts")
 
     def __init__(self, name: str, parts: Iterable[DocumentRef]) -> None:
@@ -45,13 +46,13 @@ class Stored:
 
     @property
     def size_bytes(self) -> int:
-        """Of all parts."""
+        """The total size of all parts."""
         return sum(part.size_bytes for part in self.parts)
 
 
 @dataclass(frozen=True, slots=True)
 class Document:
-    """A payload with its media type and properties. Never changed in place: steps make new ones."""
+    """A payload with its media type and properties. Steps create new documents and never mutate."""
 
     id: DocumentId
     value: Any
@@ -59,27 +60,31 @@ class Document:
     properties: dict[str, Any] = field(default_factory=dict)
 
     def child(self, position: int, value: Any) -> "Document":
-        """A document that descends from this one, as the `position`-th (from 0) of its children."""
+        """Return a child of this document with `value`, at the zero-based `position`."""
         return Document(
             DocumentId(f"{self.id}.{position}"), value, self.media_type, dict(self.properties)
         )
 
     def with_value(self, value: Any) -> "Document":
-        """The same document with another value."""
+        """Return a copy of this document with a different value."""
         return Document(self.id, value, self.media_type, self.properties)
 
     @property
     def fields(self) -> dict[str, Any] | None:
-        """What a field can be written beside; None: the value is something without fields.
+        """The value's fields, or None if the value is not an object that fields can be added to.
 
-        Null has none yet: so a request without a body can take what is found out for it.
+        A null value counts as an empty object, so steps can add fields to a request that had no
+        body.
         """
         if self.value is None:
             return {}
         return self.value if isinstance(self.value, dict) else None
 
     def told(self) -> "Document":
-        """As it is shown and kept when its execution is over: of stored bytes, name and size."""
+        """Return the document as it is shown and retained after its execution finishes.
+
+        A `Stored` value is replaced by its name and size. Other values are unchanged.
+        """
         if not isinstance(self.value, Stored):
             return self
         return self.with_value({"name": self.value.name, "size_bytes": self.value.size_bytes})

@@ -1,6 +1,7 @@
-"""What a step leaves outside, and how certain an error is about it.
+"""Classify the external effects of steps and the errors that steps raise.
 
-These two decide what a crash or an error may repeat; see `docs/execution-contract.md`.
+Together, these decide what may be repeated after a crash or an error. See
+`docs/execution-contract.md`.
 """
 
 from enum import StrEnum
@@ -8,34 +9,37 @@ from typing import Final
 
 
 class Effect(StrEnum):
-    """What repeating a step would do."""
+    """The consequence of repeating a step."""
 
     PURE = "pure"
-    """No trace outside: repeated freely."""
+    """The step has no external effect and can be repeated freely."""
 
     IDEMPOTENT = "idempotent"
-    """Repeating changes nothing more: repeated with the same key and the same bytes."""
+    """Repeating the step is harmless. It is repeated with the same key and the same bytes."""
 
     ONCE = "once"
-    """Repeating does harm: after a crash `verify` decides, or a person."""
+    """Repeating the step is harmful. After a crash, `verify` or an operator decides."""
 
 
 class ErrorClass(StrEnum):
-    """The classes a step's error is sorted into; `retry.errors` and `catch.errors` name them."""
+    """The class of a step's error, as used in `retry.errors` and `catch.errors`."""
 
     TRANSIENT_DEFINITE = "transient.definite"
-    """It certainly did not happen and may work later: refused connection, 429, 503, deadlock."""
+    """The request had no effect and may succeed later: refused connection, 429, 503, deadlock."""
 
     TRANSIENT_UNKNOWN = "transient.unknown"
-    """It may have happened: time-out or reset after sending, 500, 502, 504."""
+    """The request may have taken effect: timeout or reset after sending, 500, 502, 504."""
 
     PERMANENT = "permanent"
     DATA = "data"
     LIMIT = "limit"
     CRASH = "crash"
     RAISED = "raised"
-    """By the step `raise`; its `code` is matched instead of the class."""
+    """Raised by a `raise` step. The error's `code` is matched instead of the class."""
 
 
 TAKES_BACK: Final = "takes back "
-"""So begins what the timeline tells of a step of `undo`; the step that is undone follows."""
+"""The prefix of a compensation step's timeline detail, followed by the compensated step.
+
+This string is stored and parsed, so it must not change.
+"""

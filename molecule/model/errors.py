@@ -1,30 +1,33 @@
-"""The one tree of errors. REST, gRPC and the CLI derive their answers from it.
+"""Define the error hierarchy from which REST, gRPC and CLI errors are derived.
 
     MoleculeError                code · http · retryable · definite; itself `internal`, not definite
-      InvalidInput               the asker mends the request
-        InvalidProcess           carries every finding at once
+      InvalidInput               the caller must fix the request
+        InvalidProcess           carries all validation errors at once
         InvalidConfig
         UnknownComponent
         LimitExceeded            413, names the limit
-      Denied                     the asker lacks a right
+      Denied                     the caller lacks a permission
         Unauthenticated · Forbidden
-      NotFound                   UnknownMember · Purged (410: it was there)
+      NotFound                   UnknownMember · Purged (410: it existed once)
       Conflict
         AlreadyExists · KeyConflict · Overlap · StaleEpoch · StaleToken · WrongState
         QuorumAtRisk · LastVoter · MemberExists · MemberRemoved · CredentialUnavailable
-        NeedsFinalize · ReadOnly
+        NeedsFinalize · ReadOnly · Decided
         TooOld                                               (not definite)
-      Unavailable                wait and repeat
+      Unavailable                wait and retry
         NoLeader · Overloaded · Draining · StorageFull       (definite: nothing happened)
         InMaintenance                                        (definite)
         ChangeInProgress · LearnerBehind · LeadershipMoving  (definite)
         OutcomeUnknown · DeadlineExceeded                    (not definite)
-      DamagedData                the operator: a file is corrupt, foreign, newer or locked
-        DiskFailed               the disk answered with an error; a start may show that all is well
-      StepError                  the process designer; its class is an `ErrorClass`
+      DamagedData                for the operator: a file is corrupt, foreign, too new or locked
+        DiskFailed               an I/O error; the data may prove intact at the next start
+      StepError                  for the process author; classified by an `ErrorClass`
 
-`definite` tells whether we know that nothing happened; the root does not, for it is what nobody
-foresaw. A broken invariant is not in the tree: `invariant()` stops the process.
+`definite` is true if the request is known to have had no effect. The root class is not definite,
+because it represents unexpected errors. A broken invariant is outside this hierarchy: `invariant()`
+stops the process.
+
+`molecule why CODE` prints the class docstrings, so write them for users.
 """
 
 from collections.abc import Mapping
@@ -35,7 +38,11 @@ from molecule.model.effect import ErrorClass
 
 
 class MoleculeError(Exception):
-    """Root. `code` is stable and documented; the message is for people, `facts` for programs."""
+    """An unexpected internal error occurred. The request may or may not have taken effect.
+
+    This is also the base class of all errors. Each has a stable `code`, a message for users and
+    machine-readable `facts`.
+    """
 
     code: ClassVar[str] = "internal"
     http: ClassVar[int] = 500
@@ -49,7 +56,7 @@ class MoleculeError(Exception):
 
 
 class InvalidInput(MoleculeError):
-    """The request itself is wrong; repeating it unchanged gives the same answer."""
+    """The request is invalid. Sending it again unchanged will fail in the same way."""
 
     code = "invalid_input"
     http = 400
@@ -58,7 +65,10 @@ class InvalidInput(MoleculeError):
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """One fault in a user's file: where, what is wrong, what to do. Lines and columns from 1."""
+    """A validation error in a user's file: its location, the problem and a hint to fix it.
+
+    Lines and columns start at 1.
+    """
 
     file: str
     line: int
@@ -74,7 +84,7 @@ class Finding:
 
 
 class InvalidProcess(InvalidInput):
-    """A user's files have faults; all of them are in `findings`, in order of place."""
+    """The process files are invalid. `findings` lists every validation error, by location."""
 
     code = "invalid_process"
     http = 422
@@ -88,31 +98,31 @@ class InvalidProcess(InvalidInput):
 
 
 class InvalidConfig(InvalidInput):
-    """The configuration of a node or a component is wrong."""
+    """The configuration of a node or a component is invalid."""
 
     code = "invalid_config"
 
 
 class UnknownComponent(InvalidInput):
-    """A step, connector or trigger type that nobody registered."""
+    """The step, connector or trigger type is not registered."""
 
     code = "unknown_component"
 
 
 class LimitExceeded(InvalidInput):
-    """A request is larger than a named limit of `config.Limits`."""
+    """The request exceeds a configured limit. The message names the limit."""
 
     code = "limit_exceeded"
     http = 413
 
     def __init__(self, *, limit: str, allowed: int, asked: int) -> None:
         super().__init__(
-            f"{asked} is over the limit {limit} of {allowed}", limit=limit, allowed=allowed
+            f"{asked} exceeds the limit {limit} ({allowed})", limit=limit, allowed=allowed
         )
 
 
 class Denied(MoleculeError):
-    """The actor may not do this."""
+    """The caller is not allowed to perform this action."""
 
     code = "denied"
     http = 403
@@ -120,20 +130,20 @@ class Denied(MoleculeError):
 
 
 class Unauthenticated(Denied):
-    """Nobody we know: no token, or a wrong one."""
+    """The API token is missing or invalid."""
 
     code = "unauthenticated"
     http = 401
 
 
 class Forbidden(Denied):
-    """Known, but without the right that the message names."""
+    """The caller is authenticated but lacks the permission named in the message."""
 
     code = "forbidden"
 
 
 class NotFound(MoleculeError):
-    """There is no such thing, or no longer."""
+    """The requested resource does not exist, or no longer exists."""
 
     code = "not_found"
     http = 404
@@ -141,20 +151,20 @@ class NotFound(MoleculeError):
 
 
 class UnknownMember(NotFound):
-    """No voter or learner of the cluster has this name."""
+    """The cluster has no voter or learner with this name."""
 
     code = "unknown_member"
 
 
 class Purged(NotFound):
-    """It was there; its time of retention is over."""
+    """The requested data was purged because its retention period ended."""
 
     code = "purged"
     http = 410
 
 
 class Conflict(MoleculeError):
-    """The state of the cluster does not allow this now."""
+    """The request conflicts with the current state of the cluster."""
 
     code = "conflict"
     http = 409
@@ -162,27 +172,31 @@ class Conflict(MoleculeError):
 
 
 class AlreadyExists(Conflict):
-    """Something else has this name."""
+    """A resource with this name already exists."""
 
     code = "already_exists"
 
 
 class KeyConflict(Conflict):
-    """The idempotency key was used before with another body."""
+    """The idempotency key was already used with a different request body."""
 
     code = "key_conflict"
 
 
 class Overlap(Conflict):
-    """Not accepted: with `overlap: skip` an earlier execution is not over; the message names it."""
+    """The submission was skipped because an earlier execution has not finished.
+
+    The process sets `overlap: skip`. The message names the earlier execution.
+    """
 
     code = "overlap"
 
 
 class TooOld(Conflict):
-    """An idempotency key older than the dedup window; never accepted as new.
+    """The idempotency key is older than the deduplication window, so it is not accepted.
 
-    Not definite: it may have been accepted under this key, carried out and forgotten since.
+    An earlier request with this key may have been accepted and run, but the cluster no longer has a
+    record of the key.
     """
 
     code = "too_old"
@@ -190,73 +204,79 @@ class TooOld(Conflict):
 
 
 class StaleEpoch(Conflict):
-    """A word from a leader that is leader no more."""
+    """The command came from a node that is no longer the leader."""
 
     code = "stale_epoch"
 
 
 class StaleToken(Conflict):
-    """The assignment was given to someone else; stop work."""
+    """The fencing token is stale because the work was reassigned. The old owner must stop."""
 
     code = "stale_token"
 
 
 class WrongState(Conflict):
-    """The execution is in a state in which this cannot be done; the message names it."""
+    """The action is not allowed in the execution's current state, which the message names."""
 
     code = "wrong_state"
 
 
 class Decided(Conflict):
-    """Somebody decided otherwise before; the message names who, what and when."""
+    """A different decision was already made.
+
+    The message gives the decision, its author and time.
+    """
 
     code = "decided"
 
 
 class ReadOnly(Conflict):
-    """The node only shows what its disk knows; another one, or another start, is needed."""
+    """The node is running read-only and serves only the data on its own disk.
+
+    Use another node, or restart this node normally.
+    """
 
     code = "read_only"
 
 
 class CredentialUnavailable(Conflict):
-    """A credential is not set, or this node cannot open it; the message tells what to do."""
+    """A credential is not set, or this node cannot decrypt it. The message explains the fix."""
 
     code = "credential_unavailable"
 
 
 class NeedsFinalize(Conflict):
-    """It came with the new version, which the cluster does not use before its upgrade ends."""
+    """The request uses a new feature that is unavailable until the upgrade is finalized."""
 
     code = "needs_finalize"
 
 
 class QuorumAtRisk(Conflict):
-    """The voters that answer would be no majority of the new configuration."""
+    """After this change, the reachable voters would not form a majority."""
 
     code = "quorum_at_risk"
 
 
 class LastVoter(Conflict):
-    """The only voter cannot be removed."""
+    """The cluster's only voter cannot be removed."""
 
     code = "last_voter"
 
 
 class MemberExists(Conflict):
-    """A member has this name with another data folder, or this address."""
+    """A member already has this address, or has this name with a different data directory."""
 
     code = "member_exists"
 
 
 class MemberRemoved(Conflict):
-    """It was removed with the data folder that it has; only with an empty one it may return."""
+    """The node was removed from the cluster. It can rejoin only with an empty data directory."""
 
     code = "member_removed"
 
 
 class Unavailable(MoleculeError):
-    """Not now; the same request may succeed later."""
+    """The service is temporarily unavailable. The same request may succeed later."""
 
     code = "unavailable"
     http = 503
@@ -265,57 +285,57 @@ class Unavailable(MoleculeError):
 
 
 class NoLeader(Unavailable):
-    """No node leads at the moment; nothing was proposed."""
+    """The cluster currently has no leader. The request had no effect."""
 
     code = "no_leader"
 
 
 class Overloaded(Unavailable):
-    """A bound on work was reached; nothing was accepted."""
+    """A capacity limit was reached. The request was not accepted."""
 
     code = "overloaded"
     http = 429
 
 
 class Draining(Unavailable):
-    """The node is being emptied; ask another."""
+    """The node is draining. Send the request to another node."""
 
     code = "draining"
 
 
 class StorageFull(Unavailable):
-    """The reserve of a voter's disk is reached; nothing was accepted."""
+    """A voter's disk is nearly full. The request was not accepted."""
 
     code = "storage_full"
     http = 507
 
 
 class InMaintenance(Unavailable):
-    """People have closed the cluster, or a listener, to new work; the message says why."""
+    """An operator closed the cluster or a listener to new work. The message gives the reason."""
 
     code = "maintenance"
 
 
 class ChangeInProgress(Unavailable):
-    """The change of members before this one is not committed yet; nothing was proposed."""
+    """The previous membership change is not committed yet. The request had no effect."""
 
     code = "membership_change_in_progress"
 
 
 class LearnerBehind(Unavailable):
-    """A learner has not everything yet, or does not answer in time; nothing was proposed."""
+    """A learner has not caught up or is not responding in time. The request had no effect."""
 
     code = "learner_behind"
 
 
 class LeadershipMoving(Unavailable):
-    """The leader cannot remove itself: it hands over first. Ask the next leader."""
+    """The leader must transfer leadership before it can be removed. Retry with the new leader."""
 
     code = "leadership_moving"
 
 
 class OutcomeUnknown(Unavailable):
-    """It may or may not have happened. Ask again with the same key and get the one answer."""
+    """The request may or may not have taken effect. Retry with the same idempotency key."""
 
     code = "outcome_unknown"
     http = 504
@@ -323,7 +343,7 @@ class OutcomeUnknown(Unavailable):
 
 
 class DeadlineExceeded(Unavailable):
-    """The caller's time ran out first; the execution goes on."""
+    """The request timed out before the result was available. The execution continues."""
 
     code = "deadline_exceeded"
     http = 504
@@ -331,18 +351,25 @@ class DeadlineExceeded(Unavailable):
 
 
 class DamagedData(MoleculeError):
-    """A data folder is corrupt, foreign, newer, locked or read-only. It is never started empty."""
+    """A data directory is corrupt, locked, read-only, too new or not this node's own.
+
+    The node never replaces it with an empty one automatically.
+    """
 
     code = "damaged_data"
     definite = True
 
 
 class DiskFailed(DamagedData):
-    """A disk answered with an error. What it holds may be whole: the next start looks at it."""
+    """The disk returned an I/O error. The data may be intact and is checked at the next start."""
 
 
 class StepError(MoleculeError):
-    """A step failed. `error_class` decides about retries; `error_code` is the component's own."""
+    """A step failed.
+
+    The error class (`error_class`) determines whether the step is retried. The component defines
+    the more specific `error_code`.
+    """
 
     code = "step_error"
     definite = True
@@ -361,28 +388,46 @@ class StepError(MoleculeError):
 
 
 ADVICE: Final[Mapping[str, str]] = {
-    "internal": "a fault of the software: look whether it happened, report it with the node's log",
-    "invalid_input": "mend the request as the message says; unchanged it fails again",
-    "denied": "ask for the right that the message names, or use another token",
-    "not_found": "check the name; what was purged or never accepted is not found either",
-    "conflict": "look at what stands against it, then decide anew; unchanged it fails again",
-    "needs_finalize": "see `molecule upgrade status`; when no node is old: `... finalize`",
-    "too_old": "make a new key if it shall happen, after checking that it has not happened",
-    "unavailable": "wait and repeat the same request with the same key; nothing happened",
-    "outcome_unknown": "repeat it with the same key: the one answer comes back",
-    "deadline_exceeded": "ask for the execution again, or repeat with the same key",
-    "damaged_data": "mend what the message names on that node's disk, or replace the node",
-    "step_error": "look at the step and its error in the timeline, mend the process or the target",
+    "internal": (
+        "this is a bug: check whether the request took effect, and report it with the node's log"
+    ),
+    "invalid_input": ("fix the request as the message describes; it will fail again if unchanged"),
+    "denied": ("request the permission named in the message, or use a different API token"),
+    "not_found": ("check the name; the resource may also have been purged or never accepted"),
+    "conflict": (
+        "resolve the conflict that the message describes; the request will fail again if unchanged"
+    ),
+    "needs_finalize": (
+        "check `molecule upgrade status`; once all nodes are upgraded, run `molecule "
+        "upgrade finalize`"
+    ),
+    "too_old": (
+        "check whether the original request ran; if it did not, send it with a new idempotency key"
+    ),
+    "unavailable": ("the request had no effect; wait, then retry it with the same idempotency key"),
+    "outcome_unknown": (
+        "retry with the same idempotency key; the request takes effect at most once"
+    ),
+    "deadline_exceeded": "query the execution again, or retry with the same idempotency key",
+    "damaged_data": (
+        "fix the problem that the message describes on that node's disk, or replace the node"
+    ),
+    "step_error": (
+        "find the step and its error in the timeline, then fix the process or the target system"
+    ),
 }
-"""What to do, by the code of the nearest kind above."""
+"""Recommended actions by error code. An error uses the entry of its nearest listed ancestor."""
 
 
 class BrokenInvariant(BaseException):
-    """What cannot be, is. Not an Exception: no boundary may swallow it; the process stops."""
+    """An internal invariant was violated, and the process must stop.
+
+    This is not an `Exception` subclass, so that generic error handlers cannot swallow it.
+    """
 
 
 def invariant(holds: object, message: str, **facts: object) -> None:
-    """Stop the process when `holds` is false. Unlike `assert` it stays under `python -O`."""
+    """Stop the process if `holds` is false. Unlike `assert`, this also runs under `python -O`."""
     if not holds:
         _broken(message, facts)
 

@@ -1,7 +1,7 @@
-"""The states of an execution and the one table of their transitions.
+"""Define the execution states and their transition table.
 
-The table is data: the replicated state, the tests and the diagram in the docs read it. What moves
-an execution is a committed command (`molecule/cluster`); a state is never changed by anything else.
+The replicated state machine, the tests and the diagram in the docs all read the same table. Only a
+committed command (see `molecule/cluster`) changes an execution's state.
 """
 
 from enum import StrEnum
@@ -9,7 +9,7 @@ from typing import Final
 
 
 class ExecutionState(StrEnum):
-    """Where an execution stands. COMPLETED, FAILED and CANCELLED are terminal and never left."""
+    """The state of an execution. COMPLETED, FAILED and CANCELLED are final."""
 
     PENDING = "PENDING"
     ASSIGNED = "ASSIGNED"
@@ -24,7 +24,10 @@ class ExecutionState(StrEnum):
 
 
 class WaitReason(StrEnum):
-    """Why an execution is WAITING. A wait for doubts to settle tells its own reason."""
+    """The reason why an execution is WAITING.
+
+    A wait for in-doubt effects to settle reports a separate reason that is not listed here.
+    """
 
     TIMER = "timer"
     SIGNAL = "signal"
@@ -66,9 +69,9 @@ TERMINAL: Final = frozenset({_S.COMPLETED, _S.FAILED, _S.CANCELLED})
 ACTIVE: Final = frozenset({_S.PENDING, _S.ASSIGNED, _S.WAITING})
 PARKED: Final = frozenset({_S.IN_DOUBT, _S.QUARANTINED, _S.HELD, _S.COMPENSATION_FAILED})
 BETWEEN_STEPS: Final = "between steps"
-"""Told instead of the step in which a worker of its own died, when it told of none."""
+"""Reported as the step name when an isolated worker dies without having reported a step."""
 
 
 def may_become(state: ExecutionState, target: ExecutionState) -> bool:
-    """True when the table lets an execution go from `state` to `target`."""
+    """Return True if the transition from `state` to `target` is allowed."""
     return target in TRANSITIONS[state]

@@ -1,15 +1,15 @@
-"""Ids of executions: made from an instant and some bits, and read back."""
+"""Create time-ordered execution ids and extract their timestamps."""
 
 from typing import Final
 
 BITS: Final = 50
-"""How many bits beside the instant make an id unique."""
+"""The number of bits after the timestamp that make an id unique."""
 _ALPHABET: Final = "0123456789abcdefghjkmnpqrstvwxyz"
 _DIGITS: Final = 20
 
 
 def made(at_ms: int, bits: int) -> str:
-    """Sorts by the instant; `bits` are as many as `BITS` says."""
+    """Return an id that sorts by `at_ms`. `bits` must fit in `UNIQUE_BITS` bits."""
     number = (at_ms << BITS) | bits
     digits = []
     for _ in range(_DIGITS):
@@ -19,7 +19,7 @@ def made(at_ms: int, bits: int) -> str:
 
 
 def made_at_ms(execution: str) -> int | None:
-    """The instant in an id; None when `made` did not make it."""
+    """Return the timestamp in an execution id, or None if `make_id` did not create the id."""
     digits = execution.removeprefix("e")
     if len(execution) != _DIGITS + 1 or len(digits) != _DIGITS or set(digits) - set(_ALPHABET):
         return None

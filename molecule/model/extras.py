@@ -1,6 +1,7 @@
-"""The optional extras of this package: which modules each brings, and which files need it.
+"""List the package's optional extras, their modules and the process features that need them.
 
-`words` are values of `type`, `connector` or `format` in process files, whole or up to their dot.
+`keywords` are values of `type`, `connector` or `format` in process files. A keyword matches a whole
+value or the part before its first dot.
 """
 
 from collections.abc import Callable, Iterable, Mapping
@@ -8,7 +9,7 @@ from typing import Final, NamedTuple
 
 
 class Extra(NamedTuple):
-    """One extra of `molecule-runtime`."""
+    """One optional extra of `molecule-runtime`."""
 
     modules: tuple[str, ...]
     words: tuple[str, ...] = ()
@@ -41,11 +42,11 @@ EXTRAS: Final[Mapping[str, Extra]] = {
 
 
 def missing(has_module: Callable[[str], bool]) -> list[str]:
-    """Extras of which a module is not there."""
+    """Return the extras for which at least one module is not installed."""
     return [name for name, extra in EXTRAS.items() if not all(map(has_module, extra.modules))]
 
 
 def needed(words: Iterable[str]) -> set[str]:
-    """Extras that files with these words need."""
+    """Return the extras required by process files that use `keywords`."""
     used = {part for word in words for part in (word, word.partition(".")[0])}
     return {name for name, extra in EXTRAS.items() if used.intersection(extra.words)}

@@ -1,248 +1,387 @@
-"""Codes of errors of executions, dead letters and steps: what each means, and what to do.
+"""Explain the error codes of steps, executions and dead letters, with a recommended action.
 
-A step of one's own (`raise`, a component of one's own) may give others. What stays true: each code
-that the sources give is here (`tests/tidy/test_failure_codes.py` looks).
+A `raise` step or a custom component may use codes that are not listed here.
+
+Invariant: every code used in Molecule's own source is listed. `tests/tidy/test_failure_codes.py`
+checks this.
 """
 
 from collections.abc import Mapping
 from typing import Final
 
-_RETRY: Final = "the step's `retry` repeats it; when it lasts, look at the target"
-_PROCESS: Final = "mend the process, apply it, then submit anew what failed"
-_DOCUMENT: Final = "mend the document at its source or the process, then submit it anew"
-_BOUND: Final = "make the work smaller, or raise the bound that the message names"
+_RETRY: Final = (
+    "the step's `retry` setting repeats it; if the error persists, check the target system"
+)
+_PROCESS: Final = "fix the process, apply it, then resubmit the failed work"
+_DOCUMENT: Final = "fix the document at its source or fix the process, then resubmit the document"
+_BOUND: Final = "reduce the size of the work, or raise the limit named in the message"
 
 TEXTS: Final[Mapping[str, tuple[str, str]]] = {
-    # a class, where a step gives no code of its own
-    "transient.definite": ("it certainly did not happen and may work later", _RETRY),
+    # Error classes, used when a step gives no more specific code
+    "transient.definite": ("the request had no effect and may succeed later", _RETRY),
     "transient.unknown": (
-        "it may have happened: the answer is missing",
-        "look at the target; `verify` lets the process ask it by itself",
+        "the request may have taken effect, but no response confirmed it",
+        "check the target system; add `verify` so that the process can check by itself",
     ),
-    "permanent": ("the target or the process refuses it; unchanged it fails again", _PROCESS),
-    "data": ("the step cannot work with this document; the message says where", _DOCUMENT),
-    "limit": ("a bound was reached; the message names it", _BOUND),
+    "permanent": (
+        ("the target system or the process rejected the request; it will fail again if unchanged"),
+        _PROCESS,
+    ),
+    "data": (
+        "the step cannot process this document; the message identifies the problem",
+        _DOCUMENT,
+    ),
+    "limit": ("a limit was reached; the message names it", _BOUND),
     "crash": (
-        "the workers that ran it died again and again",
-        "`why` of the execution tells the evidence; release it, or give it up",
+        "the workers that ran the execution crashed repeatedly",
+        ("run `molecule why EXECUTION` to see the evidence, then release or fail the execution"),
     ),
-    "raised": ("a step `raise` of the process ended it", "the message is the process's own"),
-    # flow and engine
-    "assert": ("a condition of a step `assert` does not hold for the document", _DOCUMENT),
-    "invalid": ("the document does not match the schema of a step `validate`", _DOCUMENT),
-    "schema": ("what a trigger received does not match its schema", "mend what is sent"),
-    "answer": ("a step `respond` made no valid answer for the HTTP caller", _PROCESS),
-    "output": ("a step gave an output that cannot be used as the process says", _PROCESS),
+    "raised": (
+        "a `raise` step in the process raised this error",
+        "read the message, which the process defines",
+    ),
+    # Control flow and engine
+    "assert": ("the document does not satisfy the condition of an `assert` step", _DOCUMENT),
+    "invalid": ("the document does not match the schema of a `validate` step", _DOCUMENT),
+    "schema": (
+        "the input that a trigger received does not match the trigger's schema",
+        "fix the input at the sender",
+    ),
+    "answer": ("a `respond` step produced an invalid HTTP response", _PROCESS),
+    "output": (
+        "a step produced output that cannot be used the way the process specifies",
+        _PROCESS,
+    ),
     "await_timeout": (
-        "no signal came within the `timeout` of a step `await_signal`",
-        "send the signal earlier, raise the time-out, or catch this code",
+        "no signal arrived within the `timeout` of an `await` step",
+        "send the signal earlier, increase the timeout, or catch this code",
     ),
     "approval_timeout": (
-        "nobody decided within the `timeout` of a step `approval`",
-        "decide earlier, raise the time-out, or say by `on_timeout` what counts then",
+        "no decision was made within the `timeout` of an `approval` step",
+        ("decide earlier, increase the timeout, or set a default decision with `on_timeout`"),
     ),
     "result_purged": (
-        "the result of an execution that a step `dispatch` waited for was purged",
-        "keep documents for longer, or let it go on sooner: it waited for days",
+        "a `dispatch` step waited for an execution whose result has been purged",
+        "retain documents for longer, or let the waiting execution resume sooner",
     ),
     "cancelled": (
-        "somebody cancelled it, and what it did was undone first; or one that it waited for",
-        "nothing: it was decided",
+        (
+            "the execution was cancelled after compensating its steps, or an execution that "
+            "it waited for was cancelled"
+        ),
+        "no action is needed; the cancellation was requested",
     ),
     "empty": (
-        "no document came to a step with `when_empty: fail`, or it found nothing",
-        "look at the step before; catch this code if it may happen",
+        "a step with `when_empty: fail` received no documents or found nothing",
+        "check the previous step; catch this code if an empty result is expected",
     ),
     "incomplete": (
-        "`diff` would have taken a document that had failed, or was in doubt, for removed",
-        "repair what failed and run the execution again; `on_error: drop` there lets it be removed",
+        "`diff` would have treated a failed or in-doubt document as removed",
+        (
+            "fix the failure and run the execution again; to treat such documents as "
+            "removed, set `on_error: drop` on the failing step"
+        ),
     ),
     "repeat_max": (
-        "a step `repeat` was not done after `max` rounds",
-        "raise `max` or `delay`, or catch this code",
+        "a `repeat` step did not finish within `max` iterations",
+        "increase `max` or `delay`, or catch this code",
     ),
     "repeat_timeout": (
-        "a step `repeat` was not done within its `timeout`",
-        "raise the time-out, or catch this code",
+        "a `repeat` step did not finish within its `timeout`",
+        "increase the timeout, or catch this code",
     ),
-    "undo": ("it did more that can be undone than is remembered", _BOUND),
-    "awaited": ("it would wait for more signals at once than is allowed", _BOUND),
-    "dead_letters": ("more of its documents failed than it may keep as dead letters", _BOUND),
+    "undo": ("the execution has more effects to compensate than can be tracked", _BOUND),
+    "awaited": ("the execution would wait for more signals at once than is allowed", _BOUND),
+    "dead_letters": ("the execution produced more dead letters than is allowed", _BOUND),
     "max_failed": (
-        "more documents failed than `max_failed` of the process allows",
-        "look at its dead letters: each has its own error",
+        "more documents failed than the process's `max_failed` allows",
+        "inspect the execution's dead letters; each has its own error",
     ),
     "not_kept": (
-        "an expression asks for `$parent` of a document that was a dead letter",
-        "submit what it came from anew, or write what is needed into the document",
+        ("an expression uses `$parent` on a redriven dead letter, whose parent was not stored"),
+        "resubmit the original input, or copy the required values into the document",
     ),
     "cannot_begin": (
-        "it begins in the middle of its process, at a step that this version does not have there",
-        "retry it on the version that it ran on before, or submit the document anew",
+        (
+            "the execution must start in the middle of its process, at a step that this "
+            "version does not have at that position"
+        ),
+        "retry the execution on the version it ran on before, or resubmit the document",
     ),
     "duplicate_document": (
-        "two documents of one input have the same id",
-        "give each document an id of its own",
+        "two documents in the same input have the same id",
+        "give each document a unique id",
     ),
     "broken_component": (
-        "a component raised what it must not, or gave something else than it promises",
-        "mend the component; the message and the log of the worker tell more",
+        (
+            "a component raised an unexpected exception or returned a value that violates "
+            "its contract"
+        ),
+        "fix the component; the message and the worker's log have details",
     ),
     "timeout": (
-        "the step, or the execution as a whole, took longer than its time-out",
-        "look where the time went (`why` of the execution), then speed it up or raise the time-out",
+        "the step or the whole execution exceeded its timeout",
+        (
+            "run `molecule why EXECUTION` to see where the time was spent, then speed that "
+            "up or increase the timeout"
+        ),
     ),
-    "expired": ("it had not begun by the time its submitter set (`expires`)", "submit it anew"),
+    "expired": (
+        "the execution did not start before the time set by its submitter (`expires`)",
+        "resubmit the execution",
+    ),
     "failover": (
-        "its node was lost, and its process says `failover: fail`",
-        "look at what it had done, then submit it anew if it shall happen",
+        "the execution's node was lost, and the process sets `failover: fail`",
+        "check what the execution had already done, then resubmit it if needed",
     ),
-    "given_up": ("a person gave it up", "nothing: it was decided"),
+    "given_up": (
+        "an operator marked the execution as failed",
+        "no action is needed; an operator made this decision",
+    ),
     "in_doubt": (
-        "an effect may have happened, and nobody knows",
-        "look at the target, then `execution resolve`",
+        "it is unknown whether an effect happened",
+        "check the target system, then run `molecule execution resolve`",
     ),
-    "in_doubt_failed": ("a person answered `fail` for its effects in doubt", "nothing"),
-    # connections
-    "open": ("the connection could not be opened", "check its settings and the target"),
-    "not_open": ("the connection was closed while the step wanted to use it", _RETRY),
-    "refused": ("nothing listens at the target's address", "start it, or mend the address"),
-    "unknown_host": ("the target's name is not known at this node", "mend the name, or the DNS"),
+    "in_doubt_failed": (
+        "an operator resolved the execution's in-doubt effects with `fail`",
+        "nothing",
+    ),
+    # Connections
+    "open": (
+        "the connection could not be opened",
+        "check the connection's settings and the target system",
+    ),
+    "not_open": ("the connection was closed when the step tried to use it", _RETRY),
+    "refused": (
+        "nothing is listening at the target address",
+        "start the target system, or fix the address",
+    ),
+    "unknown_host": (
+        "this node cannot resolve the target's host name",
+        "fix the host name or the DNS configuration",
+    ),
     "certificate": (
-        "the target's certificate is not trusted, or it speaks no TLS",
-        "renew the certificate, or name who signed it in the settings of the connection",
+        "the target's certificate is not trusted, or the target does not support TLS",
+        ("renew the certificate, or add its certificate authority to the connection's settings"),
     ),
     "host_key": (
-        "the SSH server shows a key that `known_hosts` does not have for it",
-        "ask who runs it whether the key is new, then write it into the settings",
+        "the SSH server's host key does not match `known_hosts`",
+        (
+            "confirm with the server's operator that the key changed, then update the "
+            "connection's settings"
+        ),
     ),
-    "not_ready": ("the target answers that it does not work now", _RETRY),
-    "unreachable": ("the target was not reached, or the connection broke", _RETRY),
-    "credential": ("the target refuses the user, the password or the token", "mend the secret"),
+    "not_ready": ("the target system reports that it is temporarily unavailable", _RETRY),
+    "unreachable": ("the target system could not be reached, or the connection was lost", _RETRY),
+    "credential": (
+        "the target system rejected the user name, password or token",
+        "correct the credential",
+    ),
     "credential_unavailable": (
-        "a credential is not set in this environment, or the node cannot open it",
-        "do what the message says; what starts afterwards has it, so retry what failed before",
+        "a credential is not set in this environment, or the node cannot decrypt it",
+        (
+            "follow the message; the fix applies to work that starts afterwards, so retry "
+            "the failed executions"
+        ),
     ),
     "pool_exhausted": (
-        "all connections of the pool were in use for the whole time-out",
-        "raise the pool of the connection, or lower what runs at once",
+        "no pooled connection became free within the timeout",
+        "increase the connection's pool size, or reduce concurrency",
     ),
     "breaker": (
-        "the breaker of a connection is open: too many calls failed",
-        "mend the target; executions wait and go on by themselves (`why` tells until when)",
+        "the connection's circuit breaker is open because too many calls failed",
+        (
+            "fix the target system; executions wait and resume automatically (`molecule why` "
+            "shows when)"
+        ),
     ),
-    "rate": ("the calls that the rate of a connection allows are booked", "wait, or raise it"),
-    "connection_failed": ("the HTTP target was not reached, or broke the connection", _RETRY),
-    "timed_out": ("the target gave no answer within the step's time-out", _RETRY),
+    "rate": ("the connection's rate limit is exhausted", "wait, or raise the rate limit"),
+    "connection_failed": (
+        "the HTTP server could not be reached, or it closed the connection",
+        _RETRY,
+    ),
+    "timed_out": ("the target system did not respond within the step's timeout", _RETRY),
     "redirected": (
-        "the HTTP target answered a write with a redirect, behind which something went wrong",
-        "the write may be done: declare verify, or do not follow redirects",
+        "the HTTP server redirected a write request, and following the redirect failed",
+        "the write may have taken effect; add `verify`, or disable following redirects",
     ),
     "smtp_*": (
-        "a mail server refused a mail by this code: 4xx is for now, 5xx for good",
-        "read the message: it names the recipient or the reason",
+        ("the mail server rejected a message with this status: 4xx is temporary, 5xx is permanent"),
+        "read the error message, which names the recipient or the reason",
     ),
-    "mail_bytes": ("a mail, or all that were asked for together, is too large", _BOUND),
-    "no_imap": ("the connection can only send mail", "give it `imap` in the environment"),
-    "no_smtp": ("the connection can only read mail", "give it `smtp` in the environment"),
+    "mail_bytes": ("an email, or the total of all requested emails, is too large", _BOUND),
+    "no_imap": (
+        "the connection can only send mail",
+        "configure `imap` for the connection in the environment",
+    ),
+    "no_smtp": (
+        "the connection can only read mail",
+        "configure `smtp` for the connection in the environment",
+    ),
     "http_*": (
-        "the HTTP target answered with this status",
-        "the error shows the beginning of its answer; 429 and 503 are retried",
+        "the HTTP server responded with this status code",
+        "read the start of the response body in the error; 429 and 503 are retried",
     ),
-    "response_bytes_max": ("the answer is larger than the connection allows", _BOUND),
-    "pages_max": ("the service has more pages than the step allows, or never ends", _BOUND),
-    "cut_off": ("a download broke off, or what came of it is of no use", _RETRY),
+    "response_bytes_max": ("the response is larger than the connection allows", _BOUND),
+    "pages_max": (
+        "the service returned more pages than the step allows, or its pagination never ends",
+        _BOUND,
+    ),
+    "cut_off": ("a download was interrupted, or the data received is unusable", _RETRY),
     "checksum": (
-        "what was downloaded is not what the step expects by its checksum",
-        "look at both: the file at its source, and where the checksum comes from",
+        "the downloaded content does not match the expected checksum",
+        "check both the file at its source and the source of the checksum",
     ),
     "page_elsewhere": (
-        "a page named a next one that is not below the connection's base_url",
-        "if it is right, write `next` so that it gives a path of this connection",
+        "the link to the next page points outside the connection's `base_url`",
+        (
+            "if the link is legitimate, change `next` so that it returns a path within this "
+            "connection"
+        ),
     ),
-    # keys
+    # Cryptographic keys
     "bad_key": (
-        "the key of the connection is not there, or not one that the step can use",
-        "mend the secret, or how the connection says that it is written",
+        "the connection's key is missing or is not usable by this step",
+        "correct the secret, or the key encoding in the connection's settings",
     ),
     "bad_signature": (
-        "the signature was made with another key, or the content is not what was signed",
-        "do not trust the document; if it is right, look at the key and at what was signed",
+        (
+            "the signature was made with a different key, or the content differs from what "
+            "was signed"
+        ),
+        ("do not trust the document; if it is legitimate, check the key and the signed content"),
     ),
     "not_decrypted": (
-        "the content was encrypted with another key or for another text, or was changed since",
-        "look at the key of the connection and at `associated`",
+        (
+            "the content was encrypted with a different key or different associated data, or "
+            "was modified"
+        ),
+        "check the connection's key and the `associated` field",
     ),
-    # brokers
+    # Message brokers
     "unroutable": (
-        "no queue is bound for the message, so nobody would ever get it",
-        "bind a queue, mend `routing_key`, or write mandatory: false if that may be",
+        "no queue is bound for the message, so it would never be delivered",
+        (
+            "bind a queue, fix `routing_key`, or set `mandatory: false` if dropping the "
+            "message is acceptable"
+        ),
     ),
-    "not_taken": ("the broker does not take the message: a queue or a quota is full", _RETRY),
-    "rejected": ("the broker never takes this message or question; it says why", _PROCESS),
-    "too_large": ("the message is larger than the broker takes", _BOUND),
-    "no_stream": ("no stream takes the subject, or it has no leader now", "make it; or retry"),
-    "no_topic": ("the topic does not exist", "make it; or retry, if the broker makes it"),
-    # databases
-    "statement": ("the database refuses the statement", _PROCESS),
-    "integrity": ("a constraint of the database does not hold", _DOCUMENT),
+    "not_taken": (
+        "the broker rejected the message because a queue is full or a quota is exhausted",
+        _RETRY,
+    ),
+    "rejected": (
+        "the broker permanently rejected the message or request; the error gives its reason",
+        _PROCESS,
+    ),
+    "too_large": ("the message exceeds the broker's size limit", _BOUND),
+    "no_stream": (
+        "no stream matches the subject, or the stream currently has no leader",
+        "create the stream, or retry",
+    ),
+    "no_topic": (
+        "the topic does not exist",
+        "create the topic, or retry if the broker creates topics automatically",
+    ),
+    # Databases
+    "statement": ("the database rejected the statement", _PROCESS),
+    "integrity": ("a database constraint was violated", _DOCUMENT),
     "value": ("a value does not fit its column", _DOCUMENT),
-    "conflict": ("the database undid the transaction because of another one", _RETRY),
-    "locked": ("another transaction holds a lock for too long", _RETRY),
-    "unavailable": ("the database or broker takes nothing now; the message says why", _RETRY),
-    "rows_max": ("the query gives more rows than the step allows", _BOUND),
+    "conflict": (
+        "the database rolled back the transaction because it conflicted with another one",
+        _RETRY,
+    ),
+    "locked": ("another transaction held a lock for too long", _RETRY),
+    "unavailable": (
+        "the database or broker is temporarily unavailable; the message gives the reason",
+        _RETRY,
+    ),
+    "rows_max": ("the query returned more rows than the step allows", _BOUND),
     "answer_not_kept": (
-        "an earlier version of the process did it under this key, and kept no answer",
-        "look into the database for what it did; then go on by hand",
+        (
+            "an earlier version of the process already ran this effect under the same key "
+            "and did not store the result"
+        ),
+        "check in the database what the earlier version did, then continue manually",
     ),
-    # files
+    # Files
     "not_found": (
-        "there is no such file, queue or exchange",
-        "check its name, and for a file whether the disk is mounted",
+        "the file, queue or exchange does not exist",
+        "check the name; for a file, also check that the disk is mounted",
     ),
-    "not_allowed": ("the user may not use the file, queue or topic", "give it the right"),
-    "storage": ("the disk or the file system gave an error", "look at the disk; then retry"),
-    "changed": ("the file was written to while it was read", "write it elsewhere, then rename it"),
-    "exists": ("another file has the new name", "look at both; or write if_exists: replace"),
+    "not_allowed": (
+        "the user does not have permission to use the file, queue or topic",
+        "grant the user the permission",
+    ),
+    "storage": ("the disk or file system returned an error", "check the disk, then retry"),
+    "changed": (
+        "the file was modified while it was being read",
+        "have the producer write to a temporary name and then rename the file",
+    ),
+    "exists": (
+        "a file with the destination name already exists",
+        "check both files, or set `if_exists: replace`",
+    ),
     "another_disk": (
-        "a file can be moved within one file system only",
-        "write it there with file.write, then delete it here",
+        "a file cannot be moved to a different file system",
+        "write the file to the destination with `file.write`, then delete the original",
     ),
-    "files_max": ("the folder holds more files than the step allows", _BOUND),
+    "files_max": ("the folder contains more files than the step allows", _BOUND),
     "file_bytes_max": ("the file is larger than the step allows", _BOUND),
     "bad_record": (
-        "a record of a file cannot be read",
-        "mend the file, or retry the mended letter",
+        "a record in a file cannot be parsed",
+        "fix the file, or correct the dead letter and redrive it",
     ),
-    # executions that others start
+    # Dispatched executions
     "unknown_process": (
-        "the process that a step `dispatch` names is not deployed in this environment",
-        "apply it, or mend the name; then submit anew what failed",
+        "the process named in a `dispatch` step is not deployed in this environment",
+        "apply the process or fix the name, then resubmit the failed work",
     ),
     "waits_for_itself": (
-        "what it would wait for needs a concurrency key that it holds itself",
-        "do without `wait`, or give the processes other keys",
+        (
+            "waiting would deadlock: the dispatched execution needs a concurrency key that "
+            "the waiting execution holds"
+        ),
+        "remove `wait`, or give the processes different concurrency keys",
     ),
-    "overloaded": ("the cluster has as much pending work as it may; it takes no more now", _RETRY),
-    "storage_full": ("a disk of the cluster is too full for new work", _RETRY),
+    "overloaded": (
+        "the cluster has reached its limit of pending work and is not accepting more",
+        _RETRY,
+    ),
+    "storage_full": ("a disk in the cluster is too full to accept new work", _RETRY),
     "committed_itself": (
-        "a stored procedure has committed, so what it did stays although the step failed",
-        "take COMMIT, CREATE and DROP out of it, and see what it has done",
+        (
+            "a stored procedure committed its transaction, so its changes remain although "
+            "the step failed"
+        ),
+        "remove COMMIT, CREATE and DROP from the procedure, and check what it changed",
     ),
     "missing_library": (
-        "the node lacks the library of a format or connection",
-        "install the extra that the message names at each node, then retry",
+        "a library required by a format or connection is not installed on the node",
+        "install the extra named in the message on every node, then retry",
     ),
-    # tables and claims of the cluster
-    "table_conflict": ("the row is not as `if` of the step says: somebody changed it", _DOCUMENT),
-    "table_taken": ("a unique key of the row belongs to another row", _DOCUMENT),
-    "table_missing": ("the table has no such row", _DOCUMENT),
-    "under_way": ("the key is claimed by an execution that has not ended", _RETRY),
-    "sandbox_lost": ("the process of a script ended twice without an answer", _RETRY),
-    # volatile executions
-    "durability": ("it would have had to wait, which a volatile execution cannot", _PROCESS),
-    "lost": ("a volatile execution was lost after its caller had the answer", "submit it anew"),
-    "internal": ("a fault of the software", "report it with the log of the node"),
+    # Key tables and claims
+    "table_conflict": (
+        "the row does not satisfy the step's `if` condition because it was changed",
+        _DOCUMENT,
+    ),
+    "table_taken": ("one of the row's unique keys is already used by another row", _DOCUMENT),
+    "table_missing": ("the row does not exist in the table", _DOCUMENT),
+    "under_way": ("the key is claimed by an execution that has not finished", _RETRY),
+    "sandbox_lost": (
+        "the script's sandbox process exited twice without returning a result",
+        _RETRY,
+    ),
+    # Volatile executions
+    "durability": ("the execution needed to wait, which a volatile execution cannot do", _PROCESS),
+    "lost": (
+        "a volatile execution was lost after its caller had received the response",
+        "resubmit the execution",
+    ),
+    "internal": (
+        "an internal error occurred, which indicates a bug",
+        "report the bug and include the node's log",
+    ),
 }
 
 _FAMILIES: Final = (("http_", "http_*"), ("smtp_", "smtp_*"))
@@ -250,7 +389,7 @@ _BOUND_ENDS: Final = ("_max",)
 
 
 def told(code: str) -> tuple[str, str] | None:
-    """What the code means and what to do; None when only a process or component knows it."""
+    """Return the meaning of `code` and the recommended action, or None for a custom code."""
     known = TEXTS.get(code)
     if known is not None:
         return known
@@ -258,5 +397,5 @@ def told(code: str) -> tuple[str, str] | None:
         if code.startswith(beginning) and code.removeprefix(beginning).isdigit():
             return TEXTS[family]
     if code.endswith(_BOUND_ENDS):
-        return f"the bound {code} is reached", _BOUND
+        return f"the limit {code} was reached", _BOUND
     return None

@@ -1,7 +1,7 @@
-"""The gate before a connection: when calls through it must wait.
+"""Define the policy of a connection gate, which decides when calls must wait.
 
-A breaker keeps calls back after failures, a rate spreads them over time, `at_once` bounds how many
-are under way; all of it holds for the whole cluster. Zero means that there is no such bound.
+A gate combines a circuit breaker, a rate limit and a concurrency limit (`at_once`). All three apply
+across the whole cluster. A value of zero disables the corresponding limit.
 """
 
 from dataclasses import dataclass
@@ -10,7 +10,7 @@ from typing import Final
 
 @dataclass(frozen=True, slots=True)
 class GatePolicy:
-    """What a connection's file says of its breaker and its rate."""
+    """The circuit breaker, rate limit and concurrency limit configured for a connection."""
 
     connection: str
     failures: int = 0
@@ -23,22 +23,25 @@ class GatePolicy:
 
     @property
     def has_breaker(self) -> bool:
-        """True when failures close the gate."""
+        """True if the connection has a circuit breaker."""
         return self.failures > 0
 
     @property
     def has_rate(self) -> bool:
-        """True when calls are spread over time."""
+        """True if the connection has a rate limit."""
         return self.rate_limit > 0
 
     @property
     def is_gated(self) -> bool:
-        """True when calls must ask before they leave."""
+        """True if calls need permission from the gate before they are sent."""
         return self.has_breaker or self.has_rate or self.at_once > 0
 
     @property
     def questions(self) -> int:
-        """How many times a call asks here before it leaves: for its place, and for all the rest."""
+        """The number of gate requests per call.
+
+        One request acquires the concurrency slot, and one covers the breaker and the rate limit.
+        """
         return (self.at_once > 0) + (self.has_breaker or self.has_rate)
 
 

@@ -1,7 +1,8 @@
-"""Paths of HTTP listeners: `/orders/{order}`, what is wrong with one, which requests it takes.
+"""Validate and match HTTP listener paths such as `/orders/{order}`.
 
-One place for the designer's text, the replicated claim and the gateway's match. What must stay
-true: two paths of the same shape take the same requests.
+Process validation, the replicated path claims and the gateway's routing all use this module.
+
+Invariant: two paths with the same canonical form match the same requests.
 """
 
 import re
@@ -17,28 +18,31 @@ _DOTS: Final = (".", "..")
 
 
 def fault(path: str) -> str:
-    """What is wrong with a listener's path; empty when nothing is."""
+    """Return why a listener path is invalid, or an empty string if it is valid."""
     if len(path) > LENGTH_MAX:
-        return f"the path has {len(path)} characters, at most {LENGTH_MAX} are possible"
+        return f"the path has {len(path)} characters, but at most {LENGTH_MAX} are allowed"
     if not path.startswith("/"):
-        return "the path must begin with /, like /orders/{order}"
+        return "the path must start with /, as in /orders/{order}"
     parts = path[1:].split("/")
     if len(parts) > PARTS_MAX:
-        return f"the path has {len(parts)} parts, at most {PARTS_MAX} are possible"
+        return f"the path has {len(parts)} segments, but at most {PARTS_MAX} are allowed"
     for part in parts:
         if not _PARAMETER.fullmatch(part) and (part in _DOTS or not _LITERAL.fullmatch(part)):
-            return f"{part!r} is no part of a path: letters, digits and . _ ~ -, or {{name}}"
+            return (
+                f"{part!r} is not a valid path segment: use letters, digits and . _ ~ -, or "
+                "{name}"
+            )
     names = [found[1] for part in parts if (found := _PARAMETER.fullmatch(part))]
-    return "each parameter needs a name of its own" if len(set(names)) < len(names) else ""
+    return "each path parameter must have a unique name" if len(set(names)) < len(names) else ""
 
 
 def shape(path: str) -> str:
-    """The path without the names of its parameters: equal shapes take the same requests."""
+    """Return `path` without parameter names. Equal results match the same requests."""
     return _PARAMETER.sub("{}", path)
 
 
 def match(path: str, parts: Sequence[str]) -> dict[str, str] | None:
-    """The parameters of a request whose path has these decoded parts; None: not its path."""
+    """Return the path parameters if the decoded segments `parts` match `path`, else None."""
     own = path[1:].split("/")
     if len(own) != len(parts):
         return None
@@ -53,5 +57,5 @@ def match(path: str, parts: Sequence[str]) -> dict[str, str] | None:
 
 
 def precedence(path: str) -> tuple[bool, ...]:
-    """Sorts the paths that take a request: at the first difference a literal part wins."""
+    """Return a sort key for matching paths: at the first difference, a literal segment wins."""
     return tuple(bool(_PARAMETER.fullmatch(part)) for part in path[1:].split("/"))

@@ -1,49 +1,52 @@
-"""Names and numbers of things, as distinct types.
+"""Define distinct types for identifiers and sequence numbers.
 
-Ids are text that sorts; numbers are integers that only grow. Who mints which stands beside each.
+Ids are sortable strings. Sequence numbers are integers that only increase.
 """
 
 from typing import NewType
 
 NodeId = NewType("NodeId", str)
-"""A member of the cluster; written in its configuration."""
+"""The name of a cluster member, set in its configuration."""
 
 ExecutionId = NewType("ExecutionId", str)
-"""One run of one version; made by the door that received the submission, before it is proposed."""
+"""The id of one run of a process version, created on submission before it is proposed."""
 
 ProcessName = NewType("ProcessName", str)
 VersionId = NewType("VersionId", str)
-"""Content hash of an immutable deployed process: `sha256` in hex, 64 characters."""
+"""The content hash of an immutable deployed process: SHA-256 as 64 hex characters."""
 
 Digest = NewType("Digest", str)
-"""`sha256` of a payload in hex: the name of a document's bytes in the document store."""
+"""The SHA-256 of a payload in hex, which is its key in the document store."""
 
 StepId = NewType("StepId", str)
 DocumentId = NewType("DocumentId", str)
-"""Made from the parent's id and the position among its children: a repeat gives the same."""
+"""Derived from the parent's id and the child's position, so a repeated step gives the same id."""
 
 EffectKey = NewType("EffectKey", str)
-"""`origin execution/step/document`: the same on every attempt, retry and re-drive."""
+"""`origin execution/step/document`. The key is the same on every attempt, retry and redrive."""
 
 IdempotencyKey = NewType("IdempotencyKey", str)
 
 SignalId = NewType("SignalId", str)
-"""The idempotency key under which a signal was told to an execution."""
+"""The idempotency key of a signal sent to an execution."""
 
 LetterId = NewType("LetterId", str)
-"""A dead letter: `INDEX.NUMBER` of the log entry that brought it."""
+"""The id of a dead letter: `INDEX.NUMBER`, where INDEX is the log entry that created it."""
 
 Term = NewType("Term", int)
-"""Raft's election number. For logs and metrics only."""
+"""The Raft election term. Used only in logs and metrics."""
 
 Epoch = NewType("Epoch", int)
-"""Leadership number, minted when a claim commits; leader commands carry it."""
+"""The leadership number, assigned when a leader's claim commits. Leader commands carry it."""
 
 Token = NewType("Token", int)
-"""Fencing token of one assignment, minted at commit, strictly growing in the whole cluster."""
+"""The fencing token of an assignment. Assigned at commit and strictly increasing cluster-wide."""
 
 Incarnation = NewType("Incarnation", int)
-"""One life of a node process, minted when its registration commits, strictly growing."""
+"""The number of one run of a node process. Assigned at registration and strictly increasing."""
 
 GroupId = NewType("GroupId", str)
-"""The executions of one trigger event (a file, say), acted upon when all are terminal."""
+"""The id of the executions started by one trigger event, such as a file.
+
+The trigger acts on the group when all of its executions have finished.
+"""

@@ -1,4 +1,4 @@
-"""Instants as data holds them, ISO 8601 text or milliseconds since 1970, in cluster time."""
+"""Parse and format timestamps, given as ISO 8601 strings or Unix milliseconds."""
 
 from datetime import UTC, datetime
 from typing import Any, Final
@@ -8,9 +8,9 @@ MS_MAX: Final = 253_402_300_799_000
 
 
 def milliseconds(value: Any) -> int | None:
-    """The instant in milliseconds since 1970; None for anything that is none.
+    """Return `value` as Unix milliseconds, or None if it is not a valid timestamp.
 
-    Text needs a time zone: without one it would mean another instant on each node.
+    A string must include a time zone. Otherwise, nodes could interpret it differently.
     """
     if isinstance(value, bool):
         return None
@@ -29,6 +29,6 @@ def milliseconds(value: Any) -> int | None:
 
 
 def shown(at_ms: int) -> str:
-    """The instant for people, in UTC and to the second: `2026-11-26T02:30:00Z`."""
+    """Format a timestamp in UTC to the second, such as `2026-11-26T02:30:00Z`."""
     at = datetime.fromtimestamp(min(max(at_ms, 0), MS_MAX) / 1_000, UTC)
     return at.strftime("%Y-%m-%dT%H:%M:%SZ")

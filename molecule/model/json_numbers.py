@@ -1,8 +1,7 @@
-"""JSON in which no whole number loses digits, and which can be written again.
+"""Parse JSON without losing integer precision, and serialize it canonically.
 
-The parser that is used everywhere makes a whole number of more than 64 bits a rounded fraction,
-without a word, and reads what is nested deeper than anything writes. What comes from outside is
-read here instead.
+`orjson` silently rounds integers of more than 64 bits to floats. It also parses deeper nesting than
+it can serialize. External input is therefore parsed with this module.
 """
 
 import json
@@ -19,13 +18,13 @@ _TOLD_LENGTH: Final = 40
 _DEPTH_MAX: Final = 200
 _EXACT_MAX: Final = 2**53
 _AROUND: Final = 54
-"""What is written of a value stands inside of others; the parser writes 254 levels together."""
+"""Nesting levels reserved for the structures that wrap a value. `orjson` writes 254 in total."""
 
 
 def loads(content: bytes, beyond: Callable[[str], Any]) -> Any:
-    """The value; `beyond` is given the digits of each whole number that 64 bits cannot hold.
+    """Parse JSON, passing the digits of each integer beyond 64 bits to `on_big_integer`.
 
-    Raises `ValueError` for what is no JSON, `orjson.JSONDecodeError` with the place.
+    Raises `orjson.JSONDecodeError`, a `ValueError` with the position, for invalid JSON.
     """
     value = orjson.loads(content)
     if content.count(b"[") + content.count(b"{") > _DEPTH_MAX:
@@ -43,7 +42,7 @@ def loads(content: bytes, beyond: Callable[[str], Any]) -> Any:
 
 
 def normal(value: Any) -> Any:
-    """The same value so that equal ones are written alike: 2.0 and 2 are one number in JSON."""
+    """Return `value` normalized so that equal values serialize equally, such as 2.0 and 2."""
     if isinstance(value, float) and value.is_integer() and abs(value) <= _EXACT_MAX:
         return int(value)
     if isinstance(value, Mapping):
@@ -52,12 +51,12 @@ def normal(value: Any) -> Any:
 
 
 def comparable(value: Any) -> str:
-    """The JSON text that all equal values have; how rows of key tables are kept.
+    """Return the canonical JSON string for `value`, as stored in key table rows.
 
     Raises `orjson.JSONEncodeError`.
     """
     text = orjson.dumps(value, option=orjson.OPT_SORT_KEYS)
-    if b".0" in text:  # nearly never, and to go through a large value takes its time
+    if b".0" in text:  # Rare, and normalizing a large value is slow.
         text = orjson.dumps(normal(value), option=orjson.OPT_SORT_KEYS)
     return text.decode()
 
@@ -68,19 +67,21 @@ def _check_depth(value: Any) -> None:
     try:
         orjson.dumps(value)
     except TypeError:
-        message = f"nested deeper than {_DEPTH_MAX} levels"
+        message = f"nested more than {_DEPTH_MAX} levels deep"
         raise orjson.JSONDecodeError(message, "", 0) from None
 
 
 class LosesDigits(ValueError):
-    """A whole number of more than 64 bits where none may stand."""
+    """An integer of more than 64 bits was found where it is not supported."""
 
     def __init__(self, digits: str) -> None:
         told = digits if len(digits) <= _TOLD_LENGTH else f"{digits[:_TOLD_LENGTH]}..."
-        super().__init__(f"{told} has more than 64 bits and would lose digits: send it as a text")
+        super().__init__(
+            f"{told} does not fit in 64 bits and would lose precision: send it as a string"
+        )
         self.digits = digits
 
 
 def refuse(digits: str) -> Any:
-    """For `loads`: such a number is an error."""
+    """Raise `IntegerTooLarge`. Pass this function to `loads` to reject large integers."""
     raise LosesDigits(digits)

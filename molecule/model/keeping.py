@@ -1,4 +1,4 @@
-"""What a node keeps: how full its disk may be, and what is purged when. Parts of `NodeConfig`."""
+"""Define the disk headroom and retention settings, which are sections of `NodeConfig`."""
 
 from typing import Any, Final, Self
 
@@ -6,7 +6,7 @@ from pydantic import BaseModel, ConfigDict, Field, model_validator
 
 
 class Settings(BaseModel):
-    """A part of the configuration: unknown names are refused, and nothing changes it later."""
+    """The base of configuration sections, which are immutable and reject unknown fields."""
 
     model_config = ConfigDict(frozen=True, extra="forbid")
 
@@ -18,15 +18,20 @@ _GB: Final = 1024**3
 
 
 class Headroom(Settings):
-    """How full the disk of the fullest voter may be, and what is kept back on each.
+    """Disk usage thresholds for the fullest voter, and the space reserved on each voter.
 
-    What was accepted, purge and changes of membership go on out of the reserve; new work does not.
+    Accepted work, purges and membership changes may use the reserve. New work may not.
     """
 
-    reserve_percent: int = Field(2, ge=0, le=20, description="of the volume")
+    reserve_percent: int = Field(
+        2, ge=0, le=20, description="Size of the disk reserve, as a percentage of the volume."
+    )
     reserve_bytes_min: int = Field(512 * 1024 * 1024, ge=64 * 1024)
     reserve_held_from_percent: int = Field(
-        50, ge=0, le=95, description="from here on the reserve is a file of real blocks"
+        50,
+        ge=0,
+        le=95,
+        description="Disk usage, in percent, from which the reserve is allocated as a real file.",
     )
     purge_early_percent: int = Field(80, ge=1, le=99)
     documents_refused_percent: int = Field(90, ge=1, le=99)
@@ -42,8 +47,8 @@ class Headroom(Settings):
         )
         if list(rising) != sorted(set(rising)):
             message = (
-                "purge_early_percent, documents_refused_percent and submissions_refused_percent"
-                " must rise in this order"
+                "purge_early_percent, documents_refused_percent and "
+                "submissions_refused_percent must be strictly increasing, in this order"
             )
             raise ValueError(message)
         return self
@@ -58,9 +63,9 @@ def _at_most(size_bytes: int) -> Any:
 
 
 class Retention(Settings):
-    """How long and how much is kept of what has ended, by class. The leader's settings count.
+    """Age and size limits for data of finished executions, by retention class.
 
-    What is parked, and dead letters that nobody has settled, are never purged.
+    The leader's settings apply. Parked executions and unresolved dead letters are never purged.
     """
 
     completed_documents_ms: int = _kept(7)
@@ -75,15 +80,17 @@ class Retention(Settings):
         _HOUR_MS,
         ge=1_000,
         le=_TEN_YEARS_MS,
-        description="even an early purge leaves what ended within this time",
+        description=(
+            "Executions that finished within this time are never purged, even by an early purge."
+        ),
     )
     every_ms: int = Field(60_000, ge=100, le=_HOUR_MS)
     measure_every_ms: int = Field(60_000, ge=100, le=_HOUR_MS)
 
     def kept_ms(self, retention_class: str) -> int:
-        """How long this class is kept."""
+        """Return the retention period of `retention_class`."""
         return int(getattr(self, f"{retention_class}_ms"))
 
     def bytes_max(self, retention_class: str) -> int:
-        """How much of this class is kept on a voter."""
+        """Return the size limit of `retention_class` on each voter."""
         return int(getattr(self, f"{retention_class}_bytes_max"))

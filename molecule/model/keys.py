@@ -1,7 +1,7 @@
-"""Idempotency keys: how a door makes one, and the time that such a key holds.
+"""Generate idempotency keys and extract their timestamps.
 
-A made key is a UUID of version 7, whose first 48 bits are the milliseconds since 1970. Clients may
-use any text; only keys that hold their time can be refused as too old.
+A generated key is a version 7 UUID, whose first 48 bits are Unix milliseconds. Clients may use any
+string as a key, but only keys that contain a timestamp can be rejected as too old.
 """
 
 import re
@@ -14,7 +14,7 @@ _TIME_BITS: Final = 48
 
 
 def make_key(at_ms: int, entropy: bytes) -> IdempotencyKey:
-    """A key made at `at_ms` from at least ten random bytes."""
+    """Return a key with the timestamp `at_ms`. `entropy` must have at least ten random bytes."""
     head = at_ms & ((1 << _TIME_BITS) - 1)
     noise = int.from_bytes(entropy[:10], "big")
     low = (noise & ((1 << 62) - 1)) | (0b10 << 62)
@@ -24,7 +24,7 @@ def make_key(at_ms: int, entropy: bytes) -> IdempotencyKey:
 
 
 def made_at_ms(key: str) -> int | None:
-    """The instant that a key of `make_key`'s form holds; None for any other text."""
+    """Return the timestamp in a version 7 UUID key, or None for any other string."""
     if not _UUID7.fullmatch(key):
         return None
     return int(key[:8] + key[9:13], 16)

@@ -1,28 +1,31 @@
-"""Where a dead letter comes from, as one text: a row has one column for both steps.
+"""Encode the two steps of a dead letter's origin as one string, for a single column.
 
-`loop//loop/store`: the document stood at `loop`, and `loop/store` inside of it failed. A text
-without the mark is from before there was one, and where its document stood is not known.
+`loop//loop/store` means that the document was at `loop` and that the nested step `loop/store`
+failed. Older rows have no separator, so only their failing step is known.
 """
 
 from typing import Final, NamedTuple
 
 _MARK: Final = "//"
-"""No path of ids has it."""
+"""This sequence never occurs in a step path."""
 
 
 class Came(NamedTuple):
-    """`stood_at` had the document, as it is kept; the error came from `failed_at`."""
+    """The origin of a dead letter.
+
+    `stood_at` is the step whose input was stored. `failed_at` is the step that raised the error.
+    """
 
     stood_at: str
     failed_at: str
 
 
 def came_text(stood_at: str, failed_at: str) -> str:
-    """Both steps as one text."""
+    """Encode both step paths as one string."""
     return f"{stood_at}{_MARK}{failed_at}" if stood_at else failed_at
 
 
 def came(text: str) -> Came:
-    """The way back from `came_text`; `stood_at` is empty when it is not known."""
+    """Decode the result of `encode_origin`. `stood_at` is empty if it is unknown."""
     stood_at, mark, failed_at = text.partition(_MARK)
     return Came(stood_at, failed_at) if mark else Came("", text)

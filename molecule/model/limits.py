@@ -1,10 +1,10 @@
-"""Bounds that `config.Limits` takes over: those of expressions and scripts, and of the watchdog."""
+"""Define the expression, script and watchdog limits that `config.Limits` inherits."""
 
 from pydantic import BaseModel, Field
 
 
 class ExpressionLimits(BaseModel):
-    """What one expression, template or script may use."""
+    """Resource limits for one expression, template or script."""
 
     expression_ms_max: int = 1_000
     expression_depth_max: int = 200
@@ -24,16 +24,44 @@ class ExpressionLimits(BaseModel):
 
 
 class WatchdogLimits(BaseModel):
-    """When a node that is alive counts as getting nowhere. No time is ever judged alone."""
+    """Thresholds for detecting a node that is alive but not making progress.
+
+    A duration alone is never enough evidence.
+    """
 
     watchdog_sync_ms: int = Field(
-        100, ge=1, description="a leader whose syncs take longer on average hands over to a faster"
+        100,
+        ge=1,
+        description=(
+            "A leader whose journal syncs take longer than this on average transfers "
+            "leadership to a faster voter."
+        ),
     )
-    watchdog_sync_lasts_ms: int = Field(10_000, ge=1_000, description="so long without a break")
+    watchdog_sync_lasts_ms: int = Field(
+        10_000,
+        ge=1_000,
+        description=(
+            "How long journal syncs must stay slower than `watchdog_sync_ms` before the "
+            "leader transfers leadership."
+        ),
+    )
     watchdog_stuck_ms: int = Field(
-        120_000, ge=5_000, description="a node that ended nothing for so long, while others did"
+        120_000,
+        ge=5_000,
+        description=(
+            "A node counts as stuck if its executions make no progress for this long "
+            "while those on other nodes do."
+        ),
     )
-    watchdog_stuck_min: int = Field(8, ge=3, description="and has so many that stand still")
+    watchdog_stuck_min: int = Field(
+        8,
+        ge=3,
+        description=(
+            "Minimum number of stalled executions on a node before the node counts as stuck."
+        ),
+    )
     watchdog_loop_ms: int = Field(
-        30_000, ge=5_000, description="a node process whose loop stands still for so long ends"
+        30_000,
+        ge=5_000,
+        description=("A node process exits if its event loop is blocked for this long."),
     )

@@ -1,9 +1,10 @@
-"""Where a node keeps the members it knows, for its processes that read no log.
+"""Name the file that lists the cluster members for processes that do not read the log.
 
-Alone, so that a program in a hurry can read the file without what the node needs to write it.
+This is a separate module so that readers start quickly, without importing the writer's
+dependencies.
 """
 
 from typing import Final
 
 FILE: Final = "members.json"
-"""In the data folder: `voters`, a list of ids, and `addresses`, by id."""
+"""A file in the data directory with `voters` (a list of node ids) and `addresses` (by node id)."""

@@ -1,7 +1,8 @@
-"""What a person is told: an alert, a broken deadline, a question, or what a step wants to say.
+"""Define notifications for alerts, deadline breaches, approvals and `notify` steps.
 
-Who makes one knows nothing of the ways it goes. What stays true: the same `id` and `state` is the
-same notice, however often it comes.
+The producer of a notification does not know how it is delivered.
+
+Invariant: notifications with the same `id` and `state` are duplicates.
 """
 
 from collections.abc import Mapping
@@ -15,7 +16,7 @@ State = Literal["firing", "resolved"]
 
 @dataclass(frozen=True, slots=True)
 class Notice:
-    """One notice, as it is delivered."""
+    """One notification, as it is delivered."""
 
     id: str
     kind: Kind

@@ -1,6 +1,6 @@
-"""How parts are named: rounds of a `foreach` that run as executions of their own, on any node.
+"""Build and parse the ids of parts, the child executions of a distributed `foreach`.
 
-What must stay true: the id alone tells whether an execution is a part, and of which one.
+Invariant: the id alone shows whether an execution is a part and identifies its parent.
 """
 
 from typing import Final
@@ -8,25 +8,25 @@ from typing import Final
 from molecule.model.ids import ExecutionId
 
 MARK: Final = "~"
-"""In no id that a door makes."""
+"""This character never occurs in the id of a submitted execution."""
 
 
 def part_of(execution: str, number: int) -> ExecutionId:
-    """The id of a part; numbers count from 1."""
+    """Return the id of a part of `execution`. Part numbers start at 1."""
     return ExecutionId(f"{execution}{MARK}{number}")
 
 
 def whole_of(execution: str) -> ExecutionId | None:
-    """The execution that this one is a part of; None: it is no part."""
+    """Return the id of the parent execution, or None if `execution` is not a part."""
     whole, mark, _ = execution.partition(MARK)
     return ExecutionId(whole) if mark else None
 
 
 def number_of(part: str) -> int:
-    """The number of a part."""
+    """Return the part number in a part's id."""
     return int(part.partition(MARK)[2])
 
 
 def between(execution: str) -> tuple[str, str]:
-    """Texts between which the ids of its parts lie, and no others."""
+    """Return the string range that contains exactly the ids of the parts of `execution`."""
     return f"{execution}{MARK}0", f"{execution}{MARK}:"

@@ -1,9 +1,11 @@
-"""Documents as bytes: the one encoding in which they are submitted, checkpointed and stored.
+"""Encode documents as bytes for submissions, checkpoints and storage.
 
-JSON, one array of `{"id", "value", "media_type", "properties"}`. Values that JSON cannot hold
-travel marked: bytes as `{"$bytes": base64}`, stored ones as `{"$bytes": {"name", "parts"}}`; a
-mapping that itself has such a key is wrapped in `{"$map": …}`. Equal documents give equal bytes, so
-a digest names them; only in positions fields keep their order, as columns of a file may have it.
+The encoding is a JSON array of `{"id", "value", "media_type", "properties"}`. Values that JSON
+cannot represent are tagged: bytes as `{"$bytes": base64}` and stored content as `{"$bytes":
+{"name", "parts"}}`. A mapping whose only key looks like a tag is wrapped in `{"$map": …}`.
+
+Keys are sorted, so equal documents have equal bytes and the same digest. Checkpoint positions are
+the exception: they preserve field order, which can be the column order of a file.
 """
 
 import base64
@@ -22,9 +24,10 @@ _WRITTEN_MARKS = (b'"$bytes"', b'"$map"', b"\\u00")
 
 
 def encode_documents(documents: Sequence[Document], *, in_order: bool = False) -> bytes:
-    """The array as bytes; keys sorted, so that equal documents give equal bytes.
+    """Encode documents with sorted keys, so that equal documents produce equal bytes.
 
-    `in_order`: keys stay where they are, for whoever goes on with these very documents.
+    With `in_order`, keys keep their order. Use it when an execution will resume with these
+    documents.
     """
     return _encoded(
         [
@@ -41,18 +44,18 @@ def encode_documents(documents: Sequence[Document], *, in_order: bool = False) -
 
 
 def decode_documents(payload: bytes) -> tuple[Document, ...]:
-    """The documents that `encode_documents` was given; `InvalidInput` for anything else."""
+    """Decode the output of `encode_documents`. Raises `InvalidInput` for any other bytes."""
     try:
         return tuple(
             Document(DocumentId(item["id"]), item["value"], item["media_type"], item["properties"])
             for item in decode_value(payload)
         )
     except (KeyError, TypeError) as error:
-        raise InvalidInput("these bytes are not encoded documents") from error
+        raise InvalidInput("the payload is not a valid encoding of documents") from error
 
 
 def encode_value(value: Any) -> bytes:
-    """Any document value as bytes."""
+    """Encode any document value as bytes."""
     return _encoded(value, orjson.OPT_SORT_KEYS)
 
 
@@ -60,26 +63,27 @@ def _encoded(value: Any, option: int) -> bytes:
     try:
         plain = orjson.dumps(value, option=option)
     except TypeError:
-        pass  # it holds bytes, or what no encoding has
+        pass  # The value contains bytes or an unsupported type.
     else:
-        # Nearly always: no key looks like a mark, so the value is its own marked form.
+        # Fast path: no key looks like a tag, so the value needs no tagging.
         if not _may_have_marks(plain):
             return plain
     return orjson.dumps(_marked(value), option=option)
 
 
 def decode_value(payload: bytes) -> Any:
-    """What `encode_value` was given; `InvalidInput` when the bytes are not such an encoding."""
+    """Decode the output of `encode_value`. Raises `InvalidInput` for any other bytes."""
     try:
         value = orjson.loads(payload)
-        # To look through each value takes ten times as long as to read all, on a worker's loop.
+        # Walking the value takes ten times as long as parsing it and blocks the worker's event
+        # loop.
         return _unmarked(value) if _may_have_marks(payload) else value
     except (orjson.JSONDecodeError, binascii.Error, ValueError) as error:
-        raise InvalidInput(f"these bytes are not an encoded value: {error}") from None
+        raise InvalidInput(f"the payload is not a valid encoded value: {error}") from None
 
 
 def _may_have_marks(written: bytes) -> bool:
-    """False for nearly all JSON: no key is a mark, also none that somebody has escaped."""
+    """Return False if the JSON certainly has no tag key, even in escaped form."""
     return any(mark in written for mark in _WRITTEN_MARKS)
 
 

@@ -1,39 +1,42 @@
-"""Names of queues, and where that goes which cannot be dealt with."""
+"""Define queue names, including those of failure queues and internal queues."""
 
 import re
 from typing import Final
 
 NAME: Final = re.compile(r"[a-zA-Z0-9][a-zA-Z0-9._-]{0,99}\Z")
-"""What the name of a queue looks like."""
+"""The pattern of a valid queue name."""
 
 TAKEN: Final = "taken"
 OLDER: Final = "taken_older"
-"""Answers to who takes items; this one when a restore may have brought some of them back."""
+"""Results of taking items. `TAKEN_OLDER` means that a restore may have brought some back."""
 
 _FAILED: Final = ".failed"
 _ENDS: Final = "ends/"
-"""What no queue that people name begins with."""
+"""No user-defined queue name can start with this prefix."""
 _ASKED: Final = "queue:"
-"""Triggers ask for queues as for groups, whose names begin with an environment."""
+"""Triggers query queues and groups in the same way. Group names start with an environment."""
 
 
 def failed(queue: str) -> str:
-    """The queue of what failed too often in this one; it is its own."""
+    """Return the queue for items that failed too often in `queue`.
+
+    A failure queue is its own failure queue.
+    """
     return queue if queue.endswith(_FAILED) else f"{queue}{_FAILED}"
 
 
 def ends_for(process: str) -> str:
-    """The queue of the ends of other processes that this one is told."""
+    """Return the queue in which `process` receives the completions it subscribes to."""
     return f"{_ENDS}{process}"
 
 
 def asked_as(environment: str, queue: str) -> str:
-    """How a trigger names a queue when it asks what waits there."""
+    """Return the name that a trigger uses to query the items waiting in a queue."""
     return f"{_ASKED}{environment}/{queue}"
 
 
 def asked_for(name: str) -> tuple[str, str] | None:
-    """Environment and queue that are asked for; None: the name is that of a group."""
+    """Return the environment and queue in a query name, or None if `name` is a group name."""
     if not name.startswith(_ASKED):
         return None
     environment, _, queue = name.removeprefix(_ASKED).partition("/")

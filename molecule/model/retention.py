@@ -1,8 +1,9 @@
-"""What is kept of an execution after its end, by class; each class has its own time and size.
+"""Define the retention classes for the data of finished executions.
 
-Times and sizes are settings (`keeping.Retention`), what a purge does is told by
-`cluster/apply_retention.py` and the state store. What stays true: an execution that is not terminal
-belongs to no class.
+Each class has its own age and size limits (see `storage_settings.Retention`). The cluster's
+retention commands and the state store perform the purge.
+
+Invariant: an unfinished execution belongs to no class.
 """
 
 from enum import StrEnum
@@ -12,7 +13,7 @@ from molecule.model.execution import ExecutionState
 
 
 class RetentionClass(StrEnum):
-    """Things that are purged together once their time is over, oldest first."""
+    """A category of data that is purged together, oldest first, when its retention ends."""
 
     COMPLETED_DOCUMENTS = "completed_documents"
     """Input and result of executions that ended COMPLETED."""
@@ -20,14 +21,16 @@ class RetentionClass(StrEnum):
     """Input and result of executions that ended FAILED or CANCELLED."""
     TIMELINES = "timelines"
     HISTORY = "history"
-    """That the execution was there, how it ended, and its business keys; its rest goes with it."""
+    """The record of an execution: its outcome and business keys. Purging it purges all other data
+    of the execution.
+    """
 
 
 DOCUMENT_CLASSES: Final = (RetentionClass.COMPLETED_DOCUMENTS, RetentionClass.FAILED_DOCUMENTS)
 
 
 def of_documents(state: ExecutionState | str) -> RetentionClass:
-    """The class of the documents of an execution that ended so."""
+    """Return the retention class for the documents of an execution that ended in `state`."""
     if state == ExecutionState.COMPLETED:
         return RetentionClass.COMPLETED_DOCUMENTS
     return RetentionClass.FAILED_DOCUMENTS

@@ -1,4 +1,4 @@
-"""Routes: by which way people are told, and of what."""
+"""Define notification routes: which notifications are delivered, and through which channel."""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
@@ -11,18 +11,18 @@ SEVERITIES: Final = ("page", "ticket", "info")
 
 
 class Quiet(NamedTuple):
-    """Hours of the clock in which only pages are told; `22:00` to `07:00` goes over midnight."""
+    """Daily hours in which only pages are delivered. The range may span midnight."""
 
     begin: str
     end: str
     zone: str = "UTC"
 
     def covers(self, at_ms: int) -> bool:
-        """Whether this instant is one of them; never in a zone that this machine does not know."""
+        """Return True if `at_ms` is within the quiet hours; False if the time zone is unknown."""
         try:
             zone = ZoneInfo(self.zone)
         except (ZoneInfoNotFoundError, ValueError, OSError):
-            return False  # one message too many is better than none
+            return False  # An unwanted notification is better than a missed one.
         now = f"{datetime.fromtimestamp(at_ms / 1000, UTC).astimezone(zone):%H:%M}"
         if self.begin <= self.end:
             return self.begin <= now < self.end
@@ -31,24 +31,29 @@ class Quiet(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Route:
-    """One route of an environment; times in milliseconds, 0: never or no bound."""
+    """A notification route of an environment.
+
+    Times are in milliseconds, and 0 means never or unlimited.
+    """
 
     environment: str
     name: str
     by: str
-    """One of `WAYS`."""
+    """The delivery channel, one of `CHANNELS`."""
     connection: str
     credential: str = ""
-    """Reference to what the message needs beside the connection's own: a key, a secret path."""
+    """A reference to a secret needed in addition to the connection's, such as a key or a
+    URL path.
+    """
     path: str = ""
     sender: str = ""
     to: tuple[str, ...] = ()
     alerts: tuple[str, ...] = ()
-    """Severities of alerts that go this way without being sent here by name."""
+    """The severities of the alerts that this route receives without being named explicitly."""
     processes: tuple[str, ...] = ()
-    """Only alerts of these; empty: of all."""
+    """The processes whose alerts this route receives; empty means all."""
     cluster: bool = True
-    """Alerts that belong to no environment, too."""
+    """Whether the route also receives alerts that belong to no environment."""
     group_ms: int = 0
     repeat_ms: int = 0
     rate_limit: int = 0
@@ -57,17 +62,17 @@ class Route:
     resolved: bool = True
     escalate_after_ms: int = 0
     escalate_to: str = ""
-    """Another route of the environment."""
+    """The name of another route in the same environment."""
     heartbeat_ms: int = 0
 
     @property
     def key(self) -> str:
-        """Its name in the cluster: `ENVIRONMENT/NAME`."""
+        """The cluster-wide name of the route: `ENVIRONMENT/NAME`."""
         return f"{self.environment}/{self.name}"
 
 
 def of_environment(environment: str, routes: Mapping[str, Any]) -> Iterator[Route]:
-    """Those that stand in its settings under `routes`."""
+    """Yield the routes defined under `routes` in an environment's settings."""
     for name, told in routes.items():
         route = dict(told["route"])
         quiet = route.pop("quiet")

@@ -1,4 +1,4 @@
-"""What a machine may lack for a moment, as it starts or has much to do: another try may go well."""
+"""Recognize temporary resource shortages on a machine that is booting or under load."""
 
 import errno
 from typing import Final
@@ -6,23 +6,23 @@ from typing import Final
 from molecule.model.errors import MoleculeError
 
 _EAI_AGAIN: Final = -3
-"""Of `getaddrinfo`, in Linux; `socket` does not belong here."""
+"""The Linux `getaddrinfo` error code, defined here because this layer must not import `socket`."""
 _PASSING: Final = frozenset(
     {
         *(errno.ENOMEM, errno.ENOBUFS, errno.EMFILE, errno.ENFILE, errno.EAGAIN),
-        # The address of an interface, or the answer of a name server, that comes after us.
+        # A network interface or a name server may become available after the node starts.
         *(errno.EADDRNOTAVAIL, _EAI_AGAIN),
     }
 )
 
 
 def is_one(error: Exception) -> bool:
-    """Whether memory, files or the like were lacking, and not what was asked for."""
+    """Return True if `error` was caused by a lack of memory, descriptors or similar resources."""
     return isinstance(error, MemoryError) or (
         isinstance(error, OSError) and error.errno in (*_PASSING, errno.ENOSPC)
     )
 
 
 def may_pass(error: MoleculeError) -> bool:
-    """Whether another try may go well without a person: by the fact `errno`, where it is told."""
+    """Return True if the error's `errno` fact shows that a retry may succeed unattended."""
     return error.facts.get("errno") in _PASSING

@@ -1,4 +1,4 @@
-"""What a signal to an execution may be called; one rule for the language, REST and the CLI."""
+"""Validate signal names for process files, the REST API and the CLI."""
 
 import re
 from typing import Final
@@ -9,5 +9,8 @@ _NAME: Final = re.compile(rf"[A-Za-z0-9][A-Za-z0-9_.-]{{0,{NAME_LENGTH_MAX - 1}}
 
 
 def is_signal_name(text: str) -> bool:
-    """True for letters, digits, `-`, `_` and `.`, the first one a letter or digit."""
+    """Return True if `text` is a valid signal name.
+
+    A name consists of letters, digits, `-`, `_` and `.`, and starts with a letter or digit.
+    """
     return _NAME.fullmatch(text) is not None

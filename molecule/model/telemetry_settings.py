@@ -1,4 +1,4 @@
-"""Where a node tells what it does, beside its logs and metrics."""
+"""Define the node settings for exporting traces."""
 
 from pydantic import Field
 
@@ -6,9 +6,11 @@ from molecule.model.keeping import Settings
 
 
 class TelemetrySettings(Settings):
-    """Traces. The standard variables `OTEL_...` count before these."""
+    """Tracing settings. The standard `OTEL_...` environment variables take precedence."""
 
     collector: str = Field("", pattern="^(https?://.+)?$")
-    """Of a collector, for OTLP over HTTP: `http://collector:4318`. Empty: no traces are sent."""
+    """The URL of an OTLP/HTTP collector, such as `http://collector:4318`. Empty disables
+    tracing.
+    """
     sample: float = Field(1.0, ge=0, le=1)
-    """The share of executions that are traced, unless their caller decided."""
+    """The fraction of executions that are traced when the caller made no sampling decision."""

@@ -1,7 +1,7 @@
-"""Where work stands in a distributed trace, by W3C Trace Context. Pure.
+"""Parse and derive W3C Trace Context ids, without I/O.
 
-Ids are derived and not drawn: whoever works on an execution, on whichever node and after however
-many deaths, names the same trace and the same spans. Only what came from outside is kept.
+Ids are derived by hashing instead of being random. Every node therefore computes the same trace and
+span ids for an execution, even after failovers. Only a context received from a caller is stored.
 """
 
 import hashlib
@@ -24,7 +24,7 @@ _WRITTEN: Final = re.compile(
 
 
 class Sampling(Enum):
-    """Whether the trace is recorded; OPEN: nobody has decided yet."""
+    """The sampling decision of a trace. OPEN means that no decision has been made yet."""
 
     NO = auto()
     YES = auto()
@@ -33,7 +33,7 @@ class Sampling(Enum):
 
 @dataclass(frozen=True, slots=True)
 class TraceContext:
-    """A span, as those name it that it causes."""
+    """The identity of a span, which its child spans use to refer to it."""
 
     trace: bytes
     span: bytes
@@ -41,18 +41,18 @@ class TraceContext:
 
     @property
     def header(self) -> str:
-        """The value of `traceparent`."""
+        """The context as a `traceparent` header value."""
         is_sampled = self.sampling is Sampling.YES
         return f"00-{self.trace.hex()}-{self.span.hex()}-{int(is_sampled):02x}"
 
     @property
     def packed(self) -> bytes:
-        """As the log and the state keep it: 25 bytes."""
+        """The 25-byte form stored in the log and the replicated state."""
         return self.trace + self.span + bytes((self.sampling is Sampling.YES,))
 
 
 def read(header: object) -> TraceContext | None:
-    """From the value of `traceparent`; None for anything that is none, as the standard asks."""
+    """Parse a `traceparent` value. Return None if it is invalid, as the standard requires."""
     found = _WRITTEN.fullmatch(header.strip()) if isinstance(header, str) else None
     if found is None or (found["version"] == "00" and found["more"]):
         return None
@@ -64,7 +64,7 @@ def read(header: object) -> TraceContext | None:
 
 
 def unpacked(packed: bytes) -> TraceContext | None:
-    """The way back from `packed`; None for nothing, or what no door ever made."""
+    """Decode the result of `TraceContext.packed`. Return None for empty or malformed input."""
     if len(packed) != _PACKED_BYTES:
         return None
     sampling = Sampling.YES if packed[-1] else Sampling.NO
@@ -72,9 +72,9 @@ def unpacked(packed: bytes) -> TraceContext | None:
 
 
 def of_execution(execution: str, came: bytes = b"") -> TraceContext:
-    """The span of an execution from its acceptance to its end.
+    """Return the context of the span that covers an execution from acceptance to completion.
 
-    `came`: what it was submitted with, packed. Parts of an execution are in its trace.
+    `incoming` is the packed context of the submission. Child executions share their parent's trace.
     """
     before = unpacked(came)
     if before is not None:
@@ -84,7 +84,7 @@ def of_execution(execution: str, came: bytes = b"") -> TraceContext:
 
 
 def parent_of(execution: str, came: bytes = b"") -> bytes:
-    """The span that caused the one of an execution; empty: nobody is known."""
+    """Return the id of the parent of an execution's span, or empty bytes if there is none."""
     whole = part_ids.whole_of(execution)
     if whole is not None:
         return span_id(whole)
@@ -93,7 +93,7 @@ def parent_of(execution: str, came: bytes = b"") -> bytes:
 
 
 def span_id(*names: str) -> bytes:
-    """The id of the span that these names tell apart from all others."""
+    """Return the span id derived from `names`."""
     return _digest("span", *names)[:_SPAN_BYTES]
 
 

@@ -1,7 +1,9 @@
-"""The groups in which triggers keep their place, and how a person has them go back.
+"""Locate the group in which a trigger stores its offset, and rewind that offset.
 
-A trigger writes its place itself; who steers it changes that record while no node runs it. What
-stays true: only a place that the trigger would understand is written.
+A trigger normally writes its own offset. An operator's rewind changes the record while no node is
+running the trigger.
+
+Invariant: a rewind writes only offsets that the trigger can read.
 """
 
 from typing import Any, Final
@@ -15,54 +17,65 @@ SQL_WATCH: Final = "sql.watch"
 _GROUPS: Final = {SCHEDULE: "schedule", SQL_WATCH: "rows"}
 BEGINNING: Final = "beginning"
 _KEPT_ELSEWHERE: Final = {
-    "kafka": "the broker keeps its place: pause the trigger, then reset the consumer group there",
-    "nats": "the server keeps its place: pause the trigger, then make its consumer anew there",
-    "queue": "what it took is gone from the queue: re-drive dead letters, or retry executions",
+    "kafka": (
+        "the broker stores the offset; pause the trigger, then reset the consumer group on "
+        "the broker"
+    ),
+    "nats": (
+        "the server stores the offset; pause the trigger, then recreate its consumer on the server"
+    ),
+    "queue": (
+        "consumed items are removed from the queue; redrive dead letters or retry executions "
+        "instead"
+    ),
 }
 
 
 def group_of(environment: str, process: str, trigger: str) -> str:
-    """The group in which a trigger of this type keeps its place; empty when it keeps none."""
+    """Return the group that stores the offset of a trigger, or "" if its type stores none."""
     name = _GROUPS.get(trigger)
     return f"{environment}/{process}/{name}" if name else ""
 
 
 def check_fires(process: str, trigger: str) -> None:
-    """Raise `Conflict` for a trigger that fires only because of what happens outside."""
+    """Raise `Conflict` unless the trigger is a schedule, which alone can be fired manually."""
     if trigger != SCHEDULE:
         raise Conflict(
-            f"the trigger of {process} is {trigger}: only a schedule can be fired by hand; submit "
-            f"an execution instead: molecule execution submit {process}"
+            f"{process} has a {trigger} trigger, but only a schedule can be fired "
+            f"manually; submit an execution instead: molecule execution submit {process}"
         )
 
 
 def back(
     process: str, trigger: str, *, name: str, through: int, to: str, now_ms: int
 ) -> tuple[str, int]:
-    """Name and `through` of the group when the trigger went back to `to`.
+    """Return the group's new `name` and `through` after rewinding the trigger to `to`.
 
-    `to` is an instant for a schedule, and for `sql.watch` a value of its watermark or `beginning`.
-    `Conflict` for a trigger that cannot go back, `InvalidInput` for a place that it does not know.
+    For a schedule, `to` is a timestamp. For `sql.watch`, it is a watermark value or `beginning`.
+    Raises `Conflict` if the trigger cannot be rewound and `InvalidInput` if `to` is invalid.
     """
     if trigger == SCHEDULE:
         at_ms = milliseconds(int(to[:18]) if to.isdecimal() else to)
         if at_ms is None or at_ms > now_ms:
-            raise InvalidInput(f"to: {to} is no instant in the past, as 2026-01-31T12:00:00Z is")
+            raise InvalidInput(
+                f"to: {to} must be a timestamp in the past, such as 2026-01-31T12:00:00Z"
+            )
         return name, at_ms
     if trigger != SQL_WATCH:
-        known = _KEPT_ELSEWHERE.get(trigger, "what it took is not there a second time")
-        raise Conflict(f"the trigger of {process} ({trigger}) cannot go back: {known}")
+        known = _KEPT_ELSEWHERE.get(trigger, "its input cannot be read a second time")
+        raise Conflict(f"the trigger of {process} ({trigger}) cannot be rewound: {known}")
     told: dict[str, Any] = decode_value(name.encode()) if name else {}
     if "after" not in (told.get("place") or {}):
         raise Conflict(
-            f"the trigger of {process} cannot go back: it has no watermark, or has not begun yet"
+            f"the trigger of {process} cannot be rewound: it has no watermark or has not "
+            "started yet"
         )
     told["place"] = {"after": None if to == BEGINNING else [_value(to), None]}
     return encode_value(told).decode(), through
 
 
 def _value(text: str) -> Any:
-    """A number when it looks like one: the database compares it by the type of its column."""
+    """Return `text` as a number if possible, since the database compares by column type."""
     for kind in (int, float):
         try:
             return kind(text)
