@@ -1,1 +1,1 @@
-"""Who may do what: one pure policy that every door asks. Layer 2, imports `model` only."""
+"""Authorization: one pure policy used by every entry point. Layer 2; imports only `model`."""

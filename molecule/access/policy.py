@@ -1,7 +1,9 @@
-"""The one policy function. Doors identify the actor and ask; they decide nothing themselves.
+"""Decide whether an actor may perform an action.
 
-Today there is the admin token or nothing; roles come later and change only this file. What must
-stay true: an action that is not named here is refused.
+Entry points identify the actor and call this policy. They make no authorization decisions
+themselves. There are no roles: the admin token may do everything.
+
+Invariant: anything not explicitly allowed here is denied.
 """
 
 from dataclasses import dataclass
@@ -12,7 +14,7 @@ from molecule.model.errors import Denied, Forbidden, Unauthenticated
 
 
 class Action(StrEnum):
-    """What an actor can ask of the cluster."""
+    """An operation that an actor can request from the cluster."""
 
     SUBMIT = "execution.submit"
     CANCEL = "execution.cancel"
@@ -40,7 +42,7 @@ class Action(StrEnum):
 
 
 class ActorKind(StrEnum):
-    """Where an actor's identity comes from."""
+    """The source of an actor's identity."""
 
     TOKEN = "token"  # noqa: S105
     TRIGGER = "trigger"
@@ -51,7 +53,7 @@ class ActorKind(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Actor:
-    """Who asked. `name` is unique within its kind."""
+    """The identity behind a request. `name` is unique within its kind."""
 
     kind: ActorKind
     name: str
@@ -65,20 +67,20 @@ _SUBMITTERS: Final = frozenset({ActorKind.TRIGGER, ActorKind.EXECUTION})
 
 
 def check(actor: Actor, action: Action) -> None:
-    """Raise the `Denied` to answer with when `actor` may not do `action`."""
+    """Raise `Denied` if `actor` may not perform `action`."""
     refused = refusal(actor, action)
     if refused is not None:
         raise refused
 
 
 def refusal(actor: Actor, action: Action) -> Denied | None:
-    """None when `actor` may do `action`, else the error to answer with."""
+    """Return the error to report if `actor` may not perform `action`, otherwise None."""
     if action in _OPEN or actor == ADMIN:
         return None
     if actor.kind in _SUBMITTERS and action is Action.SUBMIT:
         return None
     if actor.kind is ActorKind.ANONYMOUS:
         return Unauthenticated(
-            f"{action.value} needs a token: send it as 'Authorization: Bearer …'"
+            f"{action.value} requires an API token: send it as 'Authorization: Bearer …'"
         )
-    return Forbidden(f"{actor.kind.value} {actor.name} lacks the right {action.value}")
+    return Forbidden(f"{actor.kind.value} {actor.name} does not have the permission {action.value}")
