@@ -1,1 +1,1 @@
-"""Seals credentials for the replicated state, and opens them where they are used."""
+"""Encrypt credentials for the replicated state and decrypt them where they are used."""

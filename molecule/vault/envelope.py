@@ -1,8 +1,11 @@
-"""The envelope around a credential: a key of its own for each value, sealed with the master key.
+"""Envelope encryption: each credential has its own data key, encrypted with the master key.
 
-AES-256-GCM throughout. What must stay true: a seal holds for one environment, name and version, so
-an envelope that is moved or put back does not open; and no key seals twice but the master key,
-whose nonces are random.
+All encryption uses AES-256-GCM.
+
+Invariant: a ciphertext is bound to one environment, name and version, so a moved or replayed
+envelope fails to decrypt.
+
+Invariant: only the master key encrypts more than once, and its nonces are random.
 """
 
 import json
@@ -18,24 +21,24 @@ _NONCE_BYTES: Final = 12
 
 @dataclass(frozen=True, slots=True)
 class Label:
-    """What an envelope belongs to."""
+    """The identity of the credential that an envelope belongs to."""
 
     environment: str
     name: str
     version: int
 
     def bound_to(self, what: str) -> bytes:
-        """As associated data; no two labels give the same."""
+        """Return the AEAD associated data, which is unique to this label and `purpose`."""
         told = ["molecule credential", what, self.environment, self.name, self.version]
         return json.dumps(told).encode()
 
 
 class BrokenSeal(Exception):
-    """It was sealed for something else, or changed since."""
+    """The ciphertext was encrypted with a different key or label, or has been modified."""
 
 
 def seal(value: str, label: Label, master_key: MasterKey) -> c.SealedValue:
-    """The value in a new envelope."""
+    """Encrypt `value` with a new data key and return the envelope."""
     data_key = os.urandom(KEY_BYTES)
     return c.SealedValue(
         master_key=master_key.id,
@@ -45,21 +48,21 @@ def seal(value: str, label: Label, master_key: MasterKey) -> c.SealedValue:
 
 
 def unseal(sealed: c.SealedValue, label: Label, master_key: MasterKey) -> str:
-    """The value. `BrokenSeal` when anything is not as it was sealed."""
+    """Decrypt an envelope. Raises `DecryptionFailed` if authentication fails."""
     data_key = open_(master_key.secret, sealed.data_key, label.bound_to("key"))
     return open_(data_key, sealed.value, label.bound_to("value")).decode()
 
 
 def wrap(data_key: bytes, label: Label, *, old: MasterKey, new: MasterKey) -> bytes:
-    """The same data key sealed with another master key; the value stays closed."""
+    """Re-encrypt a data key with a new master key, without decrypting the credential."""
     return close(
         new.secret, open_(old.secret, data_key, label.bound_to("key")), label.bound_to("key")
     )
 
 
 def close(key: bytes, content: bytes, bound_to: bytes) -> bytes:
-    """The content sealed with a key, for this purpose only."""
-    # Most workers never open a credential, and the library takes megabytes of each.
+    """Encrypt `content` with `key`, bound to `associated_data`, and prepend the nonce."""
+    # Imported lazily: it costs each worker megabytes, and most workers never decrypt a credential.
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
     nonce = os.urandom(_NONCE_BYTES)
@@ -67,7 +70,10 @@ def close(key: bytes, content: bytes, bound_to: bytes) -> bytes:
 
 
 def open_(key: bytes, sealed: bytes, bound_to: bytes) -> bytes:
-    """The content again. `BrokenSeal` for another key or purpose, or changed bytes."""
+    """Decrypt the output of `encrypt_bytes`.
+
+    Raises `DecryptionFailed` if the key or associated data differs or the bytes were modified.
+    """
     from cryptography.exceptions import InvalidTag
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 

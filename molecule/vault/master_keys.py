@@ -1,7 +1,9 @@
-"""Master keys of a node, from a file, a mounted secret or the environment.
+"""Load a node's master keys from a file, a mounted secret or an environment variable.
 
-A text with one key per line, each 32 bytes in base64. The first one seals; all of them open, so
-that keys can change while the cluster runs. What must stay true: no message repeats any of it.
+The source has one key per line, each 32 bytes in base64. The first key encrypts and all keys
+decrypt, so keys can be rotated while the cluster runs.
+
+Invariant: error messages never contain key material.
 """
 
 import base64
@@ -21,20 +23,20 @@ _FILE: Final = "file:"
 
 @dataclass(frozen=True, slots=True)
 class MasterKey:
-    """One key. Its id names it in the state and in messages."""
+    """A master key. The replicated state and messages refer to it by its id."""
 
     secret: bytes = field(repr=False)
 
     @property
     def id(self) -> str:
-        """The beginning of a digest: the same at every node that has the key."""
+        """A prefix of the key's digest, which is the same on every node that has the key."""
         return hashlib.sha256(b"molecule master key\n" + self.secret).hexdigest()[:_ID_LENGTH]
 
 
 def read(reference: str) -> tuple[MasterKey, ...]:
-    """The keys behind `env:NAME` or `file:PATH`, as they are now; at least one.
+    """Read the current keys from `env:NAME` or `file:PATH`.
 
-    Raises `CredentialUnavailable`, which says what is wrong with them.
+    Returns at least one key. Raises `CredentialUnavailable` if the keys are missing or invalid.
     """
     if reference.startswith(_FILE):
         try:
@@ -42,7 +44,7 @@ def read(reference: str) -> tuple[MasterKey, ...]:
         except OSError as error:
             raise _unusable(reference, error.strerror or "cannot be read") from None
         except ValueError:
-            raise _unusable(reference, "is no text") from None
+            raise _unusable(reference, "is not ASCII text") from None
     else:
         text = os.environ.get(reference.partition(":")[2], "")
     keys = [_key(line, reference) for line in text.split()]
@@ -58,11 +60,11 @@ def _key(text: str, reference: str) -> MasterKey:
     except binascii.Error:
         secret = b""
     if len(secret) != KEY_BYTES:
-        raise _unusable(reference, f"holds something that is not {KEY_BYTES} bytes in base64")
+        raise _unusable(reference, f"contains an entry that is not {KEY_BYTES} bytes in base64")
     return MasterKey(secret)
 
 
 def _unusable(reference: str, what: str) -> CredentialUnavailable:
     return CredentialUnavailable(
-        f"the master key {reference} {what}: give this node the key that the others have"
+        f"the master key {reference} {what}: give this node the same key as the other nodes"
     )

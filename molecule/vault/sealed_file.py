@@ -1,11 +1,13 @@
-"""The seal around a backup: pieces in their order, each closed with a key that only this file has.
+"""Encrypt and decrypt backup files as an ordered sequence of chunks.
 
-AES-256-GCM. The file's own key is sealed with a master key, which is never in it. What must stay
-true: a piece that is missing, changed, moved or from another file does not open, and a file that
-was cut short is known by the missing last piece.
+Each file has its own AES-256-GCM key. That key is stored encrypted with a master key, and the
+master key is never in the file.
 
-    one line of JSON     what anybody may know, and the sealed key; bound to every piece
-    size, 4 bytes        then the piece, again and again; the last one says that it is the last
+Invariant: decryption fails if a chunk is missing, modified, reordered or from another file.
+Truncation is detected because the last chunk is marked.
+
+    one line of JSON     public metadata and the encrypted file key; authenticated by every chunk
+    size, 4 bytes        followed by the chunk; repeated until the chunk that is marked as last
 """
 
 import hashlib
@@ -28,10 +30,10 @@ _BOUND_TO: Final = b"molecule backup key"
 
 
 class Sealer:
-    """Closes the pieces of one new file, in their order."""
+    """Encrypts the chunks of one new file, in order."""
 
     def __init__(self, told: Mapping[str, Any], master_key: MasterKey) -> None:
-        """`told`: what anybody may read; JSON."""
+        """Create the file key and header. `metadata` is stored as unencrypted JSON."""
         from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
         key = os.urandom(KEY_BYTES)
@@ -49,7 +51,7 @@ class Sealer:
         self._count = 0
 
     def close(self, piece: bytes, *, is_last: bool = False) -> bytes:
-        """The bytes of the next piece in the file."""
+        """Encrypt the next chunk and return it with its size prefix."""
         bound_to = self._head_digest + bytes([is_last])
         sealed = self._cipher.encrypt(_nonce(self._count), piece, bound_to)
         self._count += 1
@@ -57,7 +59,7 @@ class Sealer:
 
 
 class Opener:
-    """Opens the pieces of one file, in their order."""
+    """Decrypts the chunks of one file, in order."""
 
     def __init__(self, head: bytes, key: bytes) -> None:
         from cryptography.hazmat.primitives.ciphers.aead import AESGCM
@@ -68,9 +70,9 @@ class Opener:
 
     @classmethod
     def of(cls, head: bytes, keys: Sequence[MasterKey]) -> Self:
-        """For a file that begins with this line.
+        """Create a decryptor for the file whose header line is `head`.
 
-        Raises `DamagedData`, and `CredentialUnavailable` when none of the keys is the right one.
+        Raises `DamagedData` for an invalid header and `CredentialUnavailable` if no key matches.
         """
         told = read_head(head)
         name = told["master_key"]
@@ -80,14 +82,20 @@ class Opener:
                     sealed = bytes.fromhex(told["key"])
                     return cls(head, envelope.open_(master_key.secret, sealed, _BOUND_TO))
                 except (BrokenSeal, ValueError):
-                    raise DamagedData("the backup's own key is damaged: take another one") from None
+                    raise DamagedData(
+                        "the backup's encryption key is corrupt: use another backup"
+                    ) from None
         there = ", ".join(key.id for key in keys) or "none"
         raise CredentialUnavailable(
-            f"the backup is sealed with the master key {name}, and given is {there}: bring that key"
+            f"the backup is encrypted with master key {name}, but the available keys are: "
+            f"{there}; provide the matching key"
         )
 
     def open(self, sealed: bytes) -> tuple[bytes, bool]:
-        """The next piece, and whether it is the last one. Raises `DamagedData`."""
+        """Decrypt the next chunk and return it with whether it is the last.
+
+        Raises `DamagedData`.
+        """
         from cryptography.exceptions import InvalidTag
 
         for is_last in (False, True):
@@ -98,11 +106,11 @@ class Opener:
                 continue
             self._count += 1
             return piece, is_last
-        raise DamagedData(f"piece {self._count + 1} of the backup is damaged: take another one")
+        raise DamagedData(f"chunk {self._count + 1} of the backup is corrupt: use another backup")
 
 
 def read_head(head: bytes) -> dict[str, Any]:
-    """What anybody may know of a backup. Raises `DamagedData` when it is none."""
+    """Parse the unencrypted header of a backup. Raises `DamagedData` if it is unsupported."""
     try:
         told: dict[str, Any] = json.loads(head)
         kind, version = told["kind"], int(told["format"])
@@ -110,10 +118,11 @@ def read_head(head: bytes) -> dict[str, Any]:
         kind, version = "", 0
         told = {}
     if kind != _KIND:
-        raise DamagedData("this is no backup of Molecule")
+        raise DamagedData("the file is not a Molecule backup")
     if version > FORMAT:
         raise DamagedData(
-            f"the backup has format {version}, this version reads up to {FORMAT}: use a newer one"
+            f"the backup has format {version}, but this version supports only formats up "
+            f"to {FORMAT}: use a newer version of Molecule"
         )
     return told
 

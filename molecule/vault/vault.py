@@ -1,6 +1,6 @@
-"""Seals and opens credentials with the master keys of this node.
+"""Encrypt and decrypt credentials with this node's master keys.
 
-Keys are read anew for each use, which is rare: a file that is replaced needs no restart.
+The keys are reloaded on every use, which is rare, so replacing the key file needs no restart.
 """
 
 from collections.abc import Sequence
@@ -13,9 +13,9 @@ from molecule.wire.v1 import commands_pb2 as c
 
 
 class Vault:
-    """Of one process. `reference`: `master_key` of the node's configuration.
+    """Encrypts and decrypts credentials. `reference` is the node's `master_key` setting.
 
-    Every method raises `CredentialUnavailable` when the node lacks the key, and tells what to do.
+    Every method raises `CredentialUnavailable` if the node lacks the required key.
     """
 
     def __init__(self, reference: str | None, *, node: str) -> None:
@@ -24,15 +24,15 @@ class Vault:
 
     @property
     def sealing_key(self) -> str:
-        """Id of the master key that seals."""
+        """The id of the master key that is used for encryption."""
         return self._keys()[0].id
 
     def seal(self, value: str, *, environment: str, name: str, version: int) -> c.SealedValue:
-        """The value, closed for everybody without the master key."""
+        """Encrypt a credential's value under the current master key."""
         return envelope.seal(value, Label(environment, name, version), self._keys()[0])
 
     def unseal(self, sealed: c.SealedValue, *, environment: str, name: str, version: int) -> str:
-        """The value of a credential."""
+        """Decrypt a credential's value."""
         master_key = self._with(sealed.master_key, self._keys(), name)
         try:
             return envelope.unseal(sealed, Label(environment, name, version), master_key)
@@ -42,7 +42,7 @@ class Vault:
     def wrap(
         self, sealed: c.SealedValue, *, environment: str, name: str, version: int
     ) -> c.SealedValue:
-        """The same value under the master key that seals now; it is not opened."""
+        """Re-encrypt the data key with the current master key, without decrypting the value."""
         keys = self._keys()
         old = self._with(sealed.master_key, keys, name)
         label = Label(environment, name, version)
@@ -55,8 +55,8 @@ class Vault:
     def _keys(self) -> Sequence[MasterKey]:
         if self._reference is None:
             raise CredentialUnavailable(
-                f"node {self._node} has no master key: set master_key in its configuration to the "
-                "key that the other nodes have"
+                f"node {self._node} has no master key: set master_key in its "
+                "configuration to the same key as on the other nodes"
             )
         return master_keys.read(self._reference)
 
@@ -66,13 +66,13 @@ class Vault:
                 return key
         there = ", ".join(key.id for key in keys)
         raise CredentialUnavailable(
-            f"{name} is sealed with the master key {key_id}, and node {self._node} has {there}: "
-            "give it the key that the other nodes have"
+            f"{name} is encrypted with master key {key_id}, but node {self._node} has "
+            f"only {there}: give it the same key as the other nodes"
         )
 
 
 def _broken(name: str, environment: str) -> CredentialUnavailable:
     return CredentialUnavailable(
-        f"{name} does not open: what is kept was not sealed for this version of it in "
-        f"{environment}, or is damaged; set it anew"
+        f"{name} cannot be decrypted: the stored value is corrupt or was not encrypted "
+        f"for this version of the credential in {environment}; set the credential again"
     )
