@@ -1,1 +1,1 @@
-"""Metrics and logs. Layer 4, open to every layer from 4 up; imports `config` only."""
+"""Metrics, logs and traces. Layer 4; may be imported by layer 4 and above."""

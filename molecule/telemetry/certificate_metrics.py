@@ -1,4 +1,4 @@
-"""Metrics of certificates: one night in which all of them end is the outage to expect."""
+"""Define certificate expiry metrics. Certificates that expire together cause an outage."""
 
 from datetime import datetime
 
@@ -6,16 +6,17 @@ from prometheus_client import CollectorRegistry, Gauge
 
 
 class CertificateMetrics:
-    """Of the files that a node uses."""
+    """The expiry times of the certificates that a node uses."""
 
     def __init__(self, registry: CollectorRegistry) -> None:
         self._expiry = Gauge(
             "molecule_certificate_expiry_timestamp_seconds",
-            "When a certificate of this node ends: `node`, `gateway`, `authority` (the first).",
+            "Expiry time of this node's certificates, by kind: `node`, `gateway` or "
+            "`authority` (the CA that expires first).",
             ("kind",),
             registry=registry,
         )
 
     def expires(self, kind: str, at: datetime) -> None:
-        """It is in use, and ends then."""
+        """Set the expiry time of the certificate of this kind that is in use."""
         self._expiry.labels(kind).set(at.timestamp())

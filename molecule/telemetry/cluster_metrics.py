@@ -1,4 +1,4 @@
-"""State of the cluster: told by the leader, so that nothing is there twice."""
+"""Define cluster-wide metrics. Only the leader reports them, to avoid double counting."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, fields
@@ -15,7 +15,7 @@ Values = Mapping[Labels, float]
 
 @dataclass(frozen=True, slots=True)
 class Standing:
-    """The cluster as it is now, by labels as in `_GAUGES`; empty on who does not lead."""
+    """The current cluster gauge values, by the labels in `_GAUGES`. Empty on followers."""
 
     active: Values = field(default_factory=dict)
     waiting: Values = field(default_factory=dict)
@@ -33,57 +33,61 @@ class Standing:
 
 
 _GAUGES: Final[Mapping[str, tuple[str, Labels, str]]] = {
-    "active": ("executions_active", ("state",), "Executions that are not terminal"),
-    "waiting": ("waiting", ("process", "reason"), "Executions that are WAITING, by reason"),
+    "active": ("executions_active", ("state",), "Unfinished executions, by state"),
+    "waiting": ("waiting", ("process", "reason"), "Executions in the WAITING state, by reason"),
     "waiting_oldest_s": (
         "waiting_oldest_seconds",
         ("process", "reason"),
-        "For how long the oldest WAITING execution has been so, by reason",
+        "Longest time that any execution has currently been WAITING, by reason",
     ),
     "pending_oldest_s": (
         "pending_oldest_seconds",
         ("process",),
-        "For how long the oldest PENDING execution has been so",
+        "Longest time that any execution has currently been PENDING",
     ),
     "in_doubt": (
         "effects_in_doubt",
         ("process",),
-        "Effects of which a person must say whether they happened",
+        "In-doubt effects that an operator must resolve",
     ),
     "in_doubt_oldest_s": (
         "effects_in_doubt_oldest_seconds",
         ("process",),
-        "Age of the oldest effect in doubt",
+        "Age of the oldest in-doubt effect",
     ),
     "quarantined": (
         "quarantined",
         ("process",),
-        "Executions in quarantine: their workers died too often",
+        "Executions quarantined because their workers crashed too often",
     ),
     "letters": (
         "dead_letters",
         ("process", "cause"),
-        "Dead letters that nobody has settled, by error class",
+        "Unresolved dead letters, by error class",
     ),
     "letters_oldest_s": (
         "dead_letters_oldest_seconds",
         ("process",),
-        "Age of the oldest dead letter that nobody has settled",
+        "Age of the oldest unresolved dead letter",
     ),
-    "queue_depth": ("queue_depth", ("environment", "queue"), "Items in a queue of the cluster"),
+    "queue_depth": ("queue_depth", ("environment", "queue"), "Items in a cluster queue"),
     "queue_oldest_s": (
         "queue_oldest_seconds",
         ("environment", "queue"),
-        "Age of the oldest item of a queue",
+        "Age of the oldest item in a cluster queue",
     ),
-    "voters": ("raft_voters", ("state",), "Voters that are up, and down"),
-    "lags": ("raft_replica_lag_entries", ("peer",), "Entries of the log that a member lacks"),
+    "voters": ("raft_voters", ("state",), "Voters, by whether they are up or down"),
+    "lags": (
+        "raft_replica_lag_entries",
+        ("peer",),
+        "Log entries that a member has not replicated yet",
+    ),
 }
-"""By field of `Standing`: name, labels, meaning."""
+"""The metric name, labels and help text for each field of `ClusterGauges`."""
 
 
 class ClusterMetrics:
-    """One per node process."""
+    """The cluster-wide metrics of a node process."""
 
     def __init__(self, registry: CollectorRegistry, *, processes: Names, names_max: int) -> None:
         self._processes = processes
@@ -93,7 +97,7 @@ class ClusterMetrics:
         self._gauges = {
             place: Shown(
                 f"molecule_{name}",
-                f"{text}; told by the leader.",
+                f"{text}; reported by the leader.",
                 labels,
                 registry=registry,
                 names=bounds.get(labels[0]),
@@ -106,7 +110,8 @@ class ClusterMetrics:
         self._durations = Children(
             Histogram(
                 "molecule_execution_duration_seconds",
-                "From the acceptance of an execution to its end; told by the leader.",
+                "Time from the acceptance of an execution to its completion; reported by "
+                "the leader.",
                 ("process",),
                 buckets=_LONG,
                 registry=registry,
@@ -115,7 +120,8 @@ class ClusterMetrics:
         self._queued = Children(
             Histogram(
                 "molecule_execution_queue_seconds",
-                "From the acceptance of an execution to its first assignment; told by the leader.",
+                "Time from the acceptance of an execution to its first assignment; "
+                "reported by the leader.",
                 ("process",),
                 buckets=_LONG,
                 registry=registry,
@@ -123,44 +129,45 @@ class ClusterMetrics:
         )
         self._failovers = Histogram(
             "molecule_failover_seconds",
-            "From the last word of a lost node to the next assignment of what it held;"
-            " told by the leader.",
+            "Time from the last contact with a lost node to the reassignment of its "
+            "executions; reported by the leader.",
             buckets=_FAILOVER,
             registry=registry,
         )
         self._assignments = Children(
             Counter(
                 "molecule_assignments",
-                "Assignments that are over, by the state that came, or `lost`; told by the leader.",
+                "Assignments that ended, by the resulting execution state or `lost`; "
+                "reported by the leader.",
                 ("outcome",),
                 registry=registry,
             )
         )
 
     def show(self, standing: Standing) -> None:
-        """The cluster stands so now."""
-        # Queues come and go, for documents may name them.
+        """Replace all gauge values."""
+        # Documents can determine queue names, so release the labels of queues that no longer exist.
         self._queues.keep(standing.queue_depth)
         for one in fields(standing):
             self._gauges[one.name].show(getattr(standing, one.name))
 
     def ended(self, process: str, seconds: float, *, trace: str = "") -> None:
-        """An execution ended so long after it was accepted. `trace`: its id; empty: not known."""
+        """Record the duration of a finished execution. `trace` is its trace id, if known."""
         self._durations[self._processes.label(process),].observe(seconds, exemplar(trace))
 
     def began(self, process: str, seconds: float, *, trace: str = "") -> None:
-        """An execution was assigned for the first time."""
+        """Record the time until an execution's first assignment."""
         self._queued[self._processes.label(process),].observe(seconds, exemplar(trace))
 
     def recovered(self, seconds: float) -> None:
-        """What a lost node held was assigned again, so long after its last word."""
+        """Record the time from the last contact with a lost node to a reassignment."""
         self._failovers.observe(seconds)
 
     def assignment_over(self, outcome: str) -> None:
-        """An assignment came to this."""
+        """Count an assignment that ended with `outcome`."""
         self._assignments[outcome,].inc()
 
 
 def exemplar(trace: str) -> dict[str, str] | None:
-    """As the library takes it."""
+    """Return the Prometheus exemplar for a trace id, or None if the id is empty."""
     return {"trace_id": trace} if trace else None

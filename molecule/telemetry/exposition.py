@@ -1,4 +1,4 @@
-"""The text that Prometheus scrapes: of its older kind, or OpenMetrics, which can name traces."""
+"""Render metrics in the Prometheus text format or in OpenMetrics, which supports exemplars."""
 
 from enum import StrEnum
 from typing import Final
@@ -10,35 +10,36 @@ _END: Final = b"# EOF\n"
 
 
 class Form(StrEnum):
-    """How metrics are written."""
+    """The exposition format of a scrape response."""
 
     TEXT = "text"
     OPEN = "openmetrics"
 
     @property
     def media_type(self) -> str:
-        """For the answer to a scrape."""
+        """The `Content-Type` of a scrape response in this format."""
         if self is Form.OPEN:
             return "application/openmetrics-text; version=1.0.0; charset=utf-8"
         return "text/plain; version=0.0.4; charset=utf-8"
 
 
 def asked_for(accept: str) -> Form:
-    """What a scraper with this header `Accept` takes."""
+    """Return the format to use for a scraper's `Accept` header."""
     return Form.OPEN if "application/openmetrics-text" in accept else Form.TEXT
 
 
 def written(registry: CollectorRegistry, form: Form) -> bytes:
-    """Everything of a registry, without a mark of the end."""
-    # They would be a second series for each counter, of no use here.
-    disable_created_metrics()  # type: ignore[no-untyped-call]  # has no types
+    """Render all metrics in `registry`, without the end-of-file marker."""
+    # The `_created` metrics would add a useless second series to every counter.
+    disable_created_metrics()  # type: ignore[no-untyped-call]  # untyped library
     if form is Form.TEXT:
         return bytes(exposition.generate_latest(registry))
-    made: bytes = openmetrics.generate_latest(registry)  # type: ignore[no-untyped-call]  # as above
+    # untyped library
+    made: bytes = openmetrics.generate_latest(registry)  # type: ignore[no-untyped-call]
     return made.removesuffix(_END)
 
 
 def whole(parts: list[bytes], form: Form) -> bytes:
-    """The answer to a scrape, made of what several processes wrote."""
+    """Join the output of several processes into one scrape response."""
     ended = [part if part.endswith(b"\n") else part + b"\n" for part in parts if part]
     return b"".join([*ended, _END if form is Form.OPEN else b""])

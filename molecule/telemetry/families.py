@@ -1,4 +1,4 @@
-"""What workers count: names, labels and buckets, known to them and to the node that sums it up."""
+"""Declare the metrics that workers collect and that the node process aggregates."""
 
 from dataclasses import dataclass
 from enum import Enum, auto
@@ -6,24 +6,27 @@ from typing import Final
 
 
 class Kind(Enum):
-    """What a value is."""
+    """The type of a metric, and for gauges how the values of several workers are combined."""
 
     COUNTER = auto()
     HISTOGRAM = auto()
     SUM = auto()
-    """A gauge; what several workers say is added."""
+    """A gauge that is summed across workers."""
     LEAST = auto()
-    """A gauge; the least that a worker says counts."""
+    """A gauge that takes the minimum across workers."""
     NEWEST = auto()
-    """Whether something is so: when it was seen last, in seconds, or less that when it was not so.
+    """A boolean gauge that takes the newest observation across workers and is exported as 1 or 0.
 
-    The newest of all workers counts, and is shown as 1 or 0.
+    Workers report the time of the observation in seconds, negated if the value was false.
     """
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Family:
-    """One metric. The first `named` labels are names that users give, which are bounded."""
+    """The definition of one metric.
+
+    The first `named` labels hold user-defined names, so their cardinality is limited.
+    """
 
     name: str
     kind: Kind
@@ -35,45 +38,45 @@ class Family:
 
 _CONNECTION: Final = ("environment", "connection")
 _SECONDS: Final = (0.005, 0.025, 0.1, 0.25, 1.0, 2.5, 10.0, 30.0, 120.0)
-"""Few: there is one of each for every process and type of step."""
+"""There are few buckets, because each is a series for every process and step type."""
 
 DOCUMENTS: Final = Family(
     "molecule_documents_total",
     Kind.COUNTER,
     ("process", "outcome"),
-    "Documents that came to an end, completed, or were kept as dead letters, failed.",
+    "Documents processed, by outcome: `completed`, or `failed` (stored as a dead letter).",
 )
 STEP_DURATION: Final = Family(
     "molecule_step_duration_seconds",
     Kind.HISTOGRAM,
     ("process", "step_type"),
-    "One run of a step, as the timeline tells it.",
+    "Duration of one run of a step, as recorded in the timeline.",
     buckets=_SECONDS,
 )
 RETRIES: Final = Family(
     "molecule_retries_total",
     Kind.COUNTER,
     ("process", "connection", "class"),
-    "Requests that were tried again, by the error class of the try before.",
+    "Requests that were retried, by the error class of the previous attempt.",
 )
 EXPRESSION_TIMEOUTS: Final = Family(
     "molecule_expression_timeouts_total",
     Kind.COUNTER,
     ("process",),
-    "Runs of steps that failed because an expression took too long.",
+    "Step runs that failed because an expression timed out.",
 )
 REQUESTS: Final = Family(
     "molecule_connection_requests_total",
     Kind.COUNTER,
     (*_CONNECTION, "outcome"),
-    "Requests to the target of a connection: done, or the class of their error.",
+    "Requests to a connection's target system, by outcome: `done` or the error class.",
     named=2,
 )
 REQUEST_DURATION: Final = Family(
     "molecule_connection_request_duration_seconds",
     Kind.HISTOGRAM,
     _CONNECTION,
-    "From the beginning of a request to its answer, a connection that must be opened included.",
+    "Time from the start of a request to its response, including any time spent connecting.",
     named=2,
     buckets=_SECONDS,
 )
@@ -81,28 +84,28 @@ POOL: Final = Family(
     "molecule_connection_pool",
     Kind.SUM,
     (*_CONNECTION, "state"),
-    "Places in the pools of a connection: used and free.",
+    "Slots in a connection's pools, by state: `used` or `free`.",
     named=2,
 )
 REACHABLE: Final = Family(
     "molecule_connection_reachable",
     Kind.NEWEST,
     (*_CONNECTION, "node"),
-    "1 when the last request from a node reached the target of a connection, 0 when it did not.",
+    "1 if a node's last request reached the connection's target system, otherwise 0.",
     named=2,
 )
 CREDENTIAL_EXPIRY: Final = Family(
     "molecule_credential_expiry_timestamp_seconds",
     Kind.LEAST,
     ("environment", "credential"),
-    "When a credential ends that says so itself: a token or a certificate.",
+    "Expiry time of a credential that declares one, such as a token or a certificate.",
     named=2,
 )
 SCHEDULE_LATENESS: Final = Family(
     "molecule_schedule_lateness_seconds",
     Kind.HISTOGRAM,
     (),
-    "From the time of a schedule to its accepted submission.",
+    "Time from a schedule's due time to the acceptance of its submission.",
     named=0,
     buckets=(0.1, 0.5, 1.0, 5.0, 15.0, 60.0, 300.0, 3600.0),
 )
@@ -110,13 +113,13 @@ SCHEDULE_MISSED: Final = Family(
     "molecule_schedule_missed_total",
     Kind.COUNTER,
     ("process",),
-    "Times of a schedule that were not fired.",
+    "Scheduled runs that were missed.",
 )
 TELEMETRY_DROPPED: Final = Family(
     "molecule_telemetry_dropped_total",
     Kind.COUNTER,
     ("kind",),
-    "Spans that no collector took, and log lines that were counted instead of repeated.",
+    "Spans that were not delivered to a collector, and log lines that were suppressed.",
     named=0,
 )
 FAMILIES: Final = (

@@ -1,4 +1,4 @@
-"""Metrics of the gates of connections; written by the measuring of a node."""
+"""Define metrics for connection gates: circuit breaker state and time spent throttled."""
 
 from collections.abc import Mapping
 from typing import Final
@@ -12,32 +12,36 @@ _LABELS: Final = ("environment", "connection")
 
 
 class GateMetrics:
-    """One per node process."""
+    """The connection gate metrics of a node process."""
 
     def __init__(self, registry: CollectorRegistry, *, names_max: int) -> None:
         self._names = Names(names_max, width=2)
         self._breakers = Shown(
             "molecule_connection_breaker_state",
-            "0 closed, 1 half open, 2 open; told by the leader.",
+            "Circuit breaker state: 0 closed, 1 half-open, 2 open; reported by the leader.",
             _LABELS,
             registry=registry,
             names=self._names,
         )
         self._throttled = Counter(
             "molecule_connection_throttled_seconds",
-            "How long calls waited for their instants on this node, and executions before the gate"
-            " as the leader counts them.",
+            "Time that calls on this node waited for rate-limit permits. The leader adds "
+            "the time that executions waited at the connection gate.",
             _LABELS,
             registry=registry,
         )
         self._told: dict[tuple[str, str, str], float] = {}
 
     def breakers(self, states: Mapping[tuple[str, str], str]) -> None:
-        """How all breakers stand; none on a node that does not lead."""
+        """Replace the states of all circuit breakers. Followers pass an empty mapping."""
         self._breakers.show({name: _STATES[state] for name, state in states.items()})
 
     def throttled(self, name: tuple[str, str, str], total_s: float, *, counts: bool) -> None:
-        """The total of a connection, as of `calls` or `executions`; counted here or only kept."""
+        """Update the running total of throttled time for a connection.
+
+        `name` is the environment, the connection and the source (`calls` or `executions`). The
+        increase is added to the counter only if `counts` is true.
+        """
         before = self._told.get(name, 0.0)
         self._told[name] = total_s
         if counts and total_s > before:

@@ -1,4 +1,4 @@
-"""Labels that stay few: each one costs memory here and at who scrapes."""
+"""Limit label cardinality, because every series costs memory here and in Prometheus."""
 
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Final, TypeVar
@@ -10,13 +10,13 @@ from prometheus_client.registry import Collector
 OTHER: Final = "other"
 Labels = tuple[str, ...]
 Fold = Callable[[float, float], float]
-"""What two values come to that end under the same labels."""
+"""A function that combines two values that map to the same labels."""
 
 
 class Names:
-    """The first names that were seen have labels of their own, the rest are `other`.
+    """Gives the first `maximum` names their own label values and maps the rest to `other`.
 
-    A name may take several labels, as a connection with its environment does: the first `width`.
+    A name consists of the first `width` labels, for example an environment and a connection.
     """
 
     def __init__(self, maximum: int, *, width: int = 1) -> None:
@@ -25,11 +25,11 @@ class Names:
         self._seen: set[Labels] = set()
 
     def label(self, name: str) -> str:
-        """Of a name that takes one label."""
+        """Return the label value for a name that consists of one label."""
         return self.bounded((name,))[0]
 
     def bounded(self, labels: Labels) -> Labels:
-        """The same labels, or `other` in place of those that make the name."""
+        """Return `labels`, with the name replaced by `other` if the limit has been reached."""
         name = labels[: self._width]
         if name not in self._seen:
             if len(self._seen) >= self._maximum:
@@ -38,7 +38,10 @@ class Names:
         return labels
 
     def keep(self, names: Iterable[Labels]) -> None:
-        """Forget all others. Only for gauges: a counter has its labels for ever."""
+        """Forget all names except `names`.
+
+        Use only for gauges, since counter series are permanent.
+        """
         self._seen &= set(names)
 
 
@@ -46,7 +49,7 @@ _Metric = TypeVar("_Metric", Counter, Histogram)
 
 
 class Children(dict[Labels, _Metric]):
-    """The series of a metric by labels: the library takes longer to find one than to count."""
+    """A cache of a metric's series by labels, because the library's lookup is slow."""
 
     def __init__(self, metric: _Metric) -> None:
         super().__init__()
@@ -59,14 +62,14 @@ class Children(dict[Labels, _Metric]):
 
 
 def total(one: float, other: float) -> float:
-    """For counts."""
+    """Add two values. This is the combining function for counts."""
     return one + other
 
 
 class Shown(Collector):
-    """A gauge whose values are replaced all at once; who is not named has no series.
+    """A gauge whose series are all replaced atomically.
 
-    A scrape runs in a thread of its own and never sees half of them.
+    Scrapes run in a separate thread and never see a partial update.
     """
 
     def __init__(
@@ -86,7 +89,7 @@ class Shown(Collector):
         registry.register(self)
 
     def show(self, values: Mapping[Labels, float]) -> None:
-        """These and no others from now on."""
+        """Replace all series with `values`."""
         shown: dict[Labels, float] = {}
         for labels, value in values.items():
             name = self._names.bounded(labels) if self._names is not None else labels
@@ -94,11 +97,11 @@ class Shown(Collector):
         self._values = shown
 
     def describe(self) -> list[GaugeMetricFamily]:
-        """The family without values; so that a name is registered once."""
+        """Return the metric family without values, for the registry's duplicate name check."""
         return [GaugeMetricFamily(self.name, self.documentation, labels=self.labels)]
 
     def collect(self) -> list[GaugeMetricFamily]:
-        """For the registry."""
+        """Return the metric family with its current values."""
         (family,) = self.describe()
         for labels, value in self._values.items():
             family.add_metric(labels, value)

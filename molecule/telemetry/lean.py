@@ -1,28 +1,27 @@
-"""Imported first by the processes of a node: leaves out what they would load and never use.
+"""Reduce the memory use and startup time of a node's processes. Import this module first.
 
-A node has at least three processes that live as long as it does, so a few megabytes count.
+A node has at least three long-lived processes, so a few megabytes in each add up.
 """
 
 import gc
 import os
 import sys
 
-# The library of logs takes it for consoles as soon as it is installed; a node writes lines of JSON.
-sys.modules["rich"] = None  # type: ignore[assignment]  # what import takes for "not there"
+# structlog imports `rich` for console output whenever it is installed, but nodes log JSON.
+sys.modules["rich"] = None  # type: ignore[assignment]  # Makes the import fail.
 
-# Settings and answers are checked by models without plugins; to look for some, every installed
-# distribution is read.
+# Molecule uses no pydantic plugins, and searching for them reads every installed distribution.
 os.environ.setdefault("PYDANTIC_DISABLE_PLUGINS", "__all__")
 
-# Modules are all that is made until `settle`, and they stay: one look at them all is a twentieth of
-# a start. More objects than any process has by then.
+# Until `freeze_heap` runs, only long-lived module objects are created, and one collection would add
+# about 5% to the startup time. No process reaches this threshold before then.
 gc.set_threshold(1_000_000, 20, 100)
 
 
 def settle(*, objects: int) -> None:
-    """What is loaded by now stays: look for cycles only among what comes after it.
+    """Exclude all existing objects from garbage collection and set the threshold to `objects`.
 
-    And only when there are so many new objects: requests and executions end without cycles.
+    A high threshold is safe because requests and executions leave no reference cycles.
     """
     gc.freeze()
     gc.set_threshold(objects, 20, 100)

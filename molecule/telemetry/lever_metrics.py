@@ -1,4 +1,4 @@
-"""Metrics of what people hold back, so that a lever that was forgotten is seen."""
+"""Define metrics for operator overrides, so that a forgotten override is noticed."""
 
 from collections.abc import Mapping
 from typing import Final
@@ -9,28 +9,30 @@ _MODES: Final = {"off": 0, "accept": 1, "refuse": 2}
 
 
 class LeverMetrics:
-    """One per node process; only the leader tells more than zeros."""
+    """The override metrics of a node process. Only the leader reports non-zero values."""
 
     def __init__(self, registry: CollectorRegistry) -> None:
         self._maintenance = Gauge(
             "molecule_maintenance_mode",
-            "0 off, 1 accepted work waits, 2 nothing is accepted; told by the leader.",
+            "Maintenance mode: 0 off, 1 work is accepted but waits, 2 work is rejected; "
+            "reported by the leader.",
             registry=registry,
         )
         self._paused = Gauge(
             "molecule_paused",
-            "What people have paused: process, trigger, queue, connection; told by the leader.",
+            "Resources paused by operators, by kind: process, trigger, queue or "
+            "connection; reported by the leader.",
             ("kind",),
             registry=registry,
         )
         self._open = Gauge(
             "molecule_bulk_items_open",
-            "Items of running bulk actions that have no outcome yet; told by the leader.",
+            "Unprocessed items of running bulk actions; reported by the leader.",
             registry=registry,
         )
 
     def told(self, mode: str, paused: Mapping[str, int], items_open: int) -> None:
-        """How it stands now."""
+        """Set the maintenance mode, the paused counts and the number of open bulk items."""
         self._maintenance.set(_MODES[mode])
         self._open.set(items_open)
         for kind, count in paused.items():

@@ -1,7 +1,8 @@
-"""Logs: one line per event on stderr, names of events constant, ids always under the same key.
+"""Configure structured logging: one line per event on stderr, as JSON or readable text.
 
-A line is JSON, or text for people who read along. What must stay true: a message that comes again
-and again is counted and not written again and again, and the count is told.
+Event names are constant, and each kind of id always uses the same key.
+
+Invariant: a rapidly repeating message is suppressed, and the number of suppressed lines is logged.
 """
 
 import logging
@@ -29,24 +30,24 @@ _FIRST: Final = (
     *("ts", "level", "logger", "msg", "node", "role", "environment", "process", "version"),
     *("execution", "step", "attempt", "token", "trace_id", "code"),
 )
-"""In this order; what else a line has stands behind."""
+"""The keys that come first in a line, in this order."""
 _SAME: Final = ("process", "step", "code", "kind")
-"""Messages are the same that say the same of these."""
+"""Two lines with the same event are repeats if they also agree on these keys."""
 _SHOWN_PER_WINDOW: Final = 10
 _WINDOW_S: Final = 1.0
 _TEXTS_MAX: Final = 2_000
-"""Of one value: a traceback is longer, and is kept."""
+"""The maximum length of a library's log message. Tracebacks are not truncated."""
 
 _ABOUT: ContextVar[Mapping[str, object]] = ContextVar("molecule_log_about")
 
 
 def about(**facts: object) -> None:
-    """Every line of this task, and of those that it starts from here on, tells these facts."""
+    """Set the fields added to every log line of this task and of the tasks it starts later."""
     _ABOUT.set(facts)
 
 
 class Repeats:
-    """Lets a message through ten times a second; of the rest it tells how many there were."""
+    """Allows each message ten times per second and reports how many repeats were suppressed."""
 
     def __init__(
         self,
@@ -65,7 +66,7 @@ class Repeats:
         self._hidden_in_all = 0
 
     def is_shown(self, message: tuple[str, ...]) -> bool:
-        """Whether to write it; counts it."""
+        """Count `message` and return whether it should be written."""
         with self._lock:
             now_s = self._now_s()
             if now_s - self._began_s >= _WINDOW_S:
@@ -79,17 +80,18 @@ class Repeats:
                 try:
                     self._later(_WINDOW_S, self._tell_hidden)
                 except RuntimeError:
-                    return False  # no thread is to be had now; the next one tries again
+                    # No thread can be started now. The next suppressed line tries again.
+                    return False
             self._hidden[message] += 1
             return False
 
     def lost(self) -> None:
-        """One was to be written and could not be."""
+        """Count a line that could not be written."""
         with self._lock:
             self._hidden_in_all += 1
 
     def take_hidden(self) -> int:
-        """How many were not written since this was asked last."""
+        """Return and reset the number of lines that were not written."""
         with self._lock:
             hidden, self._hidden_in_all = self._hidden_in_all, 0
         return hidden
@@ -107,17 +109,20 @@ def _in_thread(seconds: float, call: Callable[[], None]) -> None:
 
 
 class _Writer:
-    """What all lines of this operating-system process share."""
+    """The logging state shared by the whole OS process."""
 
     def __init__(self) -> None:
         self.level = logging.INFO
         self.levels: dict[str, int] = {}
-        """Of processes whose level a person has changed, by ENVIRONMENT/NAME."""
+        """Log levels that operators set for individual processes, by ENVIRONMENT/NAME."""
         self.own: dict[str, object] = {}
         self.repeats = Repeats(self._tell_hidden)
 
     def gate(self, logger: "_Logger", method: str, line: EventDict) -> EventDict:
-        """First of all processors: facts of the task, then whether the line is written at all."""
+        """Add context fields, and drop lines that are below the level or repeat too often.
+
+        This is the first structlog processor.
+        """
         line = {**_ABOUT.get({}), **line}
         level = _LEVELS[method]
         process = line.get("process")
@@ -134,7 +139,7 @@ class _Writer:
         counts: Counter[str] = Counter()
         for (logger, _, event, *_), count in hidden.items():
             counts[f"{logger} {event}"] += count
-        # More lines than that would be hidden themselves, and their counts with them.
+        # Further summary lines would be suppressed too, and their counts would be lost.
         most = counts.most_common(_SHOWN_PER_WINDOW - 1)
         for of, count in most:
             log.warning("lines_not_repeated", of=of, count=count)
@@ -146,7 +151,7 @@ _WRITER: Final = _Writer()
 
 
 def configure(*, node: str, role: str, level: str, form: Form = "json") -> None:
-    """Set up logging before the first line of a process of ours; libraries log here, too."""
+    """Set up logging, including for libraries. Call this before logging anything."""
     _WRITER.level = _LEVELS[level]
     _WRITER.own = {"node": node, "role": role}
     stream = sys.stderr
@@ -160,7 +165,7 @@ def configure(*, node: str, role: str, level: str, form: Form = "json") -> None:
             _ordered,
             structlog.processors.JSONRenderer(default=str) if form == "json" else _as_text,
         ],
-        # What a process may say is decided while it runs, so nothing is cut out beforehand.
+        # Per-process levels can change at run time, so structlog must not filter by level.
         wrapper_class=structlog.make_filtering_bound_logger(logging.DEBUG),
         logger_factory=lambda *names: _Logger(stream, *names),
         cache_logger_on_first_use=True,
@@ -169,32 +174,32 @@ def configure(*, node: str, role: str, level: str, form: Form = "json") -> None:
 
 
 def heed(levels: Mapping[str, str]) -> None:
-    """What people want to see of processes now, by ENVIRONMENT/NAME; the others are as ever."""
+    """Replace the per-process log levels, by ENVIRONMENT/NAME. Others use the default level."""
     _WRITER.levels = {process: _LEVELS[level] for process, level in levels.items()}
 
 
 def tells_debug(environment: str, process: str) -> bool:
-    """Whether debug lines of a process are written: ask before making many of them."""
+    """Return True if debug lines of a process are written. Check before building many of them."""
     asked = _WRITER.levels.get(f"{environment}/{process}") if _WRITER.levels else None
     return (_WRITER.level if asked is None else asked) <= logging.DEBUG
 
 
 def take_hidden() -> int:
-    """How many lines were counted instead of written since this was asked last."""
+    """Return and reset the number of log lines that were suppressed or lost."""
     return _WRITER.repeats.take_hidden()
 
 
 class _Logger(structlog.PrintLogger):
-    """Writes lines, and knows which module they are from."""
+    """A structlog logger that knows the name of the module it logs for."""
 
     def __init__(self, stream: Any, name: str = "") -> None:
         super().__init__(stream)
         self.name = name or _caller()
 
     def line(self, message: str) -> None:
-        """Write a line, or count it: no work may end for want of a log.
+        """Write a line, or count it as lost. A logging failure must never interrupt work.
 
-        It may lie on a disk that is full, or be read by a program that has ended.
+        The log may be on a full disk, or piped to a program that has exited.
         """
         try:
             super().msg(message)
@@ -206,10 +211,10 @@ class _Logger(structlog.PrintLogger):
 
 
 def _caller() -> str:
-    """The module that logs; asked once for each logger, at its first line."""
+    """Return the name of the calling module. Called once per logger, at its first line."""
     frame = sys._getframe(2)  # noqa: SLF001  # as the logging module does
     while frame.f_back is not None:
-        # A main module is called `__main__`; its spec knows the real name.
+        # The main module is named `__main__`, but its spec has the real name.
         spec = frame.f_globals.get("__spec__")
         name = str(spec.name if spec is not None else frame.f_globals.get("__name__", ""))
         if name != __name__ and not name.startswith("structlog"):
@@ -219,10 +224,10 @@ def _caller() -> str:
 
 
 class _Libraries(logging.Handler):
-    """What libraries log, as lines of ours."""
+    """Forwards standard-library log records to structlog."""
 
     def emit(self, record: logging.LogRecord) -> None:
-        """Write one line."""
+        """Log `record` as a `library` event."""
         log = structlog.get_logger(record.name)
         text = record.getMessage()[:_TEXTS_MAX]
         level = min(max(record.levelno // 10 * 10, logging.DEBUG), logging.CRITICAL)
@@ -242,7 +247,7 @@ def _as_text(_logger: Any, _method: str, line: EventDict) -> str:
 
 
 def _one_line(value: object) -> str:
-    """What others wrote can neither begin a line of its own nor steer a terminal."""
+    """Escape non-printable characters, so that input cannot forge lines or control a terminal."""
     text = str(value)
     return text if text.isprintable() else "".join(map(_plain, text))
 

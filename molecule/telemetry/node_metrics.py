@@ -1,8 +1,8 @@
-"""Metrics of a node process, in one registry of its own.
+"""Define the metrics of a node process in a dedicated registry.
 
-Names follow Prometheus: base units, `_total` for counters, no ids in labels; at most
-`metric_process_labels_max` process names get a label of their own, the rest are `other`. What only
-the leader tells says so at the end of its text.
+Names follow Prometheus conventions: base units, `_total` for counters and no ids in labels. At most
+`metric_process_labels_max` process names get their own label value, and the rest are reported as
+`other`. If only the leader reports a metric, its help text ends by saying so.
 """
 
 import os
@@ -29,11 +29,11 @@ from molecule.telemetry.volatile_metrics import VolatileMetrics
 from molecule.telemetry.worker_metrics import WorkerMetrics
 
 _LEASE_TIMER: Final = "SIGALRM"
-"""By which a worker ends that has slept past its lease."""
+"""The signal that kills a worker whose lease has expired."""
 
 
 class NodeMetrics:
-    """Written by the shells of the node process."""
+    """All metrics of a node process, updated by its I/O layers."""
 
     def __init__(self, *, software: str, limits: Limits) -> None:
         registry = self.registry = CollectorRegistry()
@@ -41,7 +41,9 @@ class NodeMetrics:
         processes = Names(names_max)
         self._process = processes.label
         self.trace_of: Callable[[str, str], str] = lambda _execution, _came: ""
-        """Id of the trace of an execution that came with this `traceparent`; empty: none."""
+        """Returns the trace id for an execution id and its `traceparent`; empty if it is not
+        traced.
+        """
         self.raft, self.storage = RaftMetrics(registry), StorageMetrics(registry)
         self.certificates = CertificateMetrics(registry)
         self.gates = GateMetrics(registry, names_max=names_max)
@@ -57,13 +59,15 @@ class NodeMetrics:
         self._add_executions(registry)
         self._add_watched(registry)
         self._add_loop(registry)
-        Info("molecule_build", "What runs here.", registry=registry).info({"version": software})
+        Info("molecule_build", "Software version running on this node.", registry=registry).info(
+            {"version": software}
+        )
 
     def _add_executions(self, registry: CollectorRegistry) -> None:
         self._executions = Children(
             Counter(
                 "molecule_executions",
-                "Executions that ended; told by the leader.",
+                "Finished executions, by final state; reported by the leader.",
                 ("process", "state"),
                 registry=registry,
             )
@@ -71,32 +75,33 @@ class NodeMetrics:
         self._accepted = Children(
             Counter(
                 "molecule_accepted",
-                "Submissions that committed; told by the leader.",
+                "Submissions that were accepted and committed; reported by the leader.",
                 ("process",),
                 registry=registry,
             )
         )
         self._reassignments = Counter(
             "molecule_reassignments",
-            "Executions taken from a lost holder; told by the leader.",
+            "Executions taken back from a lost node or worker, by reason; reported by the leader.",
             ("reason",),
             registry=registry,
         )
         self._late_words = Counter(
             "molecule_raft_stale_words_rejected",
-            "Words refused because their token was old; told by the leader.",
+            "Worker commands rejected because their fencing token was stale; reported by "
+            "the leader.",
             registry=registry,
         )
         self._dead_letters = Counter(
             "molecule_dead_letters_kept",
-            "Documents that failed and were kept; told by the leader.",
+            "Failed documents that were stored as dead letters; reported by the leader.",
             ("process",),
             registry=registry,
         )
         self._breaches = Counter(
             "molecule_deadline_breached",
-            "Deadlines of processes that were broken: late, documents, never_ran;"
-            " told by the leader.",
+            "Deadline breaches, by kind: `late`, `documents` or `never_ran`; reported by "
+            "the leader.",
             ("process", "kind"),
             registry=registry,
         )
@@ -104,78 +109,89 @@ class NodeMetrics:
     def _add_watched(self, registry: CollectorRegistry) -> None:
         self.conservation_gap = Gauge(
             "molecule_conservation_gap",
-            "Accepted executions that are unaccounted for in this copy of the state.",
+            "Accepted executions that are unaccounted for in this node's replica of the state.",
             registry=registry,
         )
         self._clock_offset = Shown(
             "molecule_raft_clock_offset_seconds",
-            "Wall clock of a voter less the median of all; told by the leader.",
+            "Offset of a voter's wall clock from the median of all voters; reported by the leader.",
             ("peer",),
             registry=registry,
         )
-        self.slots = Gauge("molecule_node_slots", "Slots here.", ("state",), registry=registry)
+        self.slots = Gauge(
+            "molecule_node_slots",
+            "Worker slots on this node, by state.",
+            ("state",),
+            registry=registry,
+        )
         self.missing_documents = Gauge(
             "molecule_storage_documents_missing",
             "Referenced documents that this voter does not have yet.",
             registry=registry,
         )
         self.alarms = Counter(
-            "molecule_alarms", "Faults that a person must know.", ("name",), registry=registry
+            "molecule_alarms",
+            "Alarms raised for problems that need an operator's attention.",
+            ("name",),
+            registry=registry,
         )
         self._worker_deaths = Counter(
-            "molecule_worker_restarts", "Workers that died.", ("reason",), registry=registry
+            "molecule_worker_restarts",
+            "Worker processes that died, by signal or exit code.",
+            ("reason",),
+            registry=registry,
         )
 
     def _add_loop(self, registry: CollectorRegistry) -> None:
         self.loop_lag = Histogram(
             "molecule_loop_lag_seconds",
-            "How late the loop of the node process ran a due call.",
+            "Delay between when a callback was due and when the node's event loop ran it.",
             buckets=SHORT,
             registry=registry,
         )
         self.loop_stall = Histogram(
             "molecule_loop_stall_seconds",
-            "How late it ran one without the time in which other programs had the processors.",
+            "Event loop lag of the node process, excluding time spent waiting for a CPU.",
             buckets=SHORT,
             registry=registry,
         )
 
     def render(self, form: Form = Form.TEXT) -> bytes:
-        """The part of this process of what is scraped; may be called in another thread."""
+        """Render this process's part of a scrape response. Safe to call from another thread."""
         return exposition.written(self.registry, form)
 
     def clock_offsets(self, offsets_ms: Mapping[str, int]) -> None:
-        """How far each voter's clock is from the median; voters that are not named are unknown."""
+        """Set each voter's clock offset from the median, and drop voters that are not listed."""
         self._clock_offset.show({(peer,): ms / 1000 for peer, ms in offsets_ms.items()})
 
-    # ---- what happened to executions
+    # ---- execution events
 
     def accepted(self, process: str) -> None:
-        """One more execution was accepted."""
+        """Count an accepted execution."""
         self._accepted[self._process(process),].inc()
 
     def settled(self, process: str, state: str) -> None:
-        """An execution ended."""
+        """Count a finished execution."""
         self._executions[self._process(process), state].inc()
 
     def moved(self, reason: str) -> None:
-        """An execution was taken from a holder that is gone."""
+        """Count an execution taken back from a lost owner."""
         self._reassignments.labels(reason).inc()
 
     def late_words(self, count: int) -> None:
-        """Words of old holders were refused."""
+        """Count commands rejected because of a stale fencing token."""
         self._late_words.inc(count)
 
     def dead_letters(self, process: str, count: int) -> None:
-        """Documents failed."""
+        """Count documents stored as dead letters."""
         self._dead_letters.labels(self._process(process)).inc(count)
 
     def deadline_breached(self, process: str, kind: str) -> None:
-        """An execution was late, gave an odd number of documents, or never ran."""
+        """Count a deadline breach: late, document count out of range, or never ran."""
         self._breaches.labels(self._process(process), kind).inc()
 
     def worker_died(self, reason: str) -> None:
-        """A worker of this node ended, by this signal or exit code."""
+        """Count a worker that died. `reason` is its signal or exit code."""
         self._worker_deaths.labels(reason).inc()
         if reason == _LEASE_TIMER:
             self.raft.self_fenced.inc()

@@ -1,34 +1,35 @@
-"""Metrics of messages to people: an alarm that nobody hears is worse than none."""
+"""Define notification metrics, so that failed deliveries are noticed."""
 
 from prometheus_client import CollectorRegistry, Counter, Gauge
 
 
 class NoticeMetrics:
-    """One per node process; only the leader sends."""
+    """The notification metrics of a node process. Only the leader sends notifications."""
 
     def __init__(self, registry: CollectorRegistry) -> None:
         self._sent = Counter(
             "molecule_notifications_total",
-            "Messages to people by route (ENVIRONMENT/NAME): sent, failed; `unheard`: notices that "
-            "no route took; told by the leader.",
+            "Notifications by route (ENVIRONMENT/NAME) and outcome: `sent`, `failed` or "
+            "`unheard` (no route matched); reported by the leader.",
             ("route", "outcome"),
             registry=registry,
         )
         self._waiting = Gauge(
             "molecule_notices_kept",
-            "Notices that go on, or that not everybody was told yet; told by the leader.",
+            "Notifications that are still active or not yet delivered to every route; "
+            "reported by the leader.",
             registry=registry,
         )
 
     def ended(self, route: str, outcome: str) -> None:
-        """A message arrived or did not."""
+        """Count a delivery with its outcome."""
         self._sent.labels(route, outcome).inc()
 
     def known(self, route: str) -> None:
-        """Both counts begin at nothing, so that the first failure is seen as one."""
+        """Initialize a route's counters to zero, so that the first failure shows as an increase."""
         for outcome in ("sent", "failed"):
             self._sent.labels(route, outcome)
 
     def kept(self, count: int) -> None:
-        """How many there are now."""
+        """Set the number of stored notifications."""
         self._waiting.set(count)

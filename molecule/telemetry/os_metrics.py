@@ -1,6 +1,6 @@
-"""Memory, descriptors and restarts of the operating system's processes that a node is made of.
+"""Report the memory, file descriptors and restarts of a node's OS processes.
 
-They are read while somebody scrapes, in the thread that makes the text.
+The values are read at scrape time, in the thread that renders the response.
 """
 
 import json
@@ -14,40 +14,45 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 from prometheus_client.registry import Collector
 
 RESTARTS: Final = "MOLECULE_RESTARTS"
-"""In the environment of a child: how often those before it ended, by reason, as JSON."""
+"""The environment variable that gives a child process its restart counts by reason, as JSON."""
 _PAGE_BYTES: Final = os.sysconf("SC_PAGE_SIZE")
 
 Pids = Callable[[], Mapping[str, Iterable[int]]]
-"""By role, the processes that run now."""
+"""A function that returns the running process ids by role."""
 
 
 class OsMetrics(Collector):
-    """`prefix`: of the metrics' names. With roles, each family has them as label."""
+    """Collects memory and file descriptor metrics whose names start with `prefix`.
+
+    With `has_roles`, each metric has a `role` label.
+    """
 
     def __init__(self, registry: CollectorRegistry, prefix: str, *, has_roles: bool = True) -> None:
         self.labels = ("role",) if has_roles else ()
         self.pids: Pids = lambda: {"node": [os.getpid()]}
-        """To be replaced by who knows of others."""
+        """The processes to measure. The caller may replace this function to include other
+        processes.
+        """
         self._prefix = prefix
         registry.register(self)
 
     def describe(self) -> list[GaugeMetricFamily]:
-        """Both families without values."""
+        """Return both metric families without values."""
         return [
             GaugeMetricFamily(
                 f"{self._prefix}_resident_memory_bytes",
-                "Memory of these processes that is not swapped out.",
+                "Resident memory of the OS processes.",
                 labels=self.labels,
             ),
             GaugeMetricFamily(
                 f"{self._prefix}_open_descriptors",
-                "Files and sockets that these processes have open.",
+                "Open file descriptors (files and sockets) of the OS processes.",
                 labels=self.labels,
             ),
         ]
 
     def collect(self) -> list[GaugeMetricFamily]:
-        """For the registry."""
+        """Return both metric families with current values."""
         memory, descriptors = self.describe()
         for role, pids in self.pids().items():
             found = [read for pid in pids if (read := _read(pid)) is not None]
@@ -59,7 +64,7 @@ class OsMetrics(Collector):
 
 
 def _read(pid: int) -> tuple[int, int] | None:
-    """Resident bytes and open descriptors; None for a process that is gone."""
+    """Return a process's resident bytes and open descriptors, or None if it has exited."""
     place = Path("/proc") / str(pid)
     try:
         pages = int((place / "statm").read_text(encoding="ascii").split()[1])
@@ -69,23 +74,23 @@ def _read(pid: int) -> tuple[int, int] | None:
 
 
 class Restarts(Collector):
-    """How often processes of one role ended and were started again, as their parent counted."""
+    """Exports the restart counts that the supervisor recorded for one process role."""
 
     labels = ("reason",)
 
     def __init__(self, registry: CollectorRegistry, name: str, told: str) -> None:
-        """`told`: as in the environment; empty when nobody counts."""
+        """Register the collector. `counts_json` is the value of `RESTARTS`, and may be empty."""
         self._name = name
         self._counts: dict[str, int] = json.loads(told or "{}")
         registry.register(self)
 
     def describe(self) -> Iterator[CounterMetricFamily]:
-        """For the check that a name is there once."""
+        """Return the metric family, for the registry's duplicate name check."""
         return self.collect()
 
     def collect(self) -> Iterator[CounterMetricFamily]:
-        """For the registry."""
-        text = "How often this process ended and was started again by the supervisor."
+        """Yield the restart counter."""
+        text = "Times that this OS process exited and was restarted by the supervisor."
         family = CounterMetricFamily(self._name, text, labels=self.labels)
         for reason, count in self._counts.items():
             family.add_metric((reason,), count)

@@ -1,8 +1,7 @@
-"""Spans to a collector: OTLP over HTTP, by the exporter of OpenTelemetry.
+"""Export spans to a collector over OTLP/HTTP, using the OpenTelemetry exporter.
 
-Its library is imported when spans are configured, in the thread that sends them. Where they go and
-how is told by the standard variables (`OTEL_...`); the node's setting `telemetry` counts where they
-say nothing.
+The library is imported in the export thread, and only if tracing is configured. The standard
+`OTEL_...` variables take precedence over the node's `telemetry` setting.
 """
 
 import warnings
@@ -35,9 +34,9 @@ _IMPORTS: Final = Lock()
 
 
 def of(config: NodeConfig, environ: Mapping[str, str], *, role: str) -> Spans | None:
-    """What takes the spans of this process, at work; None: nobody asked for any.
+    """Start and return this process's span recorder, or None if tracing is disabled.
 
-    Settings that make no sense are told in the log: work does not stop for want of traces.
+    Invalid settings are logged instead of raised, because tracing must not stop work.
     """
     try:
         spans = configured(config, environ, role=role)
@@ -50,14 +49,15 @@ def of(config: NodeConfig, environ: Mapping[str, str], *, role: str) -> Spans | 
 
 
 def naming(config: NodeConfig, environ: Mapping[str, str]) -> Callable[[str, str], str]:
-    """The id of an execution's trace when others record it; for a process that sends no spans.
+    """Return a function that gives an execution's trace id, or "" if it is not sampled.
 
-    Asked with the execution and the `traceparent` that it came with.
+    The function takes an execution id and its `traceparent`. It is for processes that export no
+    spans themselves.
     """
     try:
         spans = configured(config, environ, role="node")
     except InvalidConfig:
-        spans = None  # told by those that would send them
+        spans = None  # The processes that export spans log this error.
 
     def name(execution: str, came: str) -> str:
         if spans is None:
@@ -71,9 +71,9 @@ def naming(config: NodeConfig, environ: Mapping[str, str]) -> Callable[[str, str
 
 
 def configured(config: NodeConfig, environ: Mapping[str, str], *, role: str) -> Spans | None:
-    """What takes the spans of this process, not started yet; None: nobody asked for any.
+    """Return an unstarted span recorder for this process, or None if tracing is disabled.
 
-    Raises `InvalidConfig` for settings that make no sense, or without the extra `telemetry`.
+    Raises `InvalidConfig` if the settings are invalid or the `telemetry` extra is missing.
     """
     is_told = any(map(environ.get, _PLACES))
     collector = "" if is_told else config.telemetry.collector
@@ -90,7 +90,7 @@ def configured(config: NodeConfig, environ: Mapping[str, str], *, role: str) -> 
 
 
 def sampling(environ: Mapping[str, str], *, otherwise: float) -> tuple[float, bool]:
-    """The share of traces that are recorded, and whether the decision of a caller counts."""
+    """Return the sampling ratio and whether a caller's sampling decision takes precedence."""
     name = environ.get("OTEL_TRACES_SAMPLER", "")
     if not name:
         return otherwise, True
@@ -100,29 +100,36 @@ def sampling(environ: Mapping[str, str], *, otherwise: float) -> tuple[float, bo
         share = float(told) if kind == _BY_SHARE else _SHARES[kind]
     except KeyError:
         known = ", ".join((*_SHARES, _BY_SHARE))
-        message = f"OTEL_TRACES_SAMPLER: {name} is not known; use {known}, or one with {_FOLLOWS}"
+        message = (
+            f"OTEL_TRACES_SAMPLER: unknown sampler {name}; use one of {known}, optionally "
+            f"prefixed with {_FOLLOWS}"
+        )
         raise InvalidConfig(message) from None
     except ValueError:
         share = -1.0
     if not 0 <= share <= 1:
-        message = f"OTEL_TRACES_SAMPLER_ARG: {told} is no share between 0 and 1"
+        message = f"OTEL_TRACES_SAMPLER_ARG: {told} is not a number between 0 and 1"
         raise InvalidConfig(message)
     return share, name.startswith(_FOLLOWS)
 
 
 def _check_installed() -> None:
     if find_spec("opentelemetry") is None or find_spec("opentelemetry.sdk") is None:
-        message = "traces cannot be sent: pip install 'molecule-runtime[telemetry]'"
+        message = (
+            "exporting traces requires the telemetry extra: pip install "
+            "'molecule-runtime[telemetry]'"
+        )
         raise InvalidConfig(message)
 
 
 def _opening(target: str | None, config: NodeConfig, role: str) -> Callable[[], Export]:
     def opened() -> Export:
-        # Its HTTP library tells at its import what it could do with more libraries. To put filters
-        # back afterwards would take away those that other threads set meanwhile.
+        # The exporter's HTTP library warns about optional dependencies on import. The filters stay
+        # in place, because restoring the old ones would drop any that other threads added
+        # meanwhile.
         for told in ("Unable to find acceptable character detection", "SOCKS support in urllib3"):
             warnings.filterwarnings("ignore", message=told)
-        # Two threads that import modules which need each other may both get half of one.
+        # Threads that concurrently import interdependent modules may see them half initialized.
         with _IMPORTS:
             from opentelemetry.exporter.otlp.proto.http.trace_exporter import OTLPSpanExporter
             from opentelemetry.sdk.resources import OTELResourceDetector, Resource
@@ -136,7 +143,7 @@ def _opening(target: str | None, config: NodeConfig, role: str) -> Callable[[], 
             "service.version": molecule.__version__,
             "host.name": config.id,
         }
-        # What the environment says (OTEL_SERVICE_NAME, OTEL_RESOURCE_ATTRIBUTES) counts before it.
+        # OTEL_SERVICE_NAME and OTEL_RESOURCE_ATTRIBUTES override the defaults.
         resource = Resource.create(own).merge(OTELResourceDetector().detect())
 
         def export(spans: Sequence[Span]) -> bool:

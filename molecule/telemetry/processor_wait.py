@@ -1,7 +1,7 @@
-"""How long the main thread could have run while other programs had all processors.
+"""Measure how long the main thread was runnable but waiting for a CPU.
 
-The kernel counts it for each thread. Where it does not, nobody waited: what is measured against it
-is then blamed on the process itself.
+The kernel tracks this per thread. If the counter is unavailable, the wait is reported as zero, so
+all delays are attributed to the process itself.
 """
 
 import contextlib
@@ -13,7 +13,7 @@ _FILE: Final = Path("/proc/self/schedstat")
 
 
 class ProcessorWait:
-    """The counter of this process, kept open: it is read many times a second."""
+    """Reads this process's CPU wait time. The file stays open because it is read very often."""
 
     def __init__(self, file: Path = _FILE) -> None:
         self._open: int | None = None
@@ -21,7 +21,7 @@ class ProcessorWait:
             self._open = os.open(file, os.O_RDONLY | os.O_CLOEXEC)
 
     def us(self) -> int:
-        """Microseconds since the thread began; 0 where the kernel does not tell."""
+        """Return the total wait in microseconds since the thread started, or 0 if unavailable."""
         if self._open is None:
             return 0
         try:

@@ -1,85 +1,91 @@
-"""Metrics of consensus on one voter: elections, the journal, the snapshot, the lease."""
+"""Define the Raft metrics of a voter: elections, journal, snapshot and lease."""
 
 from typing import Final
 
 from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram
 
 SHORT: Final = (0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0)
-"""Buckets for what should take a moment."""
+"""Histogram buckets for operations that should be fast."""
 
 
 class RaftMetrics:
-    """The metrics port of the Raft driver."""
+    """Implements the metrics interface of the Raft driver."""
 
     def __init__(self, registry: CollectorRegistry) -> None:
         self.synced = (0, 0.0)
-        """Syncs of the journal so far, and their seconds together."""
+        """The number of journal syncs so far and their total duration in seconds."""
         self.applied_index = Gauge(
-            "molecule_raft_applied_index", "Last applied entry.", registry=registry
+            "molecule_raft_applied_index", "Index of the last applied log entry.", registry=registry
         )
         self._sync = Histogram(
             "molecule_journal_sync_seconds",
-            "Time of one sync of the journal.",
+            "Duration of one journal sync.",
             buckets=SHORT,
             registry=registry,
         )
         self._commit = Histogram(
             "molecule_raft_commit_seconds",
-            "From proposing an entry to its commit, on the leader.",
+            "Time from proposing a log entry to its commit, measured on the leader.",
             buckets=SHORT,
             registry=registry,
         )
         self._snapshot = Histogram(
             "molecule_raft_snapshot_seconds",
-            "Time in which what changed was written into the snapshot of the state.",
+            "Time taken to write state changes to the snapshot.",
             buckets=SHORT,
             registry=registry,
         )
         self.snapshot_index = Gauge(
             "molecule_raft_snapshot_index",
-            "Entry of the log up to which the snapshot of the state goes.",
+            "Index of the last log entry included in the snapshot.",
             registry=registry,
         )
         self.journal_bytes = Gauge(
-            "molecule_raft_journal_bytes", "Size of the journal.", registry=registry
+            "molecule_raft_journal_bytes", "Size of the Raft journal.", registry=registry
         )
         self.lease_margin = Gauge(
             "molecule_raft_lease_margin_seconds",
-            "How long the lease of this node lasts from now on; below 0: it is over.",
+            "Time remaining on this node's lease; negative if the lease has expired.",
             registry=registry,
         )
         self.self_fenced = Counter(
             "molecule_raft_self_fenced",
-            "Workers that their own timer ended because the lease was over.",
+            "Workers killed by their own lease timer because the lease expired.",
             registry=registry,
         )
-        self._term = Gauge("molecule_raft_term", "Raft's election number.", registry=registry)
+        self._term = Gauge("molecule_raft_term", "Current Raft term.", registry=registry)
         self.has_leader = Gauge(
-            "molecule_raft_has_leader", "1 while this voter hears a leader.", registry=registry
+            "molecule_raft_has_leader",
+            "1 if this voter is in contact with a leader, otherwise 0.",
+            registry=registry,
         )
         self.is_leader = Gauge(
-            "molecule_raft_is_leader", "1 on the node that leads.", registry=registry
+            "molecule_raft_is_leader",
+            "1 if this node is the leader, otherwise 0.",
+            registry=registry,
         )
         self._leader_changes = Counter(
-            "molecule_raft_leader_changes", "Leaders this voter has seen.", registry=registry
+            "molecule_raft_leader_changes",
+            "Leader changes that this voter has observed.",
+            registry=registry,
         )
 
     def journal_synced(self, seconds: float) -> None:
-        """One sync of the journal ended."""
+        """Record the duration of a journal sync."""
         self.synced = (self.synced[0] + 1, self.synced[1] + seconds)
         self._sync.observe(seconds)
 
     def committed(self, seconds: float) -> None:
-        """One own proposal was committed this long after it was proposed."""
+        """Record the commit latency of an entry that this node proposed."""
         self._commit.observe(seconds)
 
     def snapshot_written(self, index: int, seconds: float) -> None:
-        """The snapshot goes up to `index` now."""
+        """Record that a snapshot up to `index` was written."""
         self.snapshot_index.set(index)
         self._snapshot.observe(seconds)
 
     def role_changed(self, term: int, leader: str | None) -> None:
-        """The term or the leader changed."""
+        """Record a change of term or leader."""
         self._term.set(term)
         self.has_leader.set(0 if leader is None else 1)
         if leader is not None:

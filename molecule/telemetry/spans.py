@@ -1,7 +1,7 @@
-"""Spans on their way out: gathered in a bounded queue, sent by a thread of their own.
+"""Buffer finished spans in a bounded queue and export them from a background thread.
 
-What must stay true: whoever ends a span never waits, and a collector that is slow or away costs
-spans, which are counted, and nothing else.
+Invariant: ending a span never blocks. If the collector is slow or down, spans are dropped and
+counted, and nothing else is affected.
 """
 
 import threading
@@ -21,13 +21,13 @@ _log = structlog.get_logger()
 QUEUE_MAX: Final = 8_192
 _BATCH_MAX: Final = 512
 _EVERY_S: Final = 0.5
-"""So long at most an ended span waits; those of a process that is killed meanwhile are lost."""
+"""The export interval. Spans that are still queued when the process is killed are lost."""
 
 Value = str | int | bool
 
 
 class Kind(Enum):
-    """What a span is, by the words of OpenTelemetry."""
+    """The OpenTelemetry span kind."""
 
     INTERNAL = "internal"
     SERVER = "server"
@@ -37,31 +37,34 @@ class Kind(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Span:
-    """One that has ended. Attributes hold names and numbers, never contents."""
+    """A finished span. Attributes contain names and numbers, never document contents."""
 
     name: str
     context: TraceContext
     parent: bytes
-    """Id of the span it is in; empty: it begins its trace."""
+    """The id of the parent span; empty for a root span."""
     began_ns: int
     ended_ns: int
     kind: Kind = Kind.INTERNAL
     attributes: Mapping[str, Value] = field(default_factory=dict)
     error: str = ""
-    """The code of what went wrong; empty: nothing did."""
+    """The error code; empty if there was no error."""
 
 
 Export = Callable[[Sequence[Span]], bool]
-"""Send them; False when they did not arrive. It may take long, and ends by itself."""
+"""Sends spans and returns whether they were delivered. It may block, but must time out."""
 
 
 class Spans:
-    """One per process that records any. `open_export` is called in the thread that sends."""
+    """Queues and exports the spans of one process. `open_export` runs in the export thread."""
 
     def __init__(
         self, open_export: Callable[[], Export], *, share: float = 1.0, follows: bool = True
     ) -> None:
-        """`share`: of the traces that nobody decided on; `follows`: who decided before counts."""
+        """Create a recorder that samples the fraction `share` of traces.
+
+        If `follows` is true, an existing sampling decision takes precedence.
+        """
         self._open_export = open_export
         self._share = int(share * 2**64)
         self._follows = follows
@@ -73,11 +76,14 @@ class Spans:
         self._thread = threading.Thread(target=self._run, name="spans", daemon=True)
 
     def start(self) -> None:
-        """Begin to send."""
+        """Start the export thread."""
         self._thread.start()
 
     def decided(self, context: TraceContext) -> TraceContext:
-        """The same, recorded or not: every node decides alike, since the trace id decides."""
+        """Return `context` with a sampling decision.
+
+        The decision depends only on the trace id, so every node reaches the same one.
+        """
         if self._follows and context.sampling is not Sampling.OPEN:
             return context
         is_sampled = int.from_bytes(context.trace[8:]) < self._share
@@ -85,7 +91,7 @@ class Spans:
         return TraceContext(context.trace, context.span, sampling)
 
     def end(self, span: Span) -> None:
-        """Take a span that has ended; drop and count it while the queue is full."""
+        """Queue a finished span. If the queue is full, drop the span and count it."""
         if len(self._waiting) >= QUEUE_MAX:
             self._drop(1)
             return
@@ -94,13 +100,13 @@ class Spans:
             self._wake.set()
 
     def take_dropped(self) -> int:
-        """How many were dropped since this was asked last."""
+        """Return and reset the number of dropped spans."""
         with self._lock:
             dropped, self._dropped = self._dropped, 0
         return dropped
 
     def close(self, *, within_s: float) -> None:
-        """Send what waits, for so long at most; blocks."""
+        """Flush the queued spans, blocking for at most `within_s`."""
         self._is_closing = True
         self._wake.set()
         if self._thread.is_alive():
@@ -113,7 +119,7 @@ class Spans:
     def _run(self) -> None:
         try:
             export = self._open_export()
-        except Exception:  # noqa: BLE001  # a named boundary, as in `_send`
+        except Exception:  # noqa: BLE001  # error boundary, as in `_send`
             _log.exception("traces_not_sent")
             export = _nowhere
         while True:
@@ -129,7 +135,8 @@ class Spans:
         batch = [self._waiting.popleft() for _ in range(min(len(self._waiting), _BATCH_MAX))]
         try:
             is_sent = export(batch)
-        except Exception:  # noqa: BLE001  # a named boundary: foreign code must not end the thread
+        # error boundary: library errors must not end the thread
+        except Exception:  # noqa: BLE001
             is_sent = False
         if not is_sent:
             self._drop(len(batch))
@@ -140,5 +147,5 @@ def _nowhere(_spans: Sequence[Span]) -> bool:
 
 
 def now_ns() -> int:
-    """The wall clock, by which spans of several machines are put side by side."""
+    """Return the wall-clock time, which aligns spans from different machines."""
     return time.time_ns()

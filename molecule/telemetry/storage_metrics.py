@@ -1,51 +1,57 @@
-"""Metrics of the disk of one voter."""
+"""Define the disk metrics of a voter."""
 
 from prometheus_client import CollectorRegistry, Counter, Gauge
 
 
 class StorageMetrics:
-    """Room on the disk, what is kept, what was purged and refused."""
+    """Metrics for free disk space, retained data, purges and rejected submissions."""
 
     def __init__(self, registry: CollectorRegistry) -> None:
         self._free = Gauge(
             "molecule_storage_free_bytes",
-            "Room on the volume of the data folder, the reserve included.",
+            "Free space on the data directory's volume, including the reserve.",
             ("path",),
             registry=registry,
         )
         self._reserve = Gauge(
             "molecule_storage_reserve_held_bytes",
-            "How much of the reserve is allocated.",
+            "Part of the disk reserve that is currently allocated.",
             registry=registry,
         )
         self._wanted = Gauge(
             "molecule_storage_reserve_bytes",
-            "Room that is kept back for accepted work; less is free while that lives on it.",
+            "Disk space reserved for accepted work. Free space falls below this while "
+            "the reserve is in use.",
             ("path",),
             registry=registry,
         )
         self._level = Gauge(
             "molecule_storage_level",
-            "0 roomy, 1 purge runs early, 2 no documents, 3 no submissions.",
+            "Disk pressure level: 0 normal, 1 purging early, 2 rejecting submissions "
+            "with stored documents, 3 rejecting all submissions.",
             registry=registry,
         )
         self._growth = Gauge(
             "molecule_storage_growth_bytes_per_second",
-            "How fast the room became less since the measure before; negative: more.",
+            "Rate at which free disk space shrank since the previous measurement; "
+            "negative if it grew.",
             registry=registry,
         )
         self._bytes = Gauge(
-            "molecule_storage_bytes", "What is kept here.", ("class",), registry=registry
+            "molecule_storage_bytes",
+            "Size of the data stored on this node, by class.",
+            ("class",),
+            registry=registry,
         )
         self._purged = Counter(
             "molecule_retention_purged",
-            "Ended executions whose rows of a class were deleted here.",
+            "Finished executions whose data was purged on this node, by retention class.",
             ("class",),
             registry=registry,
         )
         self._refused = Counter(
             "molecule_admission_refused",
-            "Submissions refused for want of room.",
+            "Submissions rejected for lack of disk space, by reason and entry point (`door`).",
             ("reason", "door"),
             registry=registry,
         )
@@ -61,7 +67,7 @@ class StorageMetrics:
         level: int,
         now_s: float,
     ) -> None:
-        """The disk as measured."""
+        """Record a disk measurement."""
         self._wanted.labels(path).set(reserve_bytes)
         self._free.labels(path).set(free_bytes)
         self._reserve.set(held_bytes)
@@ -72,13 +78,13 @@ class StorageMetrics:
         self._before = (now_s, free_bytes)
 
     def kept(self, name: str, size_bytes: int) -> None:
-        """What a class takes here."""
+        """Set the stored size of a class of data."""
         self._bytes.labels(name).set(size_bytes)
 
     def purged(self, name: str, executions: int) -> None:
-        """Rows of a class were deleted here."""
+        """Count executions whose data of one retention class was purged on this node."""
         self._purged.labels(name).inc(executions)
 
     def refused(self, reason: str, door: str) -> None:
-        """A submission was refused."""
+        """Count a rejected submission."""
         self._refused.labels(reason, door).inc()

@@ -1,7 +1,6 @@
-"""Counts that are gathered in one process and told to another, at most a few times a second.
+"""Buffer metric updates in one process for periodic delivery to another.
 
-What must stay true: what was taken is told once, and counting costs no more than a look into a
-dictionary.
+Invariant: each update is reported once, and recording one costs only a dictionary lookup.
 """
 
 from bisect import bisect_left
@@ -15,18 +14,18 @@ from molecule.wire.v1 import worker_pb2 as w
 
 @dataclass(slots=True)
 class Observed:
-    """What fell into the buckets of a histogram; the last one has no end."""
+    """The buffered observations of one histogram series. The last bucket is unbounded."""
 
     buckets: list[int]
     total: float = 0.0
     trace: str = ""
-    """Of one of those that have a trace; empty: none has."""
+    """The trace id of one observation, used as an exemplar; empty if none was traced."""
     traced_value: float = 0.0
 
 
 @dataclass(slots=True)
 class Tally:
-    """What was counted since `take`, and gauges as they are."""
+    """The counter and histogram updates since the last `take`, and the current gauge values."""
 
     _counted: dict[tuple[Family, Labels], float] = field(default_factory=dict)
     _observed: dict[tuple[Family, Labels], Observed] = field(default_factory=dict)
@@ -34,12 +33,12 @@ class Tally:
     _has_new_gauges: bool = False
 
     def count(self, family: Family, *labels: str, by: float = 1.0) -> None:
-        """So many more."""
+        """Increment a counter."""
         key = (family, labels)
         self._counted[key] = self._counted.get(key, 0.0) + by
 
     def observe(self, family: Family, *labels: str, value: float, trace: str = "") -> None:
-        """One more value of a histogram. `trace`: the id of the trace that it belongs to."""
+        """Record a histogram observation. `trace` is the id of its trace, if any."""
         key = (family, labels)
         observed = self._observed.get(key)
         if observed is None:
@@ -50,13 +49,13 @@ class Tally:
             observed.trace, observed.traced_value = trace, value
 
     def show(self, family: Family, values: Mapping[Labels, float]) -> None:
-        """A gauge as it is now; who is not named has no value any more."""
+        """Replace all series of a gauge with `values`."""
         if values != self._gauges.get(family, {}):
             self._gauges[family] = dict(values)
             self._has_new_gauges = True
 
     def take(self) -> w.Measured | None:
-        """All of it as a message; None when nothing changed. What was counted begins anew."""
+        """Return the buffered updates and reset the counts, or return None if nothing changed."""
         if not (self._counted or self._observed or self._has_new_gauges):
             return None
         told = w.Measured(gauges=self._has_new_gauges)

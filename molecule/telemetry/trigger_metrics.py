@@ -1,4 +1,4 @@
-"""Metrics of triggers, as their nodes told the leader."""
+"""Define trigger metrics, based on the reports that nodes send to the leader."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -13,48 +13,54 @@ _PROCESS: Final = ("process",)
 
 @dataclass(frozen=True, slots=True)
 class TriggerSeen:
-    """A trigger as the leader knows it."""
+    """The leader's view of one trigger."""
 
     process: str
     state: str
     failures: int = 0
     lag: int | None = None
-    """Messages that wait at its source; None: nobody knows."""
+    """The number of messages waiting at the source; None if unknown."""
     lags_for_s: float = 0.0
-    """For how long some have waited without a break."""
+    """How long the source has continuously had waiting messages."""
     succeeded_s: float = 0.0
-    """When it last did what it is for, as a Unix time; 0: not yet."""
+    """The Unix time of the trigger's last success; 0 if there has been none."""
 
 
 class TriggerMetrics:
-    """One per node process. A process has a trigger in each environment; the worst one counts."""
+    """The trigger metrics of a node process.
+
+    A process has one trigger per environment, and the worst value among them is reported.
+    """
 
     def __init__(self, registry: CollectorRegistry, *, processes: Names) -> None:
         self._processes = processes
 
         def shown(name: str, text: str) -> Shown:
-            text = f"{text}; told by the leader."
+            text = f"{text}; reported by the leader."
             name = f"molecule_trigger_{name}"
             return Shown(name, text, _PROCESS, registry=registry, names=processes)
 
         self._states = Shown(
             "molecule_trigger_state",
-            "Triggers in a state: running, failing, starting, waiting (no node takes it), paused"
-            " (by a person), held (since a restore), listening or off; told by the leader.",
+            "Triggers by state: running, failing, starting, waiting (no node can run "
+            "it), paused (by an operator), held (after a restore), listening or off; "
+            "reported by the leader.",
             ("process", "state"),
             registry=registry,
             names=processes,
             fold=total,
         )
-        self._failures = shown("failures", "Failures of a trigger in a row; 0: it works")
-        self._lags = shown("lag_messages", "Messages that wait at the source of a trigger")
+        self._failures = shown(
+            "failures", "Consecutive failures of a trigger, or 0 if it is healthy"
+        )
+        self._lags = shown("lag_messages", "Messages waiting at a trigger's source")
         self._lasting = shown(
-            "lag_seconds", "For how long messages have waited at the source without a break"
+            "lag_seconds", "How long a trigger's source has continuously had waiting messages"
         )
         self._succeeded = Shown(
             "molecule_trigger_last_success_timestamp_seconds",
-            "When a trigger last came through a round or had something accepted;"
-            " told by the leader.",
+            "Time when a trigger last completed a poll or had a submission accepted; "
+            "reported by the leader.",
             _PROCESS,
             registry=registry,
             names=processes,
@@ -62,13 +68,13 @@ class TriggerMetrics:
         )
         self._moves = Counter(
             "molecule_trigger_moves",
-            "How often a trigger was given to another node than before; told by the leader.",
+            "Times that a trigger was moved to a different node; reported by the leader.",
             _PROCESS,
             registry=registry,
         )
 
     def show(self, triggers: Iterable[TriggerSeen]) -> None:
-        """All triggers as they are now; none on a node that does not lead."""
+        """Replace the values for all triggers. Followers pass no triggers."""
         states: dict[tuple[str, ...], float] = {}
         failures: dict[tuple[str, ...], float] = {}
         lags: dict[tuple[str, ...], float] = {}
@@ -91,5 +97,5 @@ class TriggerMetrics:
         self._succeeded.show(succeeded)
 
     def moved(self, process: str) -> None:
-        """Its trigger was given to another node than before."""
+        """Count a move of the process's trigger to a different node."""
         self._moves.labels(self._processes.label(process)).inc()

@@ -1,4 +1,4 @@
-"""Metrics of volatile executions: they are in no other count."""
+"""Define metrics for volatile executions, which the other execution metrics exclude."""
 
 from collections.abc import Callable
 
@@ -6,46 +6,49 @@ from prometheus_client import CollectorRegistry, Counter
 
 
 class VolatileMetrics:
-    """Counted by the node that was asked, wherever they ran."""
+    """Counts volatile executions on the node that received them, wherever they ran."""
 
     def __init__(self, registry: CollectorRegistry, *, process: Callable[[str], str]) -> None:
         self._process = process
         self._started = Counter(
             "molecule_volatile_started",
-            "Volatile executions that were asked for and let in.",
+            "Volatile executions that were admitted.",
             ("process",),
             registry=registry,
         )
         self._ended = Counter(
             "molecule_volatile_ended",
-            "Volatile executions that ended; `completed`, `failed`, `refused`, `given_up`.",
+            "Finished volatile executions, by state: `completed`, `failed`, `refused` or "
+            "`given_up`.",
             ("process", "state"),
             registry=registry,
         )
         self._retried = Counter(
             "molecule_volatile_retried",
-            "Tries that were lost before anything was sent back.",
+            "Volatile execution attempts that were lost before any response was sent, "
+            "and were retried.",
             ("process",),
             registry=registry,
         )
         self._dropped = Counter(
             "molecule_volatile_records_dropped",
-            "Records for the history that had no room or no leader.",
+            "History records of volatile executions dropped because the buffer was full "
+            "or there was no leader.",
             registry=registry,
         )
 
     def started(self, process: str) -> None:
-        """One was let in."""
+        """Count an admitted volatile execution."""
         self._started.labels(self._process(process)).inc()
 
     def ended(self, process: str, state: str) -> None:
-        """One came to this."""
+        """Count a volatile execution that finished in `state`."""
         self._ended.labels(self._process(process), state).inc()
 
     def retried(self, process: str) -> None:
-        """One is tried elsewhere."""
+        """Count a retry of a volatile execution."""
         self._retried.labels(self._process(process)).inc()
 
     def dropped(self, count: int) -> None:
-        """So many records are not kept."""
+        """Count dropped history records."""
         self._dropped.inc(count)

@@ -1,6 +1,8 @@
-"""What workers told, summed up; at the leader also those of nodes without a port.
+"""Aggregate the metrics that workers report.
 
-What must stay true: a gauge goes with the worker that told it, a counter never goes back.
+The leader also aggregates those of worker nodes, which have no port to scrape.
+
+Invariant: a worker's gauges disappear when the worker exits, and counters never decrease.
 """
 
 import time
@@ -22,21 +24,21 @@ Metric = CounterMetricFamily | GaugeMetricFamily | HistogramMetricFamily
 
 _BY_NAME: Final = {family.name: family for family in FAMILIES}
 _NODE: Final = "node/"
-"""Before the name of a node that told what its workers did."""
+"""The prefix of a source that is another node reporting for its workers."""
 
 
 @dataclass(slots=True)
 class _Sum:
-    """A histogram with the same labels."""
+    """The aggregated observations of one histogram series."""
 
     buckets: list[int]
     total: float = 0.0
     exemplars: dict[int, Exemplar] = field(default_factory=dict)
-    """By bucket, the newest."""
+    """The newest exemplar of each bucket."""
 
 
 class WorkerMetrics:
-    """One per node process."""
+    """Aggregates worker metrics in a node process."""
 
     def __init__(self, registry: CollectorRegistry, *, processes: Names, names_max: int) -> None:
         self._names = {("process",): processes, (): processes}
@@ -47,18 +49,18 @@ class WorkerMetrics:
         self._counts: dict[Family, dict[Labels, float]] = {family: {} for family in FAMILIES}
         self._sums: dict[Family, dict[Labels, _Sum]] = {family: {} for family in FAMILIES}
         self._gauges: dict[str, dict[Family, dict[Labels, float]]] = {}
-        """By who told them."""
+        """Gauge values by reporting source."""
         for family in FAMILIES:
             registry.register(_Collected(family, self))
 
     def add(self, source: str, measured: w.Measured) -> None:
-        """What a worker counted since it told last."""
+        """Add the updates that a worker has collected since its last report."""
         if measured.gauges:
             self._gauges[source] = {}
         for series in measured.series:
             family = _BY_NAME.get(series.metric)
             if family is None or len(series.labels) != len(family.labels):
-                continue  # of a node with other software
+                continue  # Reported by a node with a different software version.
             labels = self._bounded(family, tuple(series.labels))
             if family.kind is Kind.COUNTER:
                 known = self._counts[family]
@@ -88,11 +90,11 @@ class WorkerMetrics:
             )
 
     def gone(self, source: str) -> None:
-        """It ended, and its gauges with it."""
+        """Remove the gauges of a source that has exited."""
         self._gauges.pop(source, None)
 
     def keep_nodes(self, nodes: Collection[str]) -> None:
-        """Gauges of other nodes than these are forgotten; those of workers here stay."""
+        """Remove the gauges of remote nodes not in `nodes`. Local workers are unaffected."""
         self._gauges = {
             source: told
             for source, told in self._gauges.items()
@@ -100,13 +102,13 @@ class WorkerMetrics:
         }
 
     def add_of_node(self, node: str, measured: w.Measured) -> None:
-        """What the workers of a node without a port counted."""
+        """Add the updates that a worker node reported for its workers."""
         self.add(_NODE + node, measured)
 
-    # ---- for the registry, whose thread reads copies
+    # ---- called from the scrape thread, which iterates over copies
 
     def collected(self, family: Family) -> Metric:
-        """The family as it is."""
+        """Return `family` with its current aggregated values."""
         name, text, labels = family.name, family.documentation, family.labels
         if family.kind is Kind.COUNTER:
             counter = CounterMetricFamily(name, text, labels=labels)
@@ -129,18 +131,18 @@ class WorkerMetrics:
 
 
 class _Collected(Collector):
-    """One family; the registry wants a collector for each, so that names stay apart."""
+    """The collector for one metric family. The registry needs one each to keep names distinct."""
 
     def __init__(self, family: Family, metrics: WorkerMetrics) -> None:
         self.labels = family.labels
         self._family, self._metrics = family, metrics
 
     def describe(self) -> Iterator[Metric]:
-        """For the check that a name is there once."""
+        """Return the metric family, for the registry's duplicate name check."""
         return self.collect()
 
     def collect(self) -> Iterator[Metric]:
-        """For the registry."""
+        """Yield the metric family with its current values."""
         yield self._metrics.collected(self._family)
 
 
@@ -153,7 +155,7 @@ def _folded(family: Family, known: dict[Labels, float], labels: Labels, value: f
 
 
 def _buckets(family: Family, known: _Sum) -> list[tuple[str, float] | tuple[str, float, Exemplar]]:
-    """Counted up, as the exposition has them."""
+    """Return the cumulative buckets that the exposition format requires."""
     ends = [*(str(end) for end in family.buckets), "+Inf"]
     found: list[tuple[str, float] | tuple[str, float, Exemplar]] = []
     for place, (end, count) in enumerate(zip(ends, accumulate(known.buckets), strict=True)):
