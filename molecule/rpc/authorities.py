@@ -1,9 +1,11 @@
-"""The authorities that a cluster trusts: one, or two while one takes over from the other.
+"""Manage the certificate authorities (CAs) that a cluster trusts, and CA rotation.
 
-They are the certificates of one PEM file, and the first signs. A change has three steps, each a new
-content of the file: the new one behind the old, the new one before it, the new one alone. What must
-stay true: a node adds or drops an authority only by the word of a key that it trusts already, and
-goes from step to step in one direction.
+The trusted CAs are the certificates in one PEM file, and the first one signs. There is one CA, or
+two during a rotation. A rotation rewrites the file three times: old and new, then new and old, then
+new only.
+
+Invariant: a node adds or drops a CA only if a key that it already trusts signed the change, and it
+never goes back to an earlier step.
 """
 
 import hashlib
@@ -23,7 +25,7 @@ from molecule.rpc import certificates
 from molecule.rpc.certificates import KeyPair
 
 _SAID: Final = b"molecule: these are the authorities\n"
-"""Before what is signed, so that the signature is good for nothing else."""
+"""A domain separation prefix, so that the signature is valid for no other purpose."""
 _MARK: Final = b"-----BEGIN "
 _SIGNS = ec.ECDSA(hashes.SHA256())
 
@@ -31,20 +33,20 @@ Rank = tuple[datetime, bool, int]
 
 
 def parse(pem: bytes) -> tuple[x509.Certificate, ...]:
-    """The authorities in their order; `InvalidConfig` when there is none."""
+    """Parse the CA certificates in file order. Raises `InvalidConfig` if there are none."""
     try:
         return tuple(x509.load_pem_x509_certificates(pem))
     except ValueError as error:
-        raise InvalidConfig("there is no PEM certificate of an authority") from error
+        raise InvalidConfig("no PEM-encoded CA certificate was found") from error
 
 
 def pem(authorities: Sequence[x509.Certificate]) -> bytes:
-    """As a file holds them."""
+    """Encode CA certificates as the contents of a PEM file."""
     return b"".join(one.public_bytes(serialization.Encoding.PEM) for one in authorities)
 
 
 def fingerprint(authorities_pem: bytes) -> str:
-    """sha256 in hex; of a single authority the fingerprint of its certificate."""
+    """Return the SHA-256 of the CAs in hex. For one CA, this is its certificate fingerprint."""
     found = parse(authorities_pem)
     return hashlib.sha256(
         b"".join(one.public_bytes(serialization.Encoding.DER) for one in found)
@@ -52,29 +54,29 @@ def fingerprint(authorities_pem: bytes) -> str:
 
 
 def rank(authorities: Sequence[x509.Certificate]) -> Rank:
-    """Grows with every step of a change, so that nodes agree which of two files is the newer."""
+    """Return a sort key that increases with each rotation step, to identify the newer bundle."""
     newest = max(one.not_valid_before_utc for one in authorities)
     return newest, authorities[0].not_valid_before_utc == newest, -len(authorities)
 
 
 def keys(key_pem: bytes) -> list[bytes]:
-    """The private keys of a file that may hold more than one, PEM each."""
+    """Split a PEM file into its individual private keys."""
     return [_MARK + part for part in key_pem.split(_MARK)[1:]]
 
 
 def signer(authorities_pem: bytes, key_pem: bytes) -> KeyPair:
-    """The authority that signs now, and its key; `InvalidConfig` when the key is another one's."""
+    """Return the signing CA and its key. Raises `InvalidConfig` if no key matches it."""
     first = parse(authorities_pem)[0]
     for key in keys(key_pem):
         if _loaded(key).public_key() == first.public_key():
             return KeyPair(pem([first]), key)
     raise InvalidConfig(
-        "the key of the authority does not belong to the first certificate of its file, which signs"
+        "the CA key does not match the first certificate in the CA file, which is the signing CA"
     )
 
 
 def prove(cluster: str, authorities_pem: bytes, key_pem: bytes) -> list[bytes]:
-    """By each key of an authority that is here: these are the authorities of the cluster."""
+    """Sign the cluster's CA bundle with each CA key in `key_pem`."""
     said = _said(cluster, authorities_pem)
     return [_loaded(key).sign(said, _SIGNS) for key in keys(key_pem)]
 
@@ -82,7 +84,7 @@ def prove(cluster: str, authorities_pem: bytes, key_pem: bytes) -> list[bytes]:
 def is_proved(
     cluster: str, authorities_pem: bytes, signatures: Sequence[bytes], *, trusted: bytes
 ) -> bool:
-    """Whether one of the authorities trusted until now has said it."""
+    """Return True if a currently trusted CA signed the bundle `authorities_pem`."""
     said = _said(cluster, authorities_pem)
     return any(
         _has_signed(one, signature, said) for one in parse(trusted) for signature in signatures
@@ -92,7 +94,7 @@ def is_proved(
 def newer(
     cluster: str, found: bytes, signatures: Sequence[bytes], *, trusted: bytes
 ) -> bytes | None:
-    """What to trust from now on, when another node's authorities are proved and further on."""
+    """Return another node's CA bundle if it is validly signed and newer, otherwise None."""
     if found == trusted or not is_proved(cluster, found, signatures, trusted=trusted):
         return None
     return found if rank(parse(found)) > rank(parse(trusted)) else None
@@ -100,16 +102,16 @@ def newer(
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """The next contents of the file of authorities and of the file of their keys."""
+    """The contents of the CA file and the CA key file after one rotation step."""
 
     name: str
-    """`trust` the new one, let it `sign`, `forget` the old one."""
+    """`trust` adds the new CA, `sign` makes it the signing CA, and `forget` drops the old CA."""
     authorities_pem: bytes
     key_pem: bytes
 
 
 def following(authorities_pem: bytes, key_pem: bytes, *, now: datetime) -> Step:
-    """The next step of a change of authority; the first makes the new one."""
+    """Return the next step of a CA rotation. The first step creates the new CA."""
     found, held = parse(authorities_pem), keys(key_pem)
     if len(found) == 1:
         signer(authorities_pem, key_pem)
@@ -126,7 +128,7 @@ def following(authorities_pem: bytes, key_pem: bytes, *, now: datetime) -> Step:
 
 
 def _successor(old: x509.Certificate, now: datetime) -> KeyPair:
-    # The order of the two is told by their beginnings, which count whole seconds.
+    # CAs are ordered by their start times, which have a resolution of one second.
     later = old.not_valid_before_utc + certificates.BACKDATED + timedelta(seconds=1)
     named = old.subject.get_attributes_for_oid(NameOID.COMMON_NAME)
     cluster = str(named[0].value).removeprefix(certificates.AUTHORITY_OF) if named else ""
@@ -152,7 +154,7 @@ def _loaded(key_pem: bytes) -> ec.EllipticCurvePrivateKey:
     try:
         key = serialization.load_pem_private_key(key_pem, password=None)
     except (ValueError, TypeError) as error:
-        raise InvalidConfig("the file of the authority's key holds no PEM private key") from error
+        raise InvalidConfig("the CA key file does not contain a PEM private key") from error
     if not isinstance(key, ec.EllipticCurvePrivateKey):
-        raise InvalidConfig("the key of the authority is not an elliptic curve key")
+        raise InvalidConfig("the CA key is not an elliptic curve key")
     return key

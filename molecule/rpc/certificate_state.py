@@ -1,4 +1,4 @@
-"""How certificates stand, in words and as JSON: for nodes, and for files without one. Pure."""
+"""Describe the status of a node's certificates as text and JSON, without I/O."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -10,12 +10,12 @@ from molecule.rpc import authorities, certificates, renewal
 from molecule.rpc.renewal import Leaf
 
 EXPIRED = "certificates_expired"
-"""How the state begins that logs, probes and `molecule ca status` show."""
+"""The prefix of the expiry message in logs, probes and `molecule ca status`."""
 
 
 @dataclass(frozen=True, slots=True)
 class Held:
-    """One certificate of a file in use. `leaf` is None for one that is not of this cluster."""
+    """A certificate in use and its file. `leaf` is None if this cluster did not issue it."""
 
     kind: str
     path: str
@@ -24,7 +24,7 @@ class Held:
 
 
 def held(kind: str, path: str, content: bytes, trusted: bytes) -> Held:
-    """A leaf. A gateway may show a certificate of somebody else, a public one say."""
+    """Describe a leaf certificate. A gateway may use one from an external CA."""
     try:
         leaf = renewal.read(content, trusted)
     except InvalidConfig:
@@ -33,22 +33,25 @@ def held(kind: str, path: str, content: bytes, trusted: bytes) -> Held:
 
 
 def held_authorities(path: str, trusted: bytes) -> list[Held]:
-    """All authorities of a file."""
+    """Describe every CA certificate in a file."""
     return [Held("authority", path, one.not_valid_after_utc) for one in authorities.parse(trusted)]
 
 
 def fault(node: str, held: Sequence[Held], now: datetime, *, place: str) -> str:
-    """Empty, or that some have expired and how to make new ones; `place` is the node's config."""
+    """Return a message about expired certificates and how to reissue them, or "" if none.
+
+    `config_path` is the node's configuration file.
+    """
     over = [one for one in held if one.expires_at <= now]
     if not over:
         return ""
-    named = ", ".join(f"{one.kind} at {one.expires_at:%Y-%m-%d %H:%M:%S}Z" for one in over)
+    named = ", ".join(f"{one.kind} expired at {one.expires_at:%Y-%m-%d %H:%M:%S}Z" for one in over)
     if any(one.kind == "authority" for one in over):
-        then = "the authority itself is over: make a new one with `molecule ca init`, then issue"
+        then = "the CA itself has expired; create a new one with `molecule ca init`, then run"
     else:
-        then = "where the key of the authority is, run"
+        then = "on the machine that has the CA key, run"
     command = f"molecule ca issue --offline --config {place} --ca-key ca.key"
-    return f"{EXPIRED}: of node {node}: {named}; {then}: {command}"
+    return f"{EXPIRED}: node {node}: {named}; {then}: {command}"
 
 
 def view(
@@ -61,7 +64,7 @@ def view(
     problem: str,
     seen: Mapping[str, Leaf],
 ) -> dict[str, Any]:
-    """As `GET /api/v1/certificates` answers."""
+    """Return the response body of `GET /api/v1/certificates`."""
     first = authorities.fingerprint(authorities.pem(authorities.parse(trusted)[:1]))
     return {
         "node": node,

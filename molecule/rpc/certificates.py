@@ -1,8 +1,9 @@
-"""Certificates of a cluster, its nodes and its HTTPS front: made, written, loaded, checked.
+"""Create, write, load and validate the certificates of the CA, nodes and gateways.
 
-Every leaf names its holder in a SPIFFE URI and carries the host name under which a node is checked
-when dialled. What must stay true: `load` hands out nothing that another node of the cluster would
-refuse.
+Every leaf certificate identifies its holder with a SPIFFE URI and contains the host name that peers
+verify when they connect.
+
+Invariant: `load` never returns credentials that another node of the cluster would reject.
 """
 
 import contextlib
@@ -27,14 +28,14 @@ from molecule.rpc.identity import Identity
 
 AUTHORITY_DAYS: Final = 3650
 LEAF_DAYS: Final = 90
-# Clocks of a cluster differ a little; a certificate made now must work everywhere now.
+# Allows for clock skew, so that a new certificate is immediately valid on every node.
 BACKDATED: Final = timedelta(hours=1)
 AUTHORITY_OF: Final = "Molecule CA of "
 
 
 @dataclass(frozen=True, slots=True)
 class KeyPair:
-    """A certificate and its private key, PEM."""
+    """A certificate and its private key, in PEM format."""
 
     certificate_pem: bytes
     key_pem: bytes
@@ -42,7 +43,7 @@ class KeyPair:
 
 @dataclass(frozen=True, slots=True)
 class Credentials:
-    """Checked material of one member: what TLS needs, and who it makes us."""
+    """The validated TLS material of a cluster member, and the identity that it proves."""
 
     ca_pem: bytes
     certificate_pem: bytes
@@ -55,7 +56,7 @@ class Credentials:
 def create_authority(
     cluster: str, *, now: datetime | None = None, days: int = AUTHORITY_DAYS
 ) -> KeyPair:
-    """The certificate authority of one cluster. Its key signs members, so keep it off the nodes."""
+    """Create a cluster's CA. Its key can sign members, so keep it off the nodes."""
     key = ec.generate_private_key(ec.SECP256R1())
     name = _name(f"{AUTHORITY_OF}{cluster}")
     usage = x509.KeyUsage(
@@ -88,7 +89,7 @@ def issue_node(
     now: datetime | None = None,
     days: int = LEAF_DAYS,
 ) -> KeyPair:
-    """A node's certificate, for serving and dialling; `addresses` may carry ports."""
+    """Issue a node's server and client certificate. `addresses` may include ports."""
     member = Identity(cluster, identities.NODE, node)
     return _issue(authority, member, addresses, now=now, days=days)
 
@@ -102,30 +103,31 @@ def issue_gateway(
     now: datetime | None = None,
     days: int = LEAF_DAYS,
 ) -> KeyPair:
-    """A certificate for HTTPS towards people and programs; the internal port refuses it."""
+    """Issue a gateway's HTTPS certificate. The internal port does not accept it."""
     member = Identity(cluster, identities.GATEWAY, name)
     return _issue(authority, member, addresses, now=now, days=days)
 
 
 def write(pair: KeyPair, certificate: Path, key: Path) -> None:
-    """Both files, replaced whole; the key is never readable by anybody but its owner."""
+    """Replace the certificate and key files, each atomically. Only the owner can read the key."""
     write_file(certificate, pair.certificate_pem)
     write_file(key, pair.key_pem, mode=0o600)
 
 
 def write_file(path: Path, content: bytes, *, mode: int = 0o644) -> None:
-    """One file, replaced whole by one rename. Raises `OSError`.
+    """Replace a file atomically. Raises `OSError`.
 
-    What root writes belongs to whom the old file belongs, or the folder: the node has to read it.
+    When run as root, the file gets the owner of the old file or of its directory, so that the node
+    can read it.
     """
-    # Nodes of one machine may share a file and replace it at the same moment.
+    # Use a unique name, because nodes on one machine may replace a shared file concurrently.
     making = path.with_name(f"{path.name}.{secrets.token_hex(4)}.new")
     try:
         descriptor = os.open(making, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode)
         with os.fdopen(descriptor, "wb") as file:
             if os.geteuid() == 0:
                 owner = (path if path.exists() else path.parent).stat()
-                with contextlib.suppress(OSError):  # not every file system has owners
+                with contextlib.suppress(OSError):  # Not every file system supports owners.
                     os.fchown(descriptor, owner.st_uid, owner.st_gid)
             file.write(content)
             file.flush()
@@ -146,9 +148,10 @@ def load(
     now: datetime | None = None,
     may_be_expired: bool = False,
 ) -> Credentials:
-    """The material in three files, checked as others will; `InvalidConfig` says what is wrong.
+    """Load the CA, certificate and key files and validate them as peers will.
 
-    `may_be_expired`: a node that starts with an old certificate can say so, and take a new one.
+    Raises `InvalidConfig` if they are unusable. With `may_be_expired`, a node can start with an
+    expired certificate, report that and pick up a new one.
     """
     contents = {path: _read(path) for path in (ca, certificate, key)}
     leaf = _certificate(certificate, contents[certificate])
@@ -157,9 +160,12 @@ def load(
     wanted = Identity(cluster, role, name)
     found = _identity(certificate, leaf)
     if found.cluster != cluster:
-        raise _refused(certificate, f"it is of cluster {found.cluster!r}, this one is {cluster!r}")
+        raise _refused(
+            certificate,
+            f"it was issued for cluster {found.cluster!r}, but this cluster is {cluster!r}",
+        )
     if found != wanted:
-        raise _refused(certificate, f"it names {found.uri}, needed is {wanted.uri}")
+        raise _refused(certificate, f"it identifies {found.uri}, but {wanted.uri} is required")
     if not may_be_expired:
         for path, checked in ((ca, authority), (certificate, leaf)):
             _check_time(path, checked, now or datetime.now(UTC))
@@ -174,12 +180,12 @@ def load(
 
 
 def fingerprint(certificate_pem: bytes) -> str:
-    """sha256 of the certificate in hex, as people compare it."""
+    """Return the certificate's SHA-256 fingerprint in hex."""
     return x509.load_pem_x509_certificate(certificate_pem).fingerprint(hashes.SHA256()).hex()
 
 
 def expires_at(certificate_pem: bytes) -> datetime:
-    """The end of its validity."""
+    """Return the certificate's expiry time."""
     return x509.load_pem_x509_certificate(certificate_pem).not_valid_after_utc
 
 
@@ -192,16 +198,16 @@ def issue_for(
     now: datetime,
     days: int = LEAF_DAYS,
 ) -> bytes:
-    """The certificate (PEM) of a member whose private key lies elsewhere.
+    """Issue a PEM certificate for a member's public key.
 
-    `InvalidInput` when an address is the name of another node.
+    Raises `InvalidInput` if an address is the internal host name of another node.
     """
     issuer = x509.load_pem_x509_certificate(authority.certificate_pem)
     issuer_key = serialization.load_pem_private_key(authority.key_pem, password=None)
     if not isinstance(issuer_key, ec.EllipticCurvePrivateKey):
-        raise InvalidConfig("the key of the authority is not an elliptic curve key")
+        raise InvalidConfig("the CA key is not an elliptic curve key")
     if issuer_key.public_key() != issuer.public_key():
-        raise InvalidConfig("the key of the authority does not belong to its certificate")
+        raise InvalidConfig("the CA key does not match the CA certificate")
     usages = [ExtendedKeyUsageOID.SERVER_AUTH]
     if member.role == identities.NODE:
         usages.append(ExtendedKeyUsageOID.CLIENT_AUTH)
@@ -212,16 +218,18 @@ def issue_for(
     ]
     for address in addresses:
         name = _address_name(address)
-        # Whoever checks a name takes `N1.` for `n1`.
+        # Host name verification ignores case and a trailing dot, so `N1.` matches `n1`.
         told = name.value.lower().rstrip(".") if isinstance(name, x509.DNSName) else ""
         if told.endswith(f".{member.cluster}.molecule"):
-            # By such a name nodes know each other: nobody but the cluster gives it.
+            # Nodes authenticate each other by these names, so only the cluster may assign them.
             if told != member.host:
-                raise InvalidInput(f"{told} is the name of another node, not of {member.uri}")
+                raise InvalidInput(
+                    f"{told} is the host name of another node and cannot be issued to {member.uri}"
+                )
             continue
         if name not in names:
             names.append(name)
-    # Since Python 3.13 clients refuse certificates that do not tell whose key has signed them.
+    # Since Python 3.13, clients reject certificates without an authority key identifier.
     signer = x509.AuthorityKeyIdentifier.from_issuer_public_key(issuer_key.public_key())
     certificate = (
         _builder(subject, issuer.subject, public_key, now, days)
@@ -290,7 +298,9 @@ def _address_name(address: str) -> x509.GeneralName:
     try:
         return x509.DNSName(host)
     except ValueError:
-        raise InvalidInput(f"{address!r} is no address: write its name in ASCII") from None
+        raise InvalidInput(
+            f"{address!r} is not a valid address: write the host name in ASCII"
+        ) from None
 
 
 def _pair(certificate: x509.Certificate, key: ec.EllipticCurvePrivateKey) -> KeyPair:
@@ -316,29 +326,29 @@ def _certificate(path: Path, content: bytes) -> x509.Certificate:
     try:
         return x509.load_pem_x509_certificate(content)
     except ValueError as error:
-        raise _refused(path, "it holds no PEM certificate") from error
+        raise _refused(path, "it does not contain a PEM certificate") from error
 
 
 def _issuer(ca: Path, content: bytes, path: Path, leaf: x509.Certificate) -> x509.Certificate:
-    """Which of the authorities of a file signed it: there are two while one takes over."""
+    """Return the CA in the file that signed `leaf`. There are two during a CA rotation."""
     try:
         trusted = x509.load_pem_x509_certificates(content)
     except ValueError as error:
-        raise _refused(ca, "it holds no PEM certificate") from error
+        raise _refused(ca, "it does not contain a PEM certificate") from error
     for authority in trusted:
         with contextlib.suppress(InvalidSignature, ValueError, TypeError):
             leaf.verify_directly_issued_by(authority)
             return authority
-    raise _refused(path, f"it was not signed by the authority in {ca}")
+    raise _refused(path, f"it was not signed by the CA in {ca}")
 
 
 def _check_key(path: Path, leaf: x509.Certificate, key_path: Path, content: bytes) -> None:
     try:
         key = serialization.load_pem_private_key(content, password=None)
     except (ValueError, TypeError) as error:
-        raise _refused(key_path, "it holds no PEM private key without password") from error
+        raise _refused(key_path, "it does not contain an unencrypted PEM private key") from error
     if key.public_key() != leaf.public_key():
-        raise _refused(key_path, f"it does not belong to the certificate in {path}")
+        raise _refused(key_path, f"it does not match the certificate in {path}")
 
 
 def _identity(path: Path, leaf: x509.Certificate) -> Identity:
@@ -348,7 +358,9 @@ def _identity(path: Path, leaf: x509.Certificate) -> Identity:
     except x509.ExtensionNotFound:
         uris = []
     if len(uris) != 1:
-        raise _refused(path, f"it must name its holder in one URI and has {len(uris)}")
+        raise _refused(
+            path, f"it must have exactly one URI that identifies its holder, but has {len(uris)}"
+        )
     try:
         return identities.parse(uris[0])
     except Forbidden as error:
@@ -360,7 +372,7 @@ def _check_time(path: Path, certificate: x509.Certificate, now: datetime) -> Non
         raise _refused(path, f"it expired at {certificate.not_valid_after_utc.isoformat()}")
     if now < certificate.not_valid_before_utc:
         raise _refused(
-            path, f"it is valid only from {certificate.not_valid_before_utc.isoformat()}"
+            path, f"it is not valid until {certificate.not_valid_before_utc.isoformat()}"
         )
 
 

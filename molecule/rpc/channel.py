@@ -1,7 +1,8 @@
-"""Channels to other nodes by id over mutual TLS.
+"""Open mutual TLS channels to other nodes by node id.
 
-A channel connects when it is first used and again when it broke. What must stay true: bytes for
-node n2 go to a holder of n2's certificate, whatever answers at its address.
+A channel connects on first use and reconnects after a failure.
+
+Invariant: data for a node is sent only to a server that has that node's certificate.
 """
 
 from typing import Any
@@ -16,7 +17,7 @@ from molecule.rpc.tls import LiveCredentials
 
 
 class PeerChannels:
-    """Channels to the nodes of this cluster, one for each address, shared by all callers."""
+    """A shared pool of channels to the cluster's nodes, one per node and address."""
 
     def __init__(self, credentials: LiveCredentials, *, limits: Limits) -> None:
         self.credentials = credentials
@@ -25,16 +26,19 @@ class PeerChannels:
         self._old: list[Any] = []
 
     def to(self, node: str, address: str) -> Any:
-        """The channel to this node; give it to a generated stub. Not to be closed by its user."""
+        """Return the shared channel to a node, for use with a stub.
+
+        The caller must not close it.
+        """
         key = (node, address)
         if key not in self._channels:
             self._channels[key] = self.fresh(node, address)
         return self._channels[key]
 
     def fresh(self, node: str, address: str) -> Any:
-        """A channel of its own connection, closed by whoever asked for it."""
+        """Open a channel with a dedicated connection. The caller must close it."""
         cluster = self.credentials.current.identity.cluster
-        # The address may be any; the certificate must carry the host name made of node and cluster.
+        # Whatever the address, the certificate must contain the node's internal host name.
         expected = Identity(cluster, identities.NODE, node).host
         return grpc.aio.secure_channel(
             address,
@@ -47,15 +51,15 @@ class PeerChannels:
         )
 
     def renew(self) -> None:
-        """After new credentials: new calls use new connections, open ones live on.
+        """Use new connections for future calls, after the credentials have changed.
 
-        The library gives up the connection of an old channel once it has no more calls.
+        Calls in progress continue. gRPC drops an old channel's connection once it has no calls.
         """
         self._old.extend(self._channels.values())
         self._channels = {}
 
     async def close(self) -> None:
-        """End all channels and the calls on them."""
+        """Close all channels and cancel their calls."""
         self.renew()
         old, self._old = self._old, []
         for channel in old:

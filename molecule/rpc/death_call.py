@@ -1,7 +1,7 @@
-"""The one call of a process that is started to make it, with little more than the library.
+"""Report a node process's death to the voters, with minimal imports.
 
-How long it takes from its first instruction is how long executions of a dead node process wait.
-So it leaves out what checks certificates and configurations: the node that died had both checked.
+The reporting process is started for this one call, and its startup time delays failover. It
+therefore skips certificate and configuration validation, which the dead node had already done.
 """
 
 from pathlib import Path
@@ -17,7 +17,7 @@ from molecule.wire.v1 import peer_pb2_grpc
 
 
 class DeathCalls:
-    """Calls to voters, with the certificate of the node that they tell the death of."""
+    """A client that reports a node's death, authenticated with that node's certificate."""
 
     def __init__(self, *, cluster: str, ca: str, certificate: str, key: str) -> None:
         self._cluster = cluster
@@ -29,7 +29,10 @@ class DeathCalls:
     async def report(
         self, voter: str, address: str, said: c.ReportNodeDeath, *, timeout_s: float
     ) -> bool:
-        """Whether it was news; raises an error of the tree when this voter cannot take it."""
+        """Send the report and return whether it changed the cluster state.
+
+        Raises `MoleculeError` if this voter cannot accept the report.
+        """
         with errors.translated():
             reply = await peer_pb2_grpc.PeerStub(self._channel(voter, address)).ReportDeath(
                 said, timeout=timeout_s
@@ -51,6 +54,6 @@ class DeathCalls:
         return self._channels[voter]
 
     async def close(self) -> None:
-        """End the connections."""
+        """Close all channels."""
         for channel in self._channels.values():
             await channel.close()

@@ -1,7 +1,8 @@
-"""Documents over gRPC: the service in front of a node's document store, and its client.
+"""Provide the gRPC service and client for a node's document store.
 
-Bytes are streamed in parts and checked against their digest by whoever keeps them. What must stay
-true: a document written for an execution is refused when the writer no longer holds that execution.
+Documents are streamed in parts, and the receiver verifies the digest before storing them.
+
+Invariant: a write for an execution is rejected if the writer no longer owns that execution.
 """
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterator, Sequence
@@ -22,19 +23,19 @@ from molecule.wire.v1.peer_documents_pb2_grpc import (
 _PART_BYTES: Final = 256 * 1024
 
 MayWrite = Callable[[Identity, str, int], None]
-"""Raises `StaleToken` (or another error) when this node may not write for (execution, token)."""
+"""Raises `StaleToken` or another error if the node may not write for (execution, fencing token)."""
 
 
 MayCall = Callable[[Identity], None]
-"""Raises `Forbidden` for a node that left: its certificate is good for a while."""
+"""Raises `Forbidden` for a node that has left the cluster but still has a valid certificate."""
 
 Missing = Callable[[int], Awaitable[tuple[int, Sequence[str]]]]
-"""Referenced documents that are not here, with the index of the state that was compared."""
+"""Returns the log index of the checked state and the referenced digests missing on this node."""
 
 
 @dataclass(frozen=True, slots=True)
 class MissingDocuments:
-    """What a voter lacks; `digests` are all of them unless there are very many."""
+    """The documents that a voter lacks. `digests` is truncated if there are very many."""
 
     count: int
     digests: frozenset[str]
@@ -42,20 +43,20 @@ class MissingDocuments:
 
 
 class DocumentsPort(Protocol):
-    """What the service needs of a document store."""
+    """The interface that the service needs from a document store."""
 
     async def put_named(self, digest: str, payload: bytes) -> object:
-        """Keep the document durably; `InvalidInput` when the bytes do not have this digest."""
+        """Store a document durably. Raises `InvalidInput` if the bytes do not match `digest`."""
 
     async def pin(self, digests: Collection[str]) -> frozenset[str]:
-        """Those of them that are here, kept for an hour from now."""
+        """Return the digests that are stored here, and protect them from deletion for an hour."""
 
     async def get(self, digest: str) -> bytes | None:
-        """The bytes, checked; None when they are not here."""
+        """Return the verified bytes of a document, or None if it is not stored here."""
 
 
 class DocumentsService(PeerDocumentsServicer):
-    """Serves one store to the nodes of the cluster."""
+    """Serves a document store to the other nodes of the cluster."""
 
     def __init__(
         self,
@@ -67,7 +68,10 @@ class DocumentsService(PeerDocumentsServicer):
         may_call: MayCall = lambda _: None,
         on_full: Callable[[], None] = lambda: None,
     ) -> None:
-        """`on_full`: what an execution elsewhere wants to keep finds no room on this disk."""
+        """Create the service.
+
+        `on_full` is called when a write for an execution hits a full disk.
+        """
         self._may_call = may_call
         self._on_full = on_full
         self._store = store
@@ -76,20 +80,20 @@ class DocumentsService(PeerDocumentsServicer):
         self._limits = limits
 
     def register(self, server: "_Registers") -> None:
-        """Before the server starts."""
+        """Register the service. Call this before the server starts."""
         server.register(add_PeerDocumentsServicer_to_server, self)
 
     async def Put(  # noqa: N802
         self, request_iterator: AsyncIterator[peer_documents_pb2.PutDocumentPart], context: Any
     ) -> peer_documents_pb2.PutDocumentReply:
-        """Refused before any byte is kept when size or token are wrong."""
+        """Store a document. Nothing is stored if the size or the fencing token is invalid."""
         del context
         self._may_call(caller())
         try:
             return await self._put(request_iterator)
         except MoleculeError:
-            # A sender whose write fails behind the answer sees its library's error in place of
-            # ours (https://github.com/grpc/grpc/issues/36066), so it is heard to the end.
+            # Drain the stream. If the client's write fails after we respond, the client sees a gRPC
+            # error instead of ours (https://github.com/grpc/grpc/issues/36066).
             async for _ in request_iterator:
                 pass
             raise
@@ -99,7 +103,7 @@ class DocumentsService(PeerDocumentsServicer):
     ) -> peer_documents_pb2.PutDocumentReply:
         first = await anext(request_iterator, None)
         if first is None:
-            raise InvalidInput("a document begins with its digest and its size")
+            raise InvalidInput("the first message of a document must contain its digest and size")
         if first.size_bytes > self._limits.document_bytes_max:
             raise LimitExceeded(
                 limit="document_bytes_max",
@@ -113,8 +117,10 @@ class DocumentsService(PeerDocumentsServicer):
             if len(payload) > first.size_bytes:
                 break
         if len(payload) != first.size_bytes:
-            raise InvalidInput(f"the document was announced with {first.size_bytes} bytes")
-        # The assignment may have ended while the bytes travelled.
+            raise InvalidInput(
+                f"the document does not have its declared size of {first.size_bytes} bytes"
+            )
+        # The assignment may have ended during the transfer.
         self._may_write(caller(), first.execution, first.token)
         try:
             await self._store.put_named(first.digest, bytes(payload))
@@ -127,7 +133,7 @@ class DocumentsService(PeerDocumentsServicer):
     async def Has(  # noqa: N802
         self, request: peer_documents_pb2.HasDocumentsRequest, context: Any
     ) -> peer_documents_pb2.HasDocumentsReply:
-        """Those that are here, pinned."""
+        """Return the requested digests that are stored here, and pin them."""
         del context
         self._may_call(caller())
         allowed = self._limits.document_digests_per_call_max
@@ -141,7 +147,7 @@ class DocumentsService(PeerDocumentsServicer):
     async def Get(  # noqa: N802
         self, request: peer_documents_pb2.GetDocumentRequest, context: Any
     ) -> AsyncIterator[peer_documents_pb2.DocumentPart]:
-        """All bytes, or `NotFound`."""
+        """Stream a document. Raises `NotFound` if it is not stored here."""
         del context
         self._may_call(caller())
         payload = await self._store.get(request.digest)
@@ -153,7 +159,7 @@ class DocumentsService(PeerDocumentsServicer):
     async def Missing(  # noqa: N802
         self, request: peer_documents_pb2.MissingDocumentsRequest, context: Any
     ) -> peer_documents_pb2.MissingDocumentsReply:
-        """Those that should be here and are not."""
+        """Return the referenced documents that this node lacks."""
         del context
         self._may_call(caller())
         index, digests = await self._missing(request.index)
@@ -164,7 +170,7 @@ class DocumentsService(PeerDocumentsServicer):
 
 
 class DocumentsClient:
-    """The documents of one other node, behind a channel to it."""
+    """A client for the document store of another node."""
 
     def __init__(self, channel: Any, *, limits: Limits) -> None:
         self._stub = PeerDocumentsStub(channel)
@@ -179,7 +185,7 @@ class DocumentsClient:
         token: int = 0,
         timeout_s: float | None = None,
     ) -> None:
-        """Return when the other node keeps the document durably."""
+        """Send a document and wait until the other node has stored it durably."""
         parts = _parts(payload)
         first = peer_documents_pb2.PutDocumentPart(
             digest=digest,
@@ -200,21 +206,21 @@ class DocumentsClient:
     async def has(
         self, digests: Collection[str], *, timeout_s: float | None = None
     ) -> frozenset[str]:
-        """Those of them that the other node has; it keeps them for an hour from now."""
+        """Return the digests that the other node has, which it then pins for an hour."""
         asked = peer_documents_pb2.HasDocumentsRequest(digests=digests)
         with errors.translated():
             reply = await self._stub.Has(asked, timeout=timeout_s)
         return frozenset(reply.digests)
 
     async def missing(self, index: int, *, timeout_s: float | None = None) -> MissingDocuments:
-        """What the other node lacks, in its state of log index `index` or later."""
+        """Return the documents that the other node lacks, as of log index `index` or later."""
         asked = peer_documents_pb2.MissingDocumentsRequest(index=index)
         with errors.translated():
             reply = await self._stub.Missing(asked, timeout=timeout_s)
         return MissingDocuments(reply.count, frozenset(reply.digests), reply.index)
 
     async def get(self, digest: str, *, timeout_s: float | None = None) -> bytes | None:
-        """The bytes, None when they are not there; check the digest before you keep them."""
+        """Fetch a document, or return None if it is absent. The caller must verify the digest."""
         payload = bytearray()
         asked = peer_documents_pb2.GetDocumentRequest(digest=digest)
         try:

@@ -1,8 +1,9 @@
-"""Our tree of errors over gRPC and back.
+"""Convert `MoleculeError` to and from gRPC errors.
 
-The status code follows from the class's HTTP code, the class itself and its facts travel as JSON in
-the trailing metadata. What must stay true: a failure of which nobody knows whether it happened is
-never turned into one that is `definite`.
+The gRPC status is derived from the error's HTTP status. The error's code and facts are sent as JSON
+in the trailing metadata.
+
+Invariant: a failure with an unknown outcome is never converted to a `definite` error.
 """
 
 from collections.abc import Iterator, Mapping
@@ -51,13 +52,13 @@ _BROKEN: Final = frozenset(
         grpc.StatusCode.UNAVAILABLE,
         grpc.StatusCode.CANCELLED,
         grpc.StatusCode.UNKNOWN,
-        # "Internal error from Core": what the library says when the other process was killed.
+        # gRPC reports "Internal error from Core" when the other process was killed.
         grpc.StatusCode.INTERNAL,
         grpc.StatusCode.ABORTED,
         grpc.StatusCode.DATA_LOSS,
     }
 )
-"""Said by the library itself, without an error of our tree, when a call breaks half way."""
+"""The statuses that gRPC itself reports when a call is interrupted."""
 
 
 def _descendants(root: type[MoleculeError]) -> Iterator[type[MoleculeError]]:
@@ -67,27 +68,27 @@ def _descendants(root: type[MoleculeError]) -> Iterator[type[MoleculeError]]:
 
 
 def classes() -> dict[str, type[MoleculeError]]:
-    """Every class of the tree by its code, read from the tree itself."""
+    """Return every `MoleculeError` class by its code."""
     return {found.code: found for found in _descendants(MoleculeError)}
 
 
 def status(error: MoleculeError) -> grpc.StatusCode:
-    """The gRPC status of an error."""
+    """Return the gRPC status code for `error`."""
     return _STATUS_OF_HTTP[error.http]
 
 
 def details(error: MoleculeError) -> str:
-    """The message as it fits into a status; the metadata has it whole."""
+    """Return the message truncated to fit a gRPC status. The metadata has the full message."""
     return error.message[:_MESSAGE_CHARACTERS_MAX]
 
 
 def metadata(error: MoleculeError) -> tuple[tuple[str, bytes], ...]:
-    """The trailing metadata from which the other side makes the same error again."""
+    """Return the trailing metadata from which the client reconstructs `error`."""
     return ((METADATA_KEY, encoded(error)),)
 
 
 def encoded(error: MoleculeError) -> bytes:
-    """The bytes from which `decoded` makes the same error again."""
+    """Serialize `error` for `decode_error`."""
     told: dict[str, Any] = {
         "code": error.code,
         "message": error.message,
@@ -104,7 +105,7 @@ def encoded(error: MoleculeError) -> bytes:
 
 
 def from_rpc(error: grpc.aio.AioRpcError) -> MoleculeError:
-    """The error that the other side raised, or what a failure of gRPC itself means to a caller."""
+    """Return the error that the server raised, or the equivalent of a transport failure."""
     for key, value in error.trailing_metadata() or ():
         if key == METADATA_KEY and isinstance(value, bytes):
             return decoded(value)
@@ -113,7 +114,7 @@ def from_rpc(error: grpc.aio.AioRpcError) -> MoleculeError:
 
 @contextmanager
 def translated() -> Iterator[None]:
-    """Calls and streams inside raise errors of our tree instead of gRPC's."""
+    """Convert gRPC errors raised inside the block to `MoleculeError`."""
     try:
         yield
     except grpc.aio.AioRpcError as error:
@@ -121,14 +122,14 @@ def translated() -> Iterator[None]:
 
 
 def decoded(content: bytes) -> MoleculeError:
-    """The error that the other side raised."""
+    """Reconstruct an error that was serialized by `encode_error`."""
     try:
         told = orjson.loads(content)
         message, facts = str(told["message"]), dict(told["facts"])
         found = classes().get(told["code"], MoleculeError)
         return _made(found, message, facts, told)
     except (orjson.JSONDecodeError, KeyError, TypeError, ValueError):
-        return MoleculeError("the other side failed in a way that could not be read")
+        return MoleculeError("the remote process failed, and its error could not be decoded")
 
 
 def _made(
@@ -146,7 +147,7 @@ def _made(
             error_code=str(told["error_code"]),
             **facts,
         )
-    # Some classes make their message from their arguments; here it exists already.
+    # Bypass the subclass's `__init__`, which may build the message from other arguments.
     error = found.__new__(found)
     MoleculeError.__init__(error, message, **facts)
     return error
@@ -157,13 +158,13 @@ def _own(code: grpc.StatusCode, told: str) -> MoleculeError:
         case grpc.StatusCode.UNAVAILABLE if told.startswith("failed to connect to all addresses"):
             return Unavailable(f"the node cannot be reached: {told}")
         case grpc.StatusCode.DEADLINE_EXCEEDED:
-            return DeadlineExceeded("the time for the call ran out")
+            return DeadlineExceeded("the call timed out")
         case grpc.StatusCode.UNAUTHENTICATED:
             return Unauthenticated(told)
         case grpc.StatusCode.PERMISSION_DENIED:
             return Forbidden(told)
         case _ if code in _BROKEN:
-            # The request may have arrived before the link broke.
-            return OutcomeUnknown(f"the link to the node broke during the call: {told}")
+            # The request may have arrived before the connection was lost.
+            return OutcomeUnknown(f"the connection to the node was lost during the call: {told}")
         case _:
             return MoleculeError(f"the call failed: {code.name}: {told}")

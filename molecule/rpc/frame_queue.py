@@ -1,6 +1,6 @@
-"""Frames of one link that wait to leave: a queue bounded in bytes, emptied in whole messages.
+"""Queue the outgoing frames of a link, with a byte limit, and batch them into messages.
 
-It knows no network. What must stay true: frames leave in the order in which they came, or never.
+Invariant: frames are sent in the order they were queued, or not at all.
 """
 
 import asyncio
@@ -10,7 +10,7 @@ from molecule.config import Limits
 
 
 class FrameQueue:
-    """The sending half of one link. Mutable: owned by its loop."""
+    """The send queue of one link. Use it only from its event loop."""
 
     def __init__(self, peer: str, connection: int, limits: Limits, *, now: float = 0.0) -> None:
         self.peer = peer
@@ -18,14 +18,14 @@ class FrameQueue:
         self.is_closed = False
         self.messages_sent = 0
         self.heard_at = now
-        """When the other half of the link got its last message."""
+        """The time when the link last received a message."""
         self._limits = limits
         self._frames: deque[bytes] = deque()
         self._size_bytes = 0
         self._some = asyncio.Event()
 
     def put(self, frame: bytes) -> bool:
-        """Add a frame; False when that would pass `link_queue_bytes_max`: nothing was added."""
+        """Queue a frame. Return False without queuing if it would exceed `link_queue_bytes_max`."""
         if self._size_bytes + len(frame) > self._limits.link_queue_bytes_max:
             return False
         self._frames.append(frame)
@@ -34,18 +34,18 @@ class FrameQueue:
         return True
 
     def ping(self) -> None:
-        """Let the next message leave, with nothing in it if nothing waits."""
+        """Wake the sender, so that it sends a message even if the queue is empty."""
         self._some.set()
 
     def close(self) -> None:
-        """Drop what waits and wake who waits."""
+        """Drop all queued frames and wake the sender."""
         self.is_closed = True
         self._frames.clear()
         self._size_bytes = 0
         self._some.set()
 
     async def take(self) -> list[bytes]:
-        """What waits, up to one message; empty after a ping, or when closed."""
+        """Wait for and return one message's worth of frames; empty after a ping or when closed."""
         if not self.is_closed:
             await self._some.wait()
         taken: list[bytes] = []

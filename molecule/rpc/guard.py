@@ -1,8 +1,9 @@
-"""What stands around every handler: who calls, and errors on their way out.
+"""Authenticate every gRPC call and convert handler exceptions to responses.
 
-One of the named boundaries where any exception is caught: it is logged once and answered as
-`internal`, which is not definite: how far the handler came is not known. What must stay true: no
-handler runs before the caller is proved.
+This is an error boundary. An unexpected exception is logged once and returned as `internal`, which
+is not definite because the handler's progress is unknown.
+
+Invariant: no handler runs before the caller is authenticated.
 """
 
 import os
@@ -23,30 +24,30 @@ log = structlog.get_logger(__name__)
 _EXIT_BROKEN: Final = 70
 
 Prove = Callable[[Any], Identity]
-"""The identity behind a call's context, or an error of the family `Denied`."""
+"""Returns the caller's identity for a call context, or raises `Denied`."""
 
 OnBroken = Callable[[BrokenInvariant], None]
-"""Told of a broken invariant inside a handler: the process must stop."""
+"""Called when a handler breaks an invariant. It must stop the process."""
 
 
 def stop_process(error: BrokenInvariant) -> None:
-    """End this process at once: an error raised here would only end the task of the call."""
+    """Exit immediately, because raising here would end only the call's task."""
     log.critical("invariant_broken", exc_info=error)
     os._exit(_EXIT_BROKEN)
 
 
 def told(method: str, peer: str, error: BaseException, on_broken: OnBroken) -> MoleculeError:
-    """What a caller is told of an error of a handler; a fault of ours is logged, and not told."""
+    """Return the error to send to the caller. Unexpected errors are logged and not exposed."""
     if isinstance(error, BrokenInvariant):
         on_broken(error)
     if isinstance(error, MoleculeError):
         return error
     log.error("rpc_failed", method=method, peer=peer, exc_info=error)
-    return MoleculeError("the node failed to answer; its log says why")
+    return MoleculeError("the node failed with an internal error; see its log for details")
 
 
-class Guard(grpc.aio.ServerInterceptor):  # type: ignore[misc]  # the library has no types
-    """Wraps the handlers of one server."""
+class Guard(grpc.aio.ServerInterceptor):  # type: ignore[misc]  # untyped library
+    """Wraps every handler of a server with authentication and error conversion."""
 
     def __init__(self, prove: Prove, on_broken: OnBroken) -> None:
         self._prove = prove
@@ -55,7 +56,7 @@ class Guard(grpc.aio.ServerInterceptor):  # type: ignore[misc]  # the library ha
     async def intercept_service(
         self, continuation: Callable[[Any], Awaitable[Any]], handler_call_details: Any
     ) -> Any:
-        """The handler with the guard around it; None for methods that nobody registered."""
+        """Return the wrapped handler, or None if the method is not registered."""
         handler = await continuation(handler_call_details)
         if handler is None:
             return None
@@ -79,7 +80,7 @@ class Guard(grpc.aio.ServerInterceptor):  # type: ignore[misc]  # the library ha
             try:
                 identities.set_caller(self._prove(context))
                 return await behavior(request, context)
-            except (Exception, BrokenInvariant) as error:  # noqa: BLE001  # named boundary
+            except (Exception, BrokenInvariant) as error:  # noqa: BLE001  # error boundary
                 await self._end(method, error, context)
 
         return call
@@ -95,13 +96,13 @@ class Guard(grpc.aio.ServerInterceptor):  # type: ignore[misc]  # the library ha
                 async with aclosing(answer) as messages:
                     async for message in messages:
                         await context.write(message)
-            except (Exception, BrokenInvariant) as error:  # noqa: BLE001  # named boundary
+            except (Exception, BrokenInvariant) as error:  # noqa: BLE001  # error boundary
                 await self._end(method, error, context)
 
         return call
 
     async def _end(self, method: str, error: BaseException, context: Any) -> None:
-        """Always raises: what the library needs to end the call."""
+        """Abort the call with `error`. This always raises, as gRPC requires."""
         if isinstance(error, grpc.aio.AbortError):
             raise error
         end = told(method, context.peer(), error, self._on_broken)

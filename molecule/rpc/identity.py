@@ -1,7 +1,9 @@
-"""Who speaks: the identity that a certificate or a local secret proves.
+"""Represent the caller's identity, as proven by a certificate or the local secret.
 
-A certificate names its holder as `spiffe://<cluster>/<role>/<name>`. Handlers ask `caller()`; what
-must stay true: it never comes from a message.
+A certificate identifies its holder as `spiffe://<cluster>/<role>/<name>`. Handlers get the identity
+from `caller()`.
+
+Invariant: the identity never comes from a request message.
 """
 
 import re
@@ -14,7 +16,7 @@ from molecule.model.errors import Forbidden, invariant
 NODE: Final = "node"
 GATEWAY: Final = "gateway"
 ROLES: Final = frozenset({NODE, GATEWAY})
-"""Roles that certificates may carry."""
+"""The roles that are allowed in certificates."""
 
 _LABEL: Final = r"[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?"
 _SPIFFE: Final = re.compile(rf"spiffe://({_LABEL})/([a-z]{{1,32}})/({_LABEL})")
@@ -22,7 +24,7 @@ _SPIFFE: Final = re.compile(rf"spiffe://({_LABEL})/([a-z]{{1,32}})/({_LABEL})")
 
 @dataclass(frozen=True, slots=True)
 class Identity:
-    """One member of a cluster: `node` for nodes of the network, or the role of a local process."""
+    """The identity of a caller. `role` is `node` for peers, or the role of a local process."""
 
     cluster: str
     role: str
@@ -30,20 +32,22 @@ class Identity:
 
     @property
     def uri(self) -> str:
-        """As a certificate carries it."""
+        """The SPIFFE URI in the member's certificate."""
         return f"spiffe://{self.cluster}/{self.role}/{self.name}"
 
     @property
     def host(self) -> str:
-        """The name that a client checks when it dials this member, wherever that listens."""
+        """The host name that clients verify when connecting to this member at any address."""
         return f"{self.name}.{self.cluster}.molecule"
 
 
 def parse(uri: str) -> Identity:
-    """The identity in a certificate's URI; `Forbidden` when it is none of ours."""
+    """Parse a certificate's SPIFFE URI. Raises `Forbidden` if it is not a Molecule identity."""
     found = _SPIFFE.fullmatch(uri)
     if found is None or found[2] not in ROLES:
-        raise Forbidden(f"the certificate names {uri!r}, which is no member of a Molecule cluster")
+        raise Forbidden(
+            f"the certificate identifies {uri!r}, which is not a member of a Molecule cluster"
+        )
     return Identity(found[1], found[2], found[3])
 
 
@@ -51,12 +55,12 @@ _CALLER: ContextVar[Identity] = ContextVar("molecule_rpc_caller")
 
 
 def caller() -> Identity:
-    """Who made the call that is being handled. Only inside a handler of one of our servers."""
+    """Return the identity of the current call's client. Valid only inside a gRPC handler."""
     found = _CALLER.get(None)
-    invariant(found is not None, "caller() was asked outside of a call")
-    return found  # type: ignore[return-value]  # the line above
+    invariant(found is not None, "caller() was used outside a gRPC handler")
+    return found  # type: ignore[return-value]  # checked above
 
 
 def set_caller(identity: Identity) -> None:
-    """For the servers: the identity that this task's call has proved."""
+    """Set the authenticated identity for the current call. Used by the servers."""
     _CALLER.set(identity)

@@ -1,6 +1,6 @@
-"""The channel of gateway, workers and supervisor to the node process of this machine.
+"""Connect the gateway, workers and supervisor to the local node process.
 
-Apart from `channel.py`, because what makes certificates is large and of no use there.
+This is separate from `peer_channels.py` to avoid importing the large certificate library.
 """
 
 from collections.abc import Callable, Sequence
@@ -13,22 +13,22 @@ import grpc
 from molecule.config import Limits
 from molecule.rpc import options
 
-SECRET_KEY: Final = "molecule-secret"  # noqa: S105  # its name in the metadata
+SECRET_KEY: Final = "molecule-secret"  # noqa: S105  # a metadata key
 ROLE_KEY: Final = "molecule-role"
 NAME_KEY: Final = "molecule-name"
 
 
 def local_channel(path: Path, *, secret: str, role: str, name: str, limits: Limits) -> Any:
-    """A channel to the node process of this machine; folder and secret come from the supervisor."""
+    """Open a channel to the local node process. The supervisor provides `path` and `secret`."""
     settings = options.channel(options.of_socket(limits))
-    # Without it the escaped path becomes the authority, which the library then refuses.
+    # Otherwise the escaped path becomes the HTTP/2 authority, which gRPC rejects.
     settings.append(("grpc.default_authority", "localhost"))
     channel = grpc.aio.insecure_channel(f"unix:{path}", options=settings)
     return _SignedChannel(channel, ((SECRET_KEY, secret), (ROLE_KEY, role), (NAME_KEY, name)))
 
 
-class _SignedChannel(grpc.aio.Channel):  # type: ignore[misc]  # the library has no types
-    """Adds the same metadata to every call; an interceptor would cost a task for each."""
+class _SignedChannel(grpc.aio.Channel):  # type: ignore[misc]  # untyped library
+    """Adds fixed metadata to every call. An interceptor would cost one task per call."""
 
     def __init__(self, channel: Any, metadata: Sequence[tuple[str, str]]) -> None:
         self._channel = channel

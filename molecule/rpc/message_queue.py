@@ -1,7 +1,9 @@
-"""Messages of one stream that wait to leave and are taken together.
+"""Queue the outgoing messages of a stream so that they can be sent in batches.
 
-To send one costs the library more than what is in it. The bound on how many wait is their owner's.
-What must stay true: messages leave in the order in which they came.
+Batching helps because gRPC's overhead per message exceeds the cost of the content. The owner must
+limit the queue's length.
+
+Invariant: messages are sent in the order they were queued.
 """
 
 import asyncio
@@ -16,7 +18,7 @@ Sent = TypeVar("Sent", bound=Message)
 
 
 class MessageQueue(Generic[Sent]):
-    """The sending half of one stream. Mutable: owned by its loop."""
+    """The send queue of one stream. Use it only from its event loop."""
 
     def __init__(self, limits: Limits) -> None:
         self._bytes_max = limits.link_batch_bytes_max
@@ -28,22 +30,25 @@ class MessageQueue(Generic[Sent]):
         return len(self._waiting)
 
     def put(self, message: Sent) -> None:
-        """Add a message; after the end it is dropped."""
+        """Queue a message, or drop it if `end` was called."""
         if not self._ended:
             self._waiting.append(message)
             self._some.set()
 
     def clear(self) -> None:
-        """Drop what waits."""
+        """Drop all queued messages."""
         self._waiting.clear()
 
     def end(self) -> None:
-        """Let what waits leave, and nothing after it."""
+        """Stop accepting messages. Those already queued can still be taken."""
         self._ended = True
         self._some.set()
 
     async def take(self) -> list[Sent]:
-        """All that waits, up to `link_batch_bytes_max`; at least one message. Empty at the end."""
+        """Wait for and return a batch of up to `link_batch_bytes_max`, with at least one message.
+
+        Returns an empty list once the queue has ended and is drained.
+        """
         waiting = self._waiting
         while not waiting:
             if self._ended:

@@ -1,7 +1,7 @@
-"""Settings of the library that all our servers and channels share.
+"""Build the gRPC options for all servers and channels.
 
-Sizes come from `config.Limits`; the keep-alive here finds dead peers of quiet channels. Links of
-Raft have signs of life of their own, much faster.
+Size limits come from `config.Limits`. The keepalive detects dead peers on idle channels. Raft links
+have their own, much faster, heartbeats.
 """
 
 from typing import Final
@@ -11,7 +11,7 @@ from molecule.config import Limits
 _KEEPALIVE_MS: Final = 15_000
 _KEEPALIVE_ANSWER_MS: Final = 5_000
 _AROUND_BYTES: Final = 1024 * 1024
-"""What may stand around a document in its message."""
+"""The allowance for the other fields in a message that carries a document."""
 _RECONNECT_MIN_MS: Final = 50
 _RECONNECT_MAX_MS: Final = 1_000
 
@@ -32,19 +32,20 @@ def _shared(limits: Limits) -> Options:
 
 
 def of_socket(limits: Limits) -> Limits:
-    """For the unix socket of a node: documents and results pass it whole, in one message.
+    """Return limits for the node's Unix socket, where a whole document is one message.
 
-    A message that is too large ends the stream, and with it a worker and all that runs there.
+    An oversized message would end the stream, and with it the worker and all its executions.
     """
     largest = max(limits.rpc_message_bytes_max, limits.document_bytes_max + _AROUND_BYTES)
     return limits.model_copy(update={"rpc_message_bytes_max": largest})
 
 
 def server(limits: Limits) -> Options:
-    """For servers: one owner of the port, and clients may ping as often as ours do."""
+    """Return server options: exclusive use of the port, and support for our clients' ping rate."""
     return [
         *_shared(limits),
-        # With it two nodes started on one port would share the calls instead of one being refused.
+        # With SO_REUSEPORT, two nodes on one port would share calls instead of one failing to
+        # start.
         ("grpc.so_reuseport", 0),
         ("grpc.http2.min_ping_interval_without_data_ms", _KEEPALIVE_MS // 2),
         ("grpc.max_concurrent_streams", limits.rpc_calls_max),
@@ -52,7 +53,7 @@ def server(limits: Limits) -> Options:
 
 
 def channel(limits: Limits) -> Options:
-    """For channels: reconnect soon, never through a proxy, never repeat a call by itself."""
+    """Return channel options: fast reconnects, no proxy and no automatic retries."""
     return [
         *_shared(limits),
         ("grpc.initial_reconnect_backoff_ms", _RECONNECT_MIN_MS),
@@ -60,6 +61,6 @@ def channel(limits: Limits) -> Options:
         ("grpc.max_reconnect_backoff_ms", _RECONNECT_MAX_MS),
         ("grpc.enable_http_proxy", 0),
         ("grpc.enable_retries", 0),
-        # Else two channels to one address share a connection, and closing one does not end it.
+        # Otherwise channels to one address share a connection, which closing one would not end.
         ("grpc.use_local_subchannel_pool", 1),
     ]

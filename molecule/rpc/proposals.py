@@ -1,4 +1,4 @@
-"""Proposals from a node to a leader over one stream for each pair: `stream_calls.py`."""
+"""Forward proposals to the leader over one multiplexed stream per pair of nodes."""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
@@ -15,10 +15,10 @@ _Calls = StreamCalls[p.ProposeRequest, p.ProposeReply]
 
 
 class ProposalStreams:
-    """The asking end: a stream to each node that this one ever took for the leader.
+    """The client side, with a stream to every node that this node has treated as leader.
 
-    `stub` gives the generated stub of a node, or raises an error of the tree. `run` must be
-    running. A stream that broke is opened again by the next call to its node.
+    `stub` returns a node's gRPC stub or raises `MoleculeError`. `run` must be running. A broken
+    stream is reopened by the next call to its node.
     """
 
     def __init__(self, stub: Callable[[str], Any], limits: Limits) -> None:
@@ -28,7 +28,7 @@ class ProposalStreams:
         self._new: asyncio.Queue[_Calls] = asyncio.Queue()
 
     async def propose(self, node: str, request: p.ProposeRequest) -> p.ProposeReply:
-        """What the node answers, or the error that it raised."""
+        """Send a proposal to `node` and return its reply, or raise its error."""
         calls = self._calls.get(node)
         if calls is None:
             calls = self._calls[node] = _Calls(
@@ -38,7 +38,7 @@ class ProposalStreams:
         return await calls.ask(request, timeout_s=None)
 
     async def run(self) -> None:
-        """Carry calls and answers until cancelled."""
+        """Run all streams until cancelled."""
         async with asyncio.TaskGroup() as group:
             while True:
                 calls = await self._new.get()
@@ -54,7 +54,7 @@ async def serve(
     limits: Limits,
     on_broken: guard.OnBroken = guard.stop_process,
 ) -> None:
-    """The leader's end, until the node ends the stream; what is under way is given up."""
+    """Serve proposals until the client ends the stream, then cancel the calls in progress."""
     await stream_calls.serve(
         calls,
         write,

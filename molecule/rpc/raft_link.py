@@ -1,10 +1,12 @@
-"""Links between members: Raft frames both ways on one stream for each pair, and snapshots.
+"""Carry Raft frames and snapshots between members, on one bidirectional stream per pair.
 
-The member with the smaller id dials, so that a pair has one stream and one number covers both
-directions: nothing sent on one connection can arrive on the next. One that missed a change knows
-not yet whom to dial, so after a while without a link the greater id dials too, and is answered by
-those who do not know it. What must stay true: a link that is up was proved by certificate, and
-`link_down` follows every `link_up`.
+The member with the smaller id dials. Each pair thus has one stream and one connection number for
+both directions, and nothing sent on one connection can arrive on the next.
+
+A member that missed a membership change does not know whom to dial. The member with the greater id
+therefore also dials after some time without a link, and peers that do not know it accept.
+
+Invariant: every link is authenticated by certificate, and `link_down` follows every `link_up`.
 """
 
 import asyncio
@@ -36,56 +38,59 @@ _BROKEN: Final = (
     grpc.aio.BaseError,
     asyncio.InvalidStateError,
 )
-"""What the library raises, depending on the moment, when a call is over."""
+"""The exceptions that gRPC may raise for a finished call, depending on timing."""
 
 
 class LinkEvents(Protocol):
-    """Who is told about links: the driver of consensus. Called on the loop; must not block."""
+    """Callbacks for link events, implemented by the Raft driver.
+
+    They run on the event loop and must not block.
+    """
 
     def link_up(self, peer: str, connection: int) -> None:
-        """Frames may flow. `connection` counts this node's links to the peer from 1."""
+        """Handle a new link. `connection` numbers this node's links to the peer, starting at 1."""
 
     def link_down(self, peer: str, connection: int) -> None:
-        """Nothing more arrives or leaves on this connection."""
+        """Handle the end of a link. No more frames are sent or received on this connection."""
 
     def receive(self, peer: str, connection: int, frame: bytes) -> None:
-        """A frame, in the order in which the peer sent it on this connection."""
+        """Handle a frame. Frames arrive in the order the peer sent them on this connection."""
 
     async def receive_snapshot(
         self, peer: str, first: peer_link_pb2.SnapshotPart, chunks: AsyncIterator[bytes]
     ) -> bool:
-        """Take a snapshot offered by the peer; True when this node has it (or more) durably.
+        """Receive a snapshot. Return True once this node durably has it, or a later state.
 
-        `first` tells its place in the log and who belonged to the cluster there.
+        `first` contains the snapshot's log position and the cluster membership at that position.
         """
 
 
 class Place(Protocol):
-    """The place in the log that a snapshot stands for."""
+    """The log position that a snapshot represents."""
 
     @property
     def index(self) -> int:
-        """The last entry inside."""
+        """The index of the last entry in the snapshot."""
 
     @property
     def term(self) -> int:
-        """The term of that entry."""
+        """The term of the last entry in the snapshot."""
 
     @property
     def configuration(self) -> "Encodable | None":
-        """Who belonged to the cluster there; None while it stands as it was formed."""
+        """The cluster membership at this position; None if it is still the initial membership."""
 
 
 class Encodable(Protocol):
-    """A configuration as the links see it."""
+    """A membership configuration that can be sent with a snapshot."""
 
     def encode_placed(self) -> bytes:
-        """Its bytes."""
+        """Serialize the configuration."""
 
 
 @dataclass(slots=True)
 class LinkCounters:
-    """Only grow. Mutable: the links alone change them."""
+    """Monotonic link statistics, updated only by `RaftLinks`."""
 
     frames_sent: int = 0
     messages_sent: int = 0
@@ -95,15 +100,15 @@ class LinkCounters:
 
 
 _SIGNS_OF_DISTRUST: Final = ("CERTIFICATE", "certificate", "SSL", "handshake")
-"""How the library tells, in the text of an error, that one side refused the other's identity."""
+"""Substrings of gRPC error details that indicate a rejected certificate."""
 
 
 class _LinkEnded(Exception):
-    """One side of a link is over, so the other ends too."""
+    """Raised when one direction of a link ends, to stop the link's other tasks."""
 
 
 class RaftLinks:
-    """All links of one voter. Mutable: owned by its loop."""
+    """Manages all Raft links of a voter. Use it only from its event loop."""
 
     def __init__(
         self,
@@ -115,7 +120,7 @@ class RaftLinks:
         limits: Limits,
         jitter: Callable[[], float] = random.random,
     ) -> None:
-        """`peers` are all members by id with their addresses; this node itself is passed over."""
+        """Create the links. `peers` maps member ids to addresses and may include this node."""
         self._me = me
         self._peers = {peer: address for peer, address in peers.items() if peer != me}
         self._channels = channels
@@ -132,30 +137,30 @@ class RaftLinks:
         self.counters = LinkCounters()
 
     def attach(self, events: LinkEvents) -> None:
-        """Tell these of everything, from now on; before `run` and before the server starts."""
+        """Set the receiver of link events. Call this before `run` and before the server starts."""
         self._events = events
 
     @property
     def _told(self) -> LinkEvents:
-        invariant(self._events is not None, "links run before anybody was attached")
-        return self._events  # type: ignore[return-value]  # the line above
+        invariant(self._events is not None, "Raft links were used before attach() was called")
+        return self._events  # type: ignore[return-value]  # checked above
 
-    # ---- for consensus
+    # ---- called by the Raft driver
 
     def send(self, peer: str, connection: int, frame: bytes) -> None:
-        """Queue a frame and return at once; counted and dropped when that connection is gone."""
+        """Queue a frame without blocking. If the connection is gone, drop and count the frame."""
         link = self._links.get(peer)
         if link is None or link.connection != connection:
             self.counters.frames_dropped += 1
         elif not link.put(frame):
-            # The peer reads slower than we speak. Nothing of the old queue is worth its place: the
-            # link starts afresh.
+            # The peer reads more slowly than we send. The queued frames are stale by now, so
+            # restart the link.
             self.counters.overflows += 1
             self.counters.frames_dropped += 1
             self._down(link, "overflow")
 
     async def send_snapshot(self, peer: str, mark: Place, chunks: AsyncIterator[bytes]) -> bool:
-        """Offer a snapshot, then stream it as fast as the peer takes it; True when it is there."""
+        """Stream a snapshot at the peer's pace. Return True if the peer has it afterwards."""
         address = self._peers.get(peer)
         if address is None:
             return False
@@ -171,7 +176,7 @@ class RaftLinks:
                     await call.write(peer_link_pb2.SnapshotPart(chunk=chunk))
                 await call.done_writing()
             except _BROKEN:
-                # Answered before its end, with success or failure: the answer says which.
+                # The peer replied before the stream ended. Its reply says whether it succeeded.
                 pass
             return bool((await call).has_it)
         except grpc.aio.AioRpcError as error:
@@ -181,18 +186,18 @@ class RaftLinks:
             await channel.close()
 
     def follow(self, addresses: Mapping[str, str]) -> None:
-        """Keep links to these members from now on. What is open to others ends by itself."""
+        """Set the members to maintain links to. Links to former members end on their own."""
         self._peers = {peer: address for peer, address in addresses.items() if peer != self._me}
         self._peers_changed.set()
 
-    # ---- for the node
+    # ---- called by the node
 
     def register(self, server: "_Registers") -> None:
-        """Answer the voters that dial us: before the server starts."""
+        """Register the service that accepts links. Call this before the server starts."""
         server.register(add_PeerLinkServicer_to_server, _Service(self))
 
     async def run(self) -> None:
-        """Keep a link to every member; ends only when cancelled."""
+        """Maintain a link to every member until cancelled."""
         try:
             async with asyncio.TaskGroup() as group:
                 try:
@@ -210,35 +215,35 @@ class RaftLinks:
     # ---- links
 
     async def _keep(self, peer: str) -> None:
-        """Dial this member whenever there is no link, as long as it is one."""
+        """Dial `peer` whenever there is no link to it, for as long as it is a member."""
         wait_ms = _REDIAL_FIRST_MS
         patience_ms = self._timing.link_silence_ms
         while (address := self._peers.get(peer)) is not None:
             was = self._numbers.get(peer, 0)
             if peer < self._me:
-                # Dialling is for the smaller id, unless it seems not to know us.
+                # The peer should dial. Dial only after a delay, in case it does not know this node.
                 await self._pause(patience_ms)
             if peer in self._links:
                 await self._pause(patience_ms)
                 continue
             if self._numbers.get(peer, 0) == was:
                 await self._dial(peer, address)
-            # A call that is cancelled may report the end of the call instead: the wish still
-            # stands.
+            # gRPC may report our cancellation as a normal end of the call, so check again here.
             if self._is_stopping:
                 raise asyncio.CancelledError
             wait_ms = _REDIAL_FIRST_MS if self._numbers.get(peer, 0) != was else wait_ms * 2
             wait_ms = min(wait_ms, self._timing.link_redial_max_ms)
             await self._pause(wait_ms)
         del self._keepers[peer]
-        # It may have become a member again a moment ago.
+        # The peer may have just become a member again.
         self._peers_changed.set()
 
     async def _pause(self, wait_ms: int) -> None:
         await asyncio.sleep(wait_ms * (0.5 + self._jitter() / 2) / 1000)
 
     async def _dial(self, peer: str, address: str) -> None:
-        # Each attempt has a connection of its own: after a cut the old one may hang for minutes.
+        # Use a new connection for each attempt: after a partition, the old one may hang for
+        # minutes.
         channel = self._channels.fresh(peer, address)
         try:
             call = PeerLinkStub(channel).Link()
@@ -247,18 +252,18 @@ class RaftLinks:
                     return
             await self._carry(self._up(peer), call)
         except (*_BROKEN, TimeoutError) as error:
-            # Not there, refused, or silent: the next attempt is what there is to do.
+            # The peer is down, rejected us or did not respond. The caller will retry.
             self._note_refusal(peer, error)
             return
         except asyncio.CancelledError:
-            # The library says the same when the other side cancelled the call.
+            # gRPC also raises CancelledError when the peer cancelled the call.
             if self._is_stopping:
                 raise
         finally:
             await channel.close()
 
     def _note_refusal(self, peer: str, error: BaseException) -> None:
-        """Say once for each peer and reason that certificates do not fit: nobody else would."""
+        """Log a certificate error once per peer and reason, since nothing else reports it."""
         told = error.details() or "" if isinstance(error, grpc.aio.AioRpcError) else ""
         is_about_trust = any(sign in told for sign in _SIGNS_OF_DISTRUST)
         reason = told if is_about_trust else ""
@@ -267,24 +272,26 @@ class RaftLinks:
         self._refusals[peer] = reason
 
     async def answer(self, peer: str, stream: Any) -> None:
-        """Carry a link that `peer` dialled, until it ends.
+        """Serve a link that `peer` dialled, until it ends.
 
-        Its certificate proves that it is of this cluster; consensus knows whether it is a member.
+        The certificate proves that the peer belongs to this cluster. Raft checks its membership.
         """
         if peer > self._me and peer in self._peers:
-            raise Forbidden(f"{peer} does not dial {self._me}: the member with the smaller id does")
+            raise Forbidden(
+                f"{peer} must not dial {self._me}: the member with the smaller id opens the link"
+            )
         await stream.write(peer_link_pb2.LinkMessage())
         await self._carry(self._up(peer), stream)
 
     async def answer_snapshot(
         self, peer: str, parts: AsyncIterator[peer_link_pb2.SnapshotPart]
     ) -> bool:
-        """Hand a snapshot from `peer` to consensus."""
+        """Pass a snapshot from `peer` to the Raft driver."""
         if peer not in self._links:
-            raise Forbidden(f"{peer} has no link to {self._me}, so it offers no snapshot")
+            raise Forbidden(f"{peer} cannot send a snapshot because it has no link to {self._me}")
         first = await anext(parts, None)
         if first is None:
-            raise InvalidInput("a snapshot begins with its place in the log")
+            raise InvalidInput("the first message of a snapshot must contain its log position")
 
         async def chunks() -> AsyncIterator[bytes]:
             async for part in parts:
@@ -295,7 +302,7 @@ class RaftLinks:
     def _up(self, peer: str) -> FrameQueue:
         old = self._links.get(peer)
         if old is not None:
-            # The peer noticed before us that the old stream is dead.
+            # The peer detected the dead stream before we did.
             self._down(old, "replaced")
         self._numbers[peer] = self._numbers.get(peer, 0) + 1
         now = asyncio.get_running_loop().time()
@@ -351,9 +358,9 @@ class RaftLinks:
             self.counters.frames_sent += len(frames)
 
     async def _watch(self, link: FrameQueue) -> None:
-        """Speak on a link that had nothing to say, end one that hears nothing.
+        """Ping the link when it is idle, and end it when the peer goes silent.
 
-        By a look from time to time: a timer for each message costs as much as the rest of it here.
+        This polls, because a timer per message would cost as much as handling the message.
         """
         ping_s, silence_s = self._timing.link_ping_ms / 1000, self._timing.link_silence_ms / 1000
         loop = asyncio.get_running_loop()
@@ -368,7 +375,7 @@ class RaftLinks:
 def _node() -> str:
     who = caller()
     if who.role != NODE:
-        raise Forbidden(f"{who.uri} is no node, so it has no part in consensus")
+        raise Forbidden(f"{who.uri} is not a node and cannot take part in Raft")
     return who.name
 
 
@@ -377,7 +384,7 @@ class _Registers(Protocol):
 
 
 class _Service(PeerLinkServicer):
-    """The answering side; who dials is what the certificate says."""
+    """The server side of links. The caller is identified by its certificate."""
 
     def __init__(self, links: RaftLinks) -> None:
         self._links = links

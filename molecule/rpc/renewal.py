@@ -1,7 +1,7 @@
-"""When a certificate is renewed, and the signature under the new one.
+"""Decide when to renew a certificate, and request, sign and check the new one.
 
-What must stay true: the new certificate names exactly whom and what the old one named, so that a
-node can renew its own name and never take another's.
+Invariant: the new certificate has exactly the identity and addresses of the old one, so a node can
+renew only its own name.
 """
 
 import hashlib
@@ -23,43 +23,46 @@ from molecule.rpc.identity import Identity
 
 _DUE: Final = 2 / 3
 _SPREAD: Final = 1 / 20
-"""Part of its life over which the holders' renewals are spread."""
+"""The fraction of the lifetime over which different holders' renewals are staggered."""
 
 
 @dataclass(frozen=True, slots=True)
 class Leaf:
-    """What is read from a node's certificate."""
+    """The parsed contents of a node's or gateway's certificate."""
 
     holder: Identity
     addresses: tuple[str, ...]
-    """All other names that it is good for."""
+    """The host names and IP addresses in the certificate, except the internal host name."""
     begins_at: datetime
     expires_at: datetime
     fingerprint: str
     signer: str
-    """Fingerprint of the authority that signed it; empty for one that is not trusted."""
+    """The fingerprint of the issuing CA; empty if the issuer is not trusted."""
 
     @property
     def renews_at(self) -> datetime:
-        """After two thirds of its life, each holder a little later than the other."""
+        """The renewal time: two thirds into the lifetime, plus a delay specific to the holder."""
         life = self.expires_at - self.begins_at
         share = hashlib.sha256(self.holder.uri.encode()).digest()[0] / 256
         return self.begins_at + life * (_DUE + _SPREAD * share)
 
     def is_due(self, now: datetime, *, signs: str) -> bool:
-        """Whether to renew it: it is old, or another authority signs now."""
+        """Return True if the renewal time has passed or the signing CA has changed."""
         return now >= self.renews_at or self.signer != signs
 
 
 def read(certificate_pem: bytes, trusted: bytes) -> Leaf:
-    """What a certificate says, whatever the time; `InvalidConfig` when it is none of a member."""
+    """Parse a member's certificate without checking its validity period.
+
+    Raises `InvalidConfig` if it is not a member's certificate.
+    """
     try:
         leaf = x509.load_pem_x509_certificate(certificate_pem)
         names = leaf.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
         uris = names.get_values_for_type(x509.UniformResourceIdentifier)
         holder = identities.parse(uris[0] if len(uris) == 1 else "")
     except (ValueError, x509.ExtensionNotFound, Forbidden) as error:
-        raise InvalidConfig("it is no certificate of a member of a cluster") from error
+        raise InvalidConfig("it is not the certificate of a cluster member") from error
     hosts = [*names.get_values_for_type(x509.DNSName)]
     addresses = [*hosts, *map(str, names.get_values_for_type(x509.IPAddress))]
     return Leaf(
@@ -73,25 +76,30 @@ def read(certificate_pem: bytes, trusted: bytes) -> Leaf:
 
 
 def request(holder: Identity, key_pem: bytes) -> bytes:
-    """A request (PEM) for the key that the holder has: its file stays as it is.
+    """Return a PEM certificate signing request for the holder's existing key.
 
-    So a renewal replaces one file by one rename, and no crash can leave two that do not fit.
+    Reusing the key means that a renewal replaces only one file, so a crash cannot leave a
+    mismatched certificate and key.
     """
     key = serialization.load_pem_private_key(key_pem, password=None)
     if not isinstance(key, ec.EllipticCurvePrivateKey):
-        raise InvalidConfig("only certificates of elliptic curve keys renew themselves")
+        raise InvalidConfig(
+            "only certificates with elliptic curve keys can be renewed automatically"
+        )
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, holder.name[:64])])
     made = x509.CertificateSigningRequestBuilder().subject_name(subject).sign(key, hashes.SHA256())
     return made.public_bytes(serialization.Encoding.PEM)
 
 
 def check(made_pem: bytes, *, instead_of: Leaf, key_pem: bytes, trusted: bytes) -> None:
-    """`InvalidConfig` unless the new certificate can take the place of the old one."""
+    """Raise `InvalidConfig` unless the new certificate can replace the old one."""
     made = read(made_pem, trusted)
     key = serialization.load_pem_private_key(key_pem, password=None)
     fits = x509.load_pem_x509_certificate(made_pem).public_key() == key.public_key()
     if not fits or not made.signer or made.holder != instead_of.holder:
-        raise InvalidConfig("what was signed is no certificate for this node and its key")
+        raise InvalidConfig(
+            "the new certificate is not trusted, or does not match this node's identity and key"
+        )
 
 
 def renew(
@@ -103,13 +111,13 @@ def renew(
     request_pem: bytes,
     now: datetime | None = None,
 ) -> bytes:
-    """The next certificate (PEM) of what `caller` holds: of the node itself or of its gateway."""
+    """Issue a renewed PEM certificate for the calling node or its gateway."""
     try:
         old = read(old_pem, trusted)
     except InvalidConfig as error:
         raise InvalidInput(f"the old certificate cannot be renewed: {error.message}") from error
     if not old.signer:
-        raise Forbidden("the old certificate was not signed by an authority of this cluster")
+        raise Forbidden("the old certificate was not signed by a CA of this cluster")
     if (old.holder.cluster, old.holder.name) != (caller.cluster, caller.name):
         raise Forbidden(f"{caller.uri} cannot renew the certificate of {old.holder.uri}")
     return signing.sign(

@@ -1,7 +1,9 @@
-"""The two servers of a node: for other nodes over mutual TLS, for processes of this machine.
+"""Run a node's gRPC servers: mutual TLS for peers, and a Unix socket for local processes.
 
-Both carry any generated service. What must stay true: the TCP port never speaks clear text, and the
-socket lies in a folder that only this user may enter.
+Both can host any generated service.
+
+Invariant: the TCP port never accepts plaintext, and the socket is in a directory that only this
+user can access.
 """
 
 import asyncio
@@ -30,11 +32,11 @@ _SOCKET_PATH_BYTES_MAX: Final = 107
 _PROBED_EVERYWHERE: Final = {"0.0.0.0": "127.0.0.1", "::": "::1", "": "127.0.0.1"}  # noqa: S104
 
 AddServicer = Callable[[Any, Any], None]
-"""A generated `add_<Service>Servicer_to_server`."""
+"""A generated `add_<Service>Servicer_to_server` function."""
 
 
 class _Server:
-    """What both servers share: services are registered, then it starts, then it stops."""
+    """The base of both servers, which handles service registration and shutdown."""
 
     def __init__(self, limits: Limits, on_broken: OnBroken | None) -> None:
         self._limits = limits
@@ -43,11 +45,11 @@ class _Server:
         self._server: Any = None
 
     def register(self, add: AddServicer, servicer: object) -> None:
-        """Before `start`: carry a service, given its generated function and its handlers."""
+        """Register a servicer with its generated `add` function. Call this before `start`."""
         self._services.append((add, servicer))
 
     async def stop(self, grace_s: float = 0.0) -> None:
-        """Take no new calls; open ones may end within the grace, then they are cancelled."""
+        """Reject new calls, and cancel those still running after `grace_s`."""
         if self._server is not None:
             server, self._server = self._server, None
             await server.stop(grace_s)
@@ -64,7 +66,10 @@ class _Server:
 
 
 class PeerServer(_Server):
-    """The internal TCP port: nodes of this cluster alone, each known by its certificate."""
+    """The server on the internal TCP port.
+
+    It accepts only nodes with this cluster's certificates.
+    """
 
     def __init__(
         self,
@@ -84,7 +89,7 @@ class PeerServer(_Server):
         self.port = 0
 
     async def start(self) -> None:
-        """Listen, then check the port from outside; `InvalidConfig` names port and setting."""
+        """Start listening and verify the port's TLS versions. Raises `InvalidConfig` on failure."""
         cluster = self._credentials.current.identity.cluster
         seen = self._credentials.seen
         server = self._build(partial(tls.proved, cluster=cluster, admit=self._admit, seen=seen))
@@ -98,7 +103,7 @@ class PeerServer(_Server):
         await tls.probe(_PROBED_EVERYWHERE.get(host, host), self.port)
 
     def _not_bound(self) -> InvalidConfig:
-        # The library only says that it failed. A plain socket is told why.
+        # gRPC does not say why binding failed, so bind a plain socket to get the error.
         host, port = split_address(self._address)
         why, code = "the address cannot be used", None
         try:
@@ -108,7 +113,7 @@ class PeerServer(_Server):
                 plain.bind(place)
         except socket.gaierror as error:
             code = error.errno
-            why = f"{host!r} is not a host of this machine ({error.strerror})"
+            why = f"{host!r} does not resolve to an address of this machine ({error.strerror})"
         except OSError as error:
             code = error.errno
             why = (
@@ -117,8 +122,8 @@ class PeerServer(_Server):
                 else f"{error.strerror}"
             )
         return InvalidConfig(
-            f"cannot listen on {self._address}: {why}; change the setting `{self._setting}` or "
-            f"stop the process that has it",
+            f"cannot listen on {self._address}: {why}; change the setting "
+            f"`{self._setting}` or stop the process that is using the address",
             setting=self._setting,
             address=self._address,
             errno=code,
@@ -126,11 +131,14 @@ class PeerServer(_Server):
 
 
 class LocalServer(_Server):
-    """The unix socket for this node's gateway, workers and supervisor.
+    """The Unix socket server for this node's gateway, workers and supervisor.
 
-    Two locks: the folder lets in this user's processes only, the secret of this start only those
-    that the supervisor started. (The library gives handlers no peer credentials of a socket.) The
-    role and the name are what such a process says of itself: they route and log, they are no right.
+    Access is restricted twice. The directory admits only this user's processes, and the secret,
+    which is new at each start, admits only processes that the supervisor started. gRPC does not
+    expose the socket's peer credentials.
+
+    A caller declares its own role and name. They are used for routing and logging and grant no
+    permissions.
     """
 
     def __init__(
@@ -141,7 +149,11 @@ class LocalServer(_Server):
         self._secret = secret.encode()
 
     async def start(self) -> None:
-        """Listen; `InvalidConfig` when the path is too long, taken, or in a folder of others."""
+        """Start listening.
+
+        Raises `InvalidConfig` if the path is too long, in use, or in a directory that is not
+        private.
+        """
         await asyncio.to_thread(_prepare, self._path)
         server = self._build(self._proved)
         try:
@@ -152,7 +164,7 @@ class LocalServer(_Server):
         self._server = server
 
     async def stop(self, grace_s: float = 0.0) -> None:
-        """As for every server, and the socket is removed."""
+        """Stop the server and remove the socket file."""
         was_running = self._server is not None
         await super().stop(grace_s)
         if was_running:
@@ -164,37 +176,41 @@ class LocalServer(_Server):
             key: value for key, value in context.invocation_metadata() if isinstance(value, str)
         }
         if not hmac.compare_digest(told.get(SECRET_KEY, "").encode(), self._secret):
-            raise Unauthenticated("the secret of this node's local socket is missing or wrong")
+            raise Unauthenticated("the secret for this node's local socket is missing or wrong")
         return Identity("", told.get(ROLE_KEY, ""), told.get(NAME_KEY, ""))
 
 
 def _make_private(folder: Path) -> None:
-    """Make the folder, or check that it is this user's alone; `InvalidConfig` when it is not."""
+    """Create `folder` and check that only this user can access it. Raises `InvalidConfig`."""
     try:
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         found = folder.lstat()
     except OSError as error:
-        raise InvalidConfig(f"{folder} cannot hold the local sockets: {error.strerror}") from error
-    # Somebody else may have made it first, in /tmp say, to listen in our place.
+        raise InvalidConfig(
+            f"cannot use {folder} for the local sockets: {error.strerror}"
+        ) from error
+    # Another user may have created it first, for example in /tmp, to impersonate the node.
     if not stat.S_ISDIR(found.st_mode) or found.st_uid != os.geteuid():
-        raise InvalidConfig(f"{folder} must be a folder of this user to hold the local sockets")
+        raise InvalidConfig(
+            f"{folder} holds the local sockets, so it must be a directory owned by this user"
+        )
     if stat.S_IMODE(found.st_mode) & 0o077:
-        raise InvalidConfig(f"{folder} must not be open to others: set its mode to 0700")
+        raise InvalidConfig(f"{folder} must not be accessible to other users: set its mode to 0700")
 
 
 def split_address(address: str) -> tuple[str, int]:
-    """Host and port of `host:port` or `[host]:port`; `InvalidConfig` for anything else."""
+    """Split `host:port` or `[host]:port`. Raises `InvalidConfig` for any other form."""
     host, colon, port = address.rpartition(":")
     if not colon or not port.isdecimal() or int(port) > 65535:
-        raise InvalidConfig(f"{address!r} is not host:port", address=address)
+        raise InvalidConfig(f"{address!r} is not in the form host:port", address=address)
     return host.strip("[]"), int(port)
 
 
 def _prepare(path: Path) -> None:
     if len(os.fsencode(path)) > _SOCKET_PATH_BYTES_MAX:
         raise InvalidConfig(
-            f"{path} is longer than {_SOCKET_PATH_BYTES_MAX} bytes, the longest name that a unix "
-            f"socket can have; use a shorter folder",
+            f"{path} exceeds the {_SOCKET_PATH_BYTES_MAX}-byte limit for Unix socket "
+            "paths; use a directory with a shorter path",
             path=str(path),
         )
     _make_private(path.parent)

@@ -1,7 +1,7 @@
-"""Certificates for others: a request made where the key stays, and its signature by the authority.
+"""Create certificate signing requests (CSRs) and sign them with the cluster's CA.
 
-What must stay true: the private key never leaves the machine that made it, and the authority signs
-only the name that was admitted, never a name of the request's own choice.
+Invariant: the private key never leaves the machine that generated it. The CA signs only the name
+that the cluster admitted, and ignores the name in the request.
 """
 
 from collections.abc import Sequence
@@ -22,14 +22,14 @@ from molecule.rpc.identity import Identity
 
 @dataclass(frozen=True, slots=True)
 class Wanted:
-    """A request for a certificate and the private key that stays here, PEM."""
+    """A certificate signing request and its private key, in PEM format."""
 
     request_pem: bytes
     key_pem: bytes
 
 
 def request(name: str) -> Wanted:
-    """A new key and a request for it."""
+    """Generate a private key and a certificate signing request for it."""
     key = ec.generate_private_key(ec.SECP256R1())
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name[:64])])
     made = x509.CertificateSigningRequestBuilder().subject_name(subject).sign(key, hashes.SHA256())
@@ -44,7 +44,7 @@ def request(name: str) -> Wanted:
 
 
 def read_authority(ca: Path, key: Path) -> KeyPair:
-    """The authority that signs, and its key; `InvalidConfig` says what is wrong with the files."""
+    """Load the signing CA and its key. Raises `InvalidConfig` if the files are unusable."""
     try:
         return authorities.signer(ca.read_bytes(), key.read_bytes())
     except OSError as error:
@@ -61,14 +61,18 @@ def sign(
     addresses: Sequence[str],
     now: datetime | None = None,
 ) -> bytes:
-    """The certificate (PEM) for the key of a request, in the name that the cluster admitted."""
+    """Issue a PEM certificate for the request's key, with the name that the cluster admitted."""
     try:
         asked = x509.load_pem_x509_csr(request_pem)
     except ValueError as error:
-        raise InvalidInput("the request for a certificate is no PEM of that kind") from error
+        raise InvalidInput(
+            "the certificate signing request is not a valid PEM-encoded CSR"
+        ) from error
     key = asked.public_key()
     if not asked.is_signature_valid or not isinstance(key, ec.EllipticCurvePublicKey):
-        raise InvalidInput("the request for a certificate is not signed by an elliptic curve key")
+        raise InvalidInput(
+            "the certificate signing request is not validly signed with an elliptic curve key"
+        )
     member = Identity(cluster, role, node)
     return certificates.issue_for(
         authority, member, key, addresses=addresses, now=now or datetime.now(UTC)

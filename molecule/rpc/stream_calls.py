@@ -1,7 +1,8 @@
-"""Calls over one stream, many in a message, each answered by its number.
+"""Multiplex many calls over one gRPC stream, matching replies by call number.
 
-A call of the library's own costs several times what it asks. What must stay true: a call whose
-stream broke is never told that nothing happened, unless the stream was never open.
+A separate gRPC call would cost several times as much as the request itself.
+
+Invariant: if the stream breaks, a call gets a definite error only if the stream was never open.
 """
 
 import asyncio
@@ -31,24 +32,24 @@ Reply = TypeVar("Reply", bound=Message)
 
 @dataclass(frozen=True, slots=True)
 class Words:
-    """The messages of one kind of stream, all with the same fields: see `submissions.proto`."""
+    """The protobuf message types of one stream. See `submissions.proto` for their fields."""
 
     call: Callable[..., Any]
-    """`number`, and `request` with `within_ms` (0: no bound), or `given_up`."""
+    """A call: `number`, and either `request` with `within_ms` (0 for no timeout) or `given_up`."""
     calls: Callable[..., Any]
-    """A batch of `calls`."""
+    """A batch of calls, in the field `calls`."""
     answer: Callable[..., Any]
-    """`number`, and `reply` or `error`."""
+    """A response: `number`, and either `reply` or `error`."""
 
 
 OpenStream = Callable[[AsyncIterator[Any]], AsyncIterable[Any]]
-"""Carries batches of calls, gives batches of answers; may raise an error of the tree at once."""
+"""Opens a stream from call batches to response batches. May raise `MoleculeError` immediately."""
 
 
 class StreamCalls(Generic[Asked, Reply]):
-    """The asking end. `run` must be running; it opens the stream again whenever somebody asks.
+    """The client side. `run` must be running, and it reopens the stream on the next call.
 
-    `broken` makes what callers are told of what the library says of the stream.
+    `broken` converts a stream error to the error that callers receive.
     """
 
     def __init__(
@@ -63,12 +64,12 @@ class StreamCalls(Generic[Asked, Reply]):
         self._limits = limits
         self._broken = broken
         self._outgoing: MessageQueue[Any] = MessageQueue(limits)
-        """Of one stream: the library may still wait at the one before for what it cannot send."""
+        """Replaced for each stream, because gRPC may still be reading from the previous queue."""
         self._numbers = itertools.count(1)
         self._waiting: dict[int, asyncio.Future[Reply]] = {}
 
     async def ask(self, request: Asked, *, timeout_s: float | None) -> Reply:
-        """What the other side answers, or the error that it raised."""
+        """Send a request and return the reply, or raise the server's error."""
         loop = asyncio.get_running_loop()
         number = next(self._numbers)
         future: asyncio.Future[Reply] = loop.create_future()
@@ -89,15 +90,15 @@ class StreamCalls(Generic[Asked, Reply]):
     def _late(self, number: int) -> None:
         future = self._waiting.get(number)
         if future is not None and not future.done():
-            future.set_exception(self._broken(DeadlineExceeded("the time for the call ran out")))
+            future.set_exception(self._broken(DeadlineExceeded("the call timed out")))
             self._outgoing.put(self._words.call(number=number, given_up=True))
 
     async def run(self) -> None:
-        """Carry calls and answers until cancelled."""
+        """Send calls and dispatch responses until cancelled."""
         while True:
             outgoing = self._outgoing
             first = await outgoing.take()
-            error: MoleculeError = OutcomeUnknown("the other side ended the stream")
+            error: MoleculeError = OutcomeUnknown("the server closed the stream")
             try:
                 with errors.translated():
                     async for batch in self._open_stream(self._leaving(first, outgoing)):
@@ -106,7 +107,7 @@ class StreamCalls(Generic[Asked, Reply]):
             except MoleculeError as broke:
                 error = broke
             except asyncio.CancelledError:
-                # A channel that is closed under the stream says the same as the end of this task.
+                # gRPC also raises CancelledError when the channel is closed under the stream.
                 if is_cancelled():
                     raise
             outgoing.end()
@@ -133,7 +134,7 @@ class StreamCalls(Generic[Asked, Reply]):
 
 
 def is_cancelled() -> bool:
-    """True when the task that asks shall end, and not only a call in it."""
+    """Return True if the current task itself is being cancelled, and not just a gRPC call."""
     task = asyncio.current_task()
     return task is None or task.cancelling() > 0
 
@@ -149,10 +150,10 @@ async def serve(
     limits: Limits,
     on_broken: guard.OnBroken = guard.stop_process,
 ) -> None:
-    """The answering end, until the other side ends the stream; what is under way is given up.
+    """Serve calls until the client ends the stream, then cancel the calls in progress.
 
-    `answer` gets a request and the seconds it has, and may raise. `write` sends what is ready at
-    the same time together. `name` and `peer` are for the log.
+    `answer` receives a request and its timeout in seconds, and may raise. `write` sends a batch of
+    responses. `name` and `peer` are used for logging.
     """
     outgoing: MessageQueue[Any] = MessageQueue(limits)
     under_way: dict[int, asyncio.Task[None]] = {}
@@ -163,7 +164,7 @@ async def serve(
                 call.request, call.within_ms / 1000 if call.within_ms else math.inf
             )
             outgoing.put(words.answer(number=call.number, reply=reply))
-        except (Exception, BrokenInvariant) as error:  # noqa: BLE001  # as around every handler
+        except (Exception, BrokenInvariant) as error:  # noqa: BLE001  # error boundary
             told = guard.told(name, peer, error, on_broken)
             outgoing.put(words.answer(number=call.number, error=errors.encoded(told)))
 
@@ -176,11 +177,11 @@ async def serve(
             if (task := under_way.get(call.number)) is not None:
                 task.cancel()
         elif len(under_way) >= limits.rpc_calls_max:
-            full = Overloaded("more calls are under way than rpc_calls_max allows")
+            full = Overloaded("the number of calls in progress has reached the limit rpc_calls_max")
             outgoing.put(words.answer(number=call.number, error=errors.encoded(full)))
         else:
             task = under_way[call.number] = group.create_task(answered(call))
-            # Not by the task itself: given up before it began, it never runs.
+            # Use a callback, because a task that is cancelled before it starts never runs.
             task.add_done_callback(lambda _: under_way.pop(call.number, None))
 
     try:
@@ -192,5 +193,5 @@ async def serve(
             for task in (sending, *under_way.values()):
                 task.cancel()
     except* grpc.aio.InternalError:
-        # So the library tells of an answer to a caller that has just died: no fault of ours.
+        # gRPC raises this when writing to a client that has just died. It is not a bug.
         pass

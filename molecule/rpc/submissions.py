@@ -1,4 +1,4 @@
-"""Submissions over one stream between the gateway and its node process: `stream_calls.py`."""
+"""Send submissions from the gateway to its node process over one multiplexed stream."""
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from typing import Any, Final
@@ -11,16 +11,16 @@ from molecule.wire.v1 import door_pb2 as d
 from molecule.wire.v1 import submissions_pb2 as s
 
 Answer = Callable[[d.SubmitRequest, float], Awaitable[d.SubmitReply]]
-"""Answers one call within so many seconds, or raises."""
+"""Handles one request within the given number of seconds, or raises."""
 
 Write = Callable[[Sequence[s.SubmitAnswer]], Awaitable[None]]
-"""Sends what is ready at the same time together."""
+"""Sends a batch of responses."""
 
 _WORDS: Final = Words(call=s.SubmitCall, calls=s.SubmitCallBatch, answer=s.SubmitAnswer)
 
 
 class SubmissionCalls(StreamCalls[d.SubmitRequest, d.SubmitReply]):
-    """The gateway's end. `run` must be running."""
+    """The gateway's side of the submission stream. `run` must be running."""
 
     def __init__(
         self, stub: Any, limits: Limits, broken: Callable[[MoleculeError], MoleculeError]
@@ -28,7 +28,7 @@ class SubmissionCalls(StreamCalls[d.SubmitRequest, d.SubmitReply]):
         super().__init__(stub.Carry, _WORDS, limits, broken)
 
     async def submit(self, request: d.SubmitRequest, *, timeout_s: float) -> d.SubmitReply:
-        """What the node process answers, or the error that it raised."""
+        """Send a request and return the node process's reply, or raise its error."""
         return await self.ask(request, timeout_s=timeout_s)
 
 
@@ -40,7 +40,7 @@ async def serve(
     limits: Limits,
     on_broken: guard.OnBroken = guard.stop_process,
 ) -> None:
-    """The node process's end, until the gateway ends the stream; what is under way is given up."""
+    """Serve submissions until the gateway ends the stream, then cancel the calls in progress."""
     await stream_calls.serve(
         calls,
         write,

@@ -1,8 +1,9 @@
-"""Mutual TLS 1.3 for gRPC: the live certificate of this node, and the checks of the other side's.
+"""Provide mutual TLS 1.3 for gRPC: this node's credentials and peer verification.
 
-Certificates are replaced while servers run; open streams live on. What must stay true: a call
-without a verified member of this cluster at its other end reaches no handler, and neither does one
-over an older TLS.
+Certificates can be replaced while servers run, without interrupting open streams.
+
+Invariant: a call reaches a handler only if it comes from a verified member of this cluster over TLS
+1.3.
 """
 
 import asyncio
@@ -22,47 +23,51 @@ from molecule.rpc.identity import Identity
 _PROBE_S: Final = 5.0
 _VERSION: Final = b"TLSv1.3"
 _SEEN_MAX: Final = 1_000
-"""Nodes whose certificates are remembered, the last ones: pods come under new names for ever."""
+"""The number of peer certificates remembered. It is limited because new pod names keep
+appearing.
+"""
 
 Admit = Callable[[Identity], str | None]
-"""Why a member may not call, or None. Asked at every call, so it must be cheap."""
+"""Returns why a member may not call, or None. It runs on every call, so it must be cheap."""
 
 
 def everybody(_: Identity) -> str | None:
-    """Admit every member that the authority signed."""
+    """Admit every member with a certificate signed by the cluster's CA."""
     return None
 
 
 class LiveCredentials:
-    """What this node shows and trusts now. Mutable: `replace` changes it, from any thread."""
+    """A node's current certificate and trusted CAs. Any thread may call `replace`."""
 
     def __init__(self, credentials: Credentials) -> None:
         self._lock = threading.Lock()
         self._current = credentials
         self.seen: dict[str, bytes] = {}
-        """What each node showed at its last call, PEM: of worker nodes nobody else could tell."""
+        """The PEM certificate from each node's last call. For worker nodes, this is the only
+        source.
+        """
 
     @property
     def current(self) -> Credentials:
-        """The newest material."""
+        """The current credentials."""
         with self._lock:
             return self._current
 
     def replace(self, credentials: Credentials) -> None:
-        """From now on handshakes use these; connections that exist stay."""
+        """Use `credentials` for future handshakes. Existing connections are unaffected."""
         if credentials.identity != self.current.identity:
             raise InvalidConfig(
-                f"the new certificate is of {credentials.identity.uri}, this node is "
-                f"{self.current.identity.uri}"
+                f"the new certificate identifies {credentials.identity.uri}, but this "
+                f"node is {self.current.identity.uri}"
             )
         with self._lock:
             self._current = credentials
 
     def for_server(self) -> Any:
-        """Server credentials that follow every `replace` and demand a certificate of clients."""
+        """Return server credentials that track `replace` and require a client certificate."""
         shown = self.current
 
-        # Called by a thread of the library at every handshake: it must answer from memory.
+        # A gRPC thread calls this on every handshake, so it must not do I/O.
         def changed() -> Any:
             nonlocal shown
             current = self.current
@@ -76,7 +81,7 @@ class LiveCredentials:
         )
 
     def for_channel(self) -> Any:
-        """Credentials for a new channel; a channel that exists keeps the ones it was made with."""
+        """Return credentials for a new channel. Existing channels keep their old credentials."""
         current = self.current
         return grpc.ssl_channel_credentials(
             current.ca_pem, current.key_pem, current.certificate_pem
@@ -92,21 +97,23 @@ def _server_configuration(credentials: Credentials) -> Any:
 def proved(
     context: Any, *, cluster: str, admit: Admit, seen: dict[str, bytes] | None = None
 ) -> Identity:
-    """The member at the other end of this call; `Forbidden` with the reason for everybody else.
+    """Return the identity of the calling node, or raise `Forbidden` with the reason.
 
-    Its certificate is kept in `seen`, by its name.
+    The caller's certificate is recorded in `seen` under its name.
     """
     told = context.auth_context()
     version = _only(told.get("ssl_tls_version"))
     if version != _VERSION:
-        raise Forbidden(f"the connection uses {version.decode() or 'no TLS'}, TLS 1.3 is needed")
+        raise Forbidden(
+            f"the connection uses {version.decode() or 'no TLS'}, but TLS 1.3 is required"
+        )
     found = identities.parse(_only(told.get("peer_spiffe_id")).decode(errors="replace"))
     if found.cluster != cluster:
-        raise Forbidden(f"{found.uri} is no member of cluster {cluster!r}")
+        raise Forbidden(f"{found.uri} is not a member of cluster {cluster!r}")
     if found.role != identities.NODE:
-        raise Forbidden(f"{found.uri} is no node")
+        raise Forbidden(f"{found.uri} is not a node")
     if (reason := admit(found)) is not None:
-        raise Forbidden(f"{found.uri} was refused: {reason}")
+        raise Forbidden(f"{found.uri} was rejected: {reason}")
     if seen is not None and (shown := _only(told.get("x509_pem_cert"))):
         seen.pop(found.name, None)
         seen[found.name] = shown
@@ -121,12 +128,13 @@ def _only(values: Any) -> bytes:
 
 
 async def probe(host: str, port: int) -> None:
-    """Ask our own server for TLS 1.2 and 1.3; `InvalidConfig` unless it has only the newer.
+    """Verify that this node's server accepts TLS 1.3 and rejects TLS 1.2.
 
-    `Unavailable`: this machine has so much to do that nobody knows.
+    gRPC reads the relevant setting only once, so using gRPC before importing this package would
+    otherwise enable TLS 1.2 unnoticed.
 
-    The only setting for this is read once by the library, so a use of it before this package was
-    imported would go unnoticed otherwise.
+    Raises `InvalidConfig` if the check fails, and `Unavailable` if it times out because the machine
+    is overloaded.
     """
     try:
         old, new = await asyncio.gather(
@@ -134,12 +142,17 @@ async def probe(host: str, port: int) -> None:
             asyncio.to_thread(_handshake, host, port, ssl.TLSVersion.TLSv1_3),
         )
     except TimeoutError:
-        message = f"the internal port {port} did not answer this node itself for {_PROBE_S:.0f} s"
+        message = (
+            f"the internal port {port} did not respond to this node's own TLS check within "
+            f"{_PROBE_S:.0f} s"
+        )
         raise Unavailable(message, port=port) from None
     if old or not new:
         raise InvalidConfig(
-            f"the internal port {port} {'accepts TLS 1.2' if old else 'does not speak TLS 1.3'}: "
-            f"grpc was used before molecule.rpc, or another program answers here",
+            f"the internal port {port} "
+            f"{'accepts TLS 1.2' if old else 'does not support TLS 1.3'}: either grpc was "
+            "used before molecule.rpc was imported, or another program is listening on "
+            "the port",
             port=port,
         )
 
