@@ -1,7 +1,8 @@
-"""REST for callers and probes, in the gateway process. Layer 6: imports model, config and wire.
+"""Serve the REST API, listeners and health probes in the gateway process.
 
-Start with `application.py` (how it is put together), then `executions.py` and `submissions.py`.
-What the node process answers through the door for each resource is declared in `shapes.py`:
+This is layer 6. Start with `application.py`, which assembles the app, then read
+`routes/executions.py` and `http/submissions.py`. The models in `schemas/` describe the node
+process's response for each resource. The main ones are:
 
     Read   health        Readiness           Read   executions    ExecutionPage
            metrics       {"text": …}                execution     Execution
@@ -12,7 +13,7 @@ What the node process answers through the door for each resource is declared in 
            process       ProcessShape               cancel        Execution
                                                     resolve       Execution
 
-Queries of a read arrive as text: `since` and `until` in milliseconds, `state` in capitals and
-separated by commas, `limit` within `page_size_max`, business keys as `track.NAME`. `fresh` is a
-field of its own.
+Read queries reach the node process as strings: `since` and `until` in milliseconds, `state` in
+upper case and comma-separated, `limit` at most `page_size_max`, and business keys as `track.NAME`.
+`fresh` is a separate request field.
 """

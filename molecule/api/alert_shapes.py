@@ -1,4 +1,4 @@
-"""What is asked and answered about alerts."""
+"""Define the request and response models for alerts and silences."""
 
 from typing import Literal
 
@@ -12,30 +12,36 @@ class _Answer(BaseModel):
 class _Body(BaseModel):
     model_config = ConfigDict(defer_build=True, extra="forbid", frozen=True, strict=True)
 
-    reason: str = Field("", max_length=256, description="Kept with the time and who asked.")
+    reason: str = Field(
+        "",
+        max_length=256,
+        description="Reason for the action, stored with the time and the caller's identity.",
+    )
 
 
 class AcknowledgeBody(_Body):
-    """Somebody works on it."""
+    """A request to acknowledge an alert."""
 
 
 class SilenceBody(_Body):
-    """Which alerts nobody is told of, and for how long."""
+    """A request to silence matching alerts for `for_ms` milliseconds."""
 
-    labels: dict[str, str] = Field({}, max_length=16, description="That they must have.")
+    labels: dict[str, str] = Field(
+        {}, max_length=16, description="Labels that an alert must have to be silenced."
+    )
     for_ms: int = Field(gt=0)
 
 
 class TestBody(_Body):
-    """An alert about nothing."""
+    """A request to fire a test alert."""
 
-    __test__ = False  # it is no case for pytest
+    __test__ = False  # Stop pytest from collecting this class.
 
     severity: Literal["page", "ticket"] = "ticket"
 
 
 class AcknowledgedShape(_Answer):
-    """Who works on it."""
+    """The acknowledgement of an alert: who acknowledged it, when and why."""
 
     at_ms: int
     actor: str
@@ -43,7 +49,11 @@ class AcknowledgedShape(_Answer):
 
 
 class AlertShape(_Answer):
-    """An alert; `told` is the last state of it that people were told, `first` what to do first."""
+    """An alert.
+
+    `told` is the state in the last notification sent for it. `first` is the recommended first
+    action.
+    """
 
     id: str
     name: str
@@ -62,7 +72,10 @@ class AlertShape(_Answer):
 
 
 class SilenceShape(_Answer):
-    """Nobody is told of alerts with this name (`*`: any) and these labels."""
+    """A silence, which suppresses notifications for alerts with this name and these labels.
+
+    The name `*` matches every alert.
+    """
 
     id: str
     name: str
@@ -74,7 +87,7 @@ class SilenceShape(_Answer):
 
 
 class AlertPage(_Answer):
-    """Pages first, each kind the newest first."""
+    """Alerts and silences. Alerts of severity `page` come first, and then the newest first."""
 
     items: list[AlertShape]
     silences: list[SilenceShape]
@@ -82,14 +95,14 @@ class AlertPage(_Answer):
 
 
 class TakenShape(_Answer):
-    """It is committed that somebody works on it."""
+    """Confirmation that an alert was acknowledged."""
 
     id: str
     acknowledged: bool
 
 
 class SilencedShape(_Answer):
-    """A silence that began, until when, or one that was ended."""
+    """Confirmation that a silence was created (with its end time) or removed."""
 
     id: str
     silent: bool
@@ -98,9 +111,9 @@ class SilencedShape(_Answer):
 
 
 class TestedShape(_Answer):
-    """It fires now, and is over as soon as people were told."""
+    """A test alert that is now firing. It resolves once its notifications have been sent."""
 
-    __test__ = False  # it is no case for pytest
+    __test__ = False  # Stop pytest from collecting this class.
 
     id: str
     name: str

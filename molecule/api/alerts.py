@@ -1,4 +1,4 @@
-"""`/alerts`: what fires by the leader's own look, who works on it, what is silent."""
+"""Serve `/alerts`: list, acknowledge, silence and test the alerts that the leader evaluates."""
 
 from typing import Annotated, Final
 
@@ -21,30 +21,30 @@ from molecule.api.queries import FRESH, Parameter
 from molecule.api.surface import Surface
 
 _SHOW: Final = (FRESH,)
-_LIST: Final = (Parameter("all", "`true`: also those that are over.", "flag"), FRESH)
-Name = Annotated[str, Path(min_length=1, max_length=64, description="Id of an alert, or its name.")]
+_LIST: Final = (Parameter("all", "If `true`, include resolved alerts.", "flag"), FRESH)
+Name = Annotated[str, Path(min_length=1, max_length=64, description="Id or name of the alert.")]
 SilenceId = Annotated[str, Path(min_length=1, max_length=64, description="Id of the silence.")]
 
 
 def router(surface: Surface) -> APIRouter:
-    """All routes of alerts."""
+    """Build the router for alerts."""
     routes = APIRouter(tags=["alerts"])
 
     @routes.get("/alerts", **answers(AlertPage), openapi_extra=queries.documented(_LIST))
     async def alerts(request: Request) -> Response:
-        """What fires now, and what is silent."""
+        """List the firing alerts and the active silences."""
         return await surface.read(request, "alerts", query=_LIST)
 
     @routes.get("/alerts/{name}", **answers(AlertShape), openapi_extra=queries.documented(_SHOW))
     async def alert(request: Request, name: Name) -> Response:
-        """One alert, with what to do first."""
+        """Get an alert, including the recommended first action."""
         return await surface.read(request, "alert", name=name, query=_SHOW)
 
     @routes.post(
         "/alerts/{name}/acknowledge", **answers(TakenShape), openapi_extra=takes(AcknowledgeBody)
     )
     async def acknowledge(request: Request, name: Name) -> Response:
-        """Say that somebody works on it: it is not told again while it fires."""
+        """Acknowledge an alert, which stops repeat notifications while it keeps firing."""
         return await surface.carry_out(
             request, "alert_acknowledge", name, model=AcknowledgeBody, repeat_unknown=True
         )
@@ -53,20 +53,20 @@ def router(surface: Surface) -> APIRouter:
         "/alerts/{name}/silence", **answers(SilencedShape), openapi_extra=takes(SilenceBody)
     )
     async def silence(request: Request, name: Name) -> Response:
-        """Tell nobody of alerts with this name for a while; `*`: of none."""
-        # A second one would be there beside it; so it is with a test.
+        """Silence notifications for alerts with this name for a time. The name `*` matches all."""
+        # Not idempotent: a retry would create a second silence. The same applies to test alerts.
         return await surface.carry_out(
             request, "alert_silence", name, model=SilenceBody, repeat_unknown=False
         )
 
     @routes.delete("/alerts/silences/{silence_id}", **answers(SilencedShape))
     async def unsilence(request: Request, silence_id: SilenceId) -> Response:
-        """End a silence; what still fires is told."""
+        """Remove a silence. Notifications are sent for alerts that are still firing."""
         return await surface.carry_out(request, "alert_unsilence", silence_id, repeat_unknown=False)
 
     @routes.post("/alerts/test", **answers(TestedShape), openapi_extra=takes(TestBody))
     async def test(request: Request) -> Response:
-        """Let an alert about nothing fire, to see whether it arrives."""
+        """Fire a test alert to check that notifications are delivered."""
         return await surface.carry_out(request, "alert_test", model=TestBody, repeat_unknown=False)
 
     return routes

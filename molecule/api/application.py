@@ -1,7 +1,7 @@
-"""The application of a gateway: routers, error handlers and layers put together.
+"""Assemble the gateway's application from its routers, error handlers and middleware.
 
-It keeps nothing between requests but counters, so any gateway answers for the whole cluster and may
-be killed at any time.
+The application has no durable state, so any gateway can serve the whole cluster and may be killed
+at any time.
 """
 
 import asyncio
@@ -154,10 +154,11 @@ def build(
     take_certificate: Callable[[], object] = bool,
     spans: Spans | None = None,
 ) -> FastAPI:
-    """The REST application that answers by asking `door`. Tests give a clock of their own.
+    """Build the REST application, which forwards requests to `node_client`.
 
-    `expired`: empty, or that the certificate of the port has expired. `take_certificate`: use the
-    one that is in the files now. `spans`: None sends none.
+    Tests pass their own `retry_timing`. `expired` returns a message if the HTTPS certificate has
+    expired, otherwise "". `take_certificate` reloads the certificate from its files. If `spans` is
+    None, tracing is disabled.
     """
     surface = Surface(door=door, limits=limits, patience=patience or patient(limits))
     metrics = GatewayMetrics(_DOORS, spans)
@@ -181,7 +182,7 @@ def build(
     app.add_exception_handler(MoleculeError, answer_known)
     app.add_exception_handler(HTTPException, answer_http)
     app.add_exception_handler(RequestValidationError, _answer_invalid)
-    # The last one added is the outermost: a refused request too has an id and is counted.
+    # The last middleware added is the outermost, so rejected requests also get an id and metrics.
     app.add_middleware(Heading, but_below=listening.PREFIX)
     app.add_middleware(Knocking, door=door, limits=limits)
     app.add_middleware(Shielding)
@@ -191,12 +192,13 @@ def build(
     app.add_middleware(Counting, metrics=metrics)
     app.add_middleware(Naming)
     app.router.routes[:0] = submissions_of(of_executions)
-    app.openapi = _document(app)  # type: ignore[method-assign]  # FastAPI's documented way to extend it
+    # FastAPI's documented extension point
+    app.openapi = _document(app)  # type: ignore[method-assign]
     return app
 
 
 def patient(limits: Limits) -> Patience:
-    """Real time."""
+    """Return retry timing that uses the event loop's real clock."""
     return Patience(
         now_s=lambda: asyncio.get_running_loop().time(),
         pause_s=asyncio.sleep,
@@ -205,7 +207,7 @@ def patient(limits: Limits) -> Patience:
 
 
 async def _answer_invalid(request: Request, error: Exception) -> Response:
-    """Handler of path parameters out of form; bodies and queries are checked by our own code."""
+    """Handle invalid path parameters. Bodies and query parameters are validated separately."""
     if not isinstance(error, RequestValidationError):
         return await answer_unknown(request, error)
     faults = [f"{'.'.join(map(str, fault['loc']))}: {fault['msg']}" for fault in error.errors()]
@@ -222,7 +224,7 @@ def _document(app: FastAPI) -> Callable[[], dict[str, Any]]:
 
 
 def _described(app: FastAPI) -> dict[str, Any]:
-    """FastAPI's document with the models it does not see, and how callers say who they are."""
+    """Return FastAPI's OpenAPI document, extended with our models and the security scheme."""
     document = get_openapi(title=app.title, version=app.version, routes=app.routes)
     schemas = document.setdefault("components", {}).setdefault("schemas", {})
     modes: dict[JsonSchemaMode, Sequence[type[BaseModel]]] = {

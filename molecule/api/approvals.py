@@ -1,4 +1,4 @@
-"""`/approvals`: documents that wait for a person, over all executions, and their decisions."""
+"""Serve `/approvals`: list pending approvals across executions and record decisions."""
 
 from typing import Annotated, Any, Final
 
@@ -21,7 +21,7 @@ Name = Annotated[str, Path(min_length=1, max_length=160, description="Id of the 
 
 
 class DecisionShape(BaseModel):
-    """What was decided, by whom and when."""
+    """The decision on an approval: the choice, who made it and when."""
 
     model_config = ConfigDict(defer_build=True, extra="allow")
 
@@ -31,9 +31,10 @@ class DecisionShape(BaseModel):
 
 
 class ApprovalShape(BaseModel):
-    """A document that waits for a person; once decided only `decision` and the ids are told.
+    """An approval: a document that waits for a user's decision.
 
-    `show` is what the process shows, `wait_until_ms` when `on_timeout` counts (0: never).
+    Once it is decided, only the ids and `decision` are returned. `show` is the data that the
+    process presents to the approver. `wait_until_ms` is when `on_timeout` applies, or 0 for never.
     """
 
     model_config = ConfigDict(defer_build=True, extra="allow")
@@ -52,14 +53,14 @@ class ApprovalShape(BaseModel):
 
 
 class ApprovalPage(BaseModel):
-    """What waits for a decision, in the order in which executions were accepted."""
+    """One page of pending approvals, in the order in which their executions were accepted."""
 
     items: list[ApprovalShape]
     next: str | None
 
 
 class Taken(BaseModel):
-    """The decision is committed; `repeated`: it was so before."""
+    """A recorded decision. `repeated` is true if the same decision had already been recorded."""
 
     model_config = ConfigDict(defer_build=True, extra="allow")
 
@@ -73,35 +74,43 @@ class Taken(BaseModel):
 
 
 class DecisionBody(BaseModel):
-    """What somebody decides."""
+    """A decision on an approval."""
 
     model_config = ConfigDict(defer_build=True, extra="forbid")
 
-    choice: str = Field(min_length=1, max_length=128, description="One of the `choices`.")
-    comment: str = Field("", description="Why; it stands in the timeline and in the document.")
+    choice: str = Field(
+        min_length=1, max_length=128, description="The decision: one of the approval's `choices`."
+    )
+    comment: str = Field(
+        "", description="Reason for the decision, recorded in the timeline and in the document."
+    )
 
 
 def router(surface: Surface) -> APIRouter:
-    """All routes of approvals."""
+    """Build the router for approvals."""
     routes = APIRouter(tags=["approvals"])
 
     @routes.get("/approvals", **answers(ApprovalPage), openapi_extra=queries.documented(_LIST))
     async def approvals(request: Request) -> Response:
-        """What waits for a decision now, over all executions."""
+        """List the pending approvals of all executions."""
         return await surface.read(request, "approvals", query=_LIST)
 
     @routes.get(
         "/approvals/{approval}", **answers(ApprovalShape), openapi_extra=queries.documented(_SHOW)
     )
     async def approval(request: Request, approval: Name) -> Response:
-        """One that waits, or what was decided."""
+        """Get a pending approval, or its decision if it has been decided."""
         return await surface.read(request, "approval", name=approval, query=_SHOW)
 
     @routes.post(
         "/approvals/{approval}/decision", **answers(Taken), openapi_extra=takes(DecisionBody)
     )
     async def decide(request: Request, approval: Name) -> Response:
-        """Decide, once: another decision is refused with `decided`, the same again is not."""
+        """Decide an approval.
+
+        Repeating the same decision succeeds. A different decision is rejected with the code
+        `decided`.
+        """
         return await surface.carry_out(
             request, "decide", approval, model=DecisionBody, repeat_unknown=True
         )

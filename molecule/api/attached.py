@@ -1,6 +1,7 @@
-"""Work that is given up when its caller goes away, so that nobody waits for an answer to no one.
+"""Cancel a request's work when the client disconnects.
 
-Giving up changes nothing that was accepted: the execution goes on and its key leads to it.
+Cancelling does not affect accepted submissions. The execution continues and can be found by its
+idempotency key.
 """
 
 import asyncio
@@ -15,9 +16,12 @@ Result = TypeVar("Result")
 
 
 async def attached(request: Request, work: Coroutine[Any, Any, Result]) -> Result:
-    """The result of `work`. Only after the body was read: what comes then is the caller's end."""
+    """Await `work`, and cancel it if the client disconnects.
+
+    Call this only after reading the body, because it consumes the remaining ASGI messages.
+    """
     here = asyncio.timeout(None)
-    # Errors are carried out as values: a group would wrap them.
+    # Pass errors out as values, because the task group would wrap them in an ExceptionGroup.
     result: Result | None = None
     refused: MoleculeError | None = None
     async with asyncio.TaskGroup() as group:
@@ -30,15 +34,15 @@ async def attached(request: Request, work: Coroutine[Any, Any, Result]) -> Resul
         except TimeoutError:
             if not here.expired():
                 raise
-            refused = DeadlineExceeded("the caller went away before the answer")
+            refused = DeadlineExceeded("the client disconnected before the response was ready")
         watching.cancel()
     if refused is not None:
         raise refused
-    return result  # type: ignore[return-value]  # without an error there is a result
+    return result  # type: ignore[return-value]  # set unless there was an error
 
 
 async def _gone(request: Request, here: asyncio.Timeout) -> None:
-    """Let the caller's time be over when the caller is gone."""
+    """Expire `timeout` when the client disconnects."""
     while (await request.receive())["type"] != "http.disconnect":
         pass
     here.reschedule(asyncio.get_running_loop().time())

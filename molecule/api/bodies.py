@@ -1,7 +1,7 @@
-"""Bodies of requests: read within a size and a time, parsed with places, checked with all faults.
+"""Read, parse and validate request bodies within size and time limits.
 
-The size is counted while reading, so nobody makes the gateway hold more than the limit. FastAPI's
-own body handling is not used: it reads first and hides why reading failed.
+The size is checked while reading, so a client cannot make the gateway buffer more than the limit.
+FastAPI's body handling is not used, because it reads everything first and hides why reading failed.
 """
 
 import asyncio
@@ -23,7 +23,7 @@ Body = TypeVar("Body", bound=BaseModel)
 
 
 async def read(request: Request, model: type[Body], *, limits: Limits, limit: str) -> Body:
-    """The body as `model`, at most as large as the field `limit` of `limits` says."""
+    """Read a JSON body as `model`. `limit` names the field of `limits` that caps its size."""
     declared = request.headers.get("content-type", "").partition(";")[0].strip().lower()
     if declared not in _JSON:
         message = f"send the body as application/json, not as {declared}"
@@ -34,7 +34,7 @@ async def read(request: Request, model: type[Body], *, limits: Limits, limit: st
 
 
 async def read_value(request: Request, *, limits: Limits, limit: str) -> Any:
-    """The body as any JSON value; None when there is none."""
+    """Read a body as any JSON value. Return None if the body is empty."""
     declared = request.headers.get("content-type", "").partition(";")[0].strip().lower()
     if declared not in _JSON:
         message = f"send the body as application/json, not as {declared}"
@@ -45,7 +45,7 @@ async def read_value(request: Request, *, limits: Limits, limit: str) -> Any:
 
 
 async def receive(request: Request, *, limits: Limits, limit: str, allowed: int) -> bytes:
-    """The bytes of a body, at most `allowed`; a refusal names `limit`."""
+    """Read a body of at most `allowed` bytes. `limit` is the name reported if it is larger."""
     declared = request.headers.get("content-length", "")
     parts: list[bytes] = []
     size = 0
@@ -56,18 +56,21 @@ async def receive(request: Request, *, limits: Limits, limit: str, allowed: int)
                 if size <= allowed:
                     parts.append(part)
                     continue
-                # A caller that is still sending does not read. So as much again is read and
-                # dropped, or most callers would see a broken connection instead of the refusal.
+                # Most clients do not read the response while they are still sending. Discard up to
+                # twice the limit, so that they see the error instead of a broken connection.
                 parts.clear()
                 if size > 2 * allowed:
                     break
     except TimeoutError:
-        message = f"the body did not arrive within http_body_ms_max of {limits.http_body_ms_max} ms"
+        message = (
+            f"the body was not received within {limits.http_body_ms_max} ms (limit "
+            "http_body_ms_max)"
+        )
         raise BodyTooSlow(
             message, limit="http_body_ms_max", allowed=limits.http_body_ms_max, received_bytes=size
         ) from None
     except ClientDisconnect:
-        raise InvalidInput("the caller went away before the body was complete") from None
+        raise InvalidInput("the client disconnected before sending the complete body") from None
     if size > allowed:
         asked = max(size, int(declared)) if declared.isdecimal() else size
         raise LimitExceeded(limit=limit, allowed=allowed, asked=asked)
@@ -75,7 +78,7 @@ async def receive(request: Request, *, limits: Limits, limit: str, allowed: int)
 
 
 def parse(payload: bytes, asked: str = "a JSON object") -> Any:
-    """The JSON value of a body; `InvalidJson` with line and column when it is none."""
+    """Parse a JSON body. Raises `InvalidJson` with the line and column of the error."""
     if not payload.strip():
         raise InvalidJson(f"the body is empty; send {asked}", line=1, column=1)
     try:
@@ -83,15 +86,17 @@ def parse(payload: bytes, asked: str = "a JSON object") -> Any:
     except json_numbers.LosesDigits as error:
         before = payload[: payload.find(error.digits.encode())]
         line, column = before.count(b"\n") + 1, len(before) - before.rfind(b"\n")
-        message = f"the body at line {line}, column {column}: {error}"
+        message = f"invalid number in the body at line {line}, column {column}: {error}"
         raise InvalidJson(message, line=line, column=column) from None
     except orjson.JSONDecodeError as error:
-        message = f"the body is not JSON at line {error.lineno}, column {error.colno}: {error.msg}"
+        message = (
+            f"invalid JSON in the body at line {error.lineno}, column {error.colno}: {error.msg}"
+        )
         raise InvalidJson(message, line=error.lineno, column=error.colno) from None
 
 
 def check(value: Any, model: type[Body]) -> Body:
-    """`value` as `model`; `InvalidInput` that lists every fault, unknown fields by name."""
+    """Validate `value` as `model`. Raises `InvalidInput` listing all errors and unknown fields."""
     try:
         return model.model_validate(value)
     except ValidationError as error:
@@ -107,7 +112,7 @@ def check(value: Any, model: type[Body]) -> Body:
 
 def _fault(fault: Mapping[str, Any]) -> dict[str, Any]:
     is_unknown = fault["type"] == "extra_forbidden"
-    what = "no such field" if is_unknown else str(fault["msg"]).removeprefix("Value error, ")
+    what = "unknown field" if is_unknown else str(fault["msg"]).removeprefix("Value error, ")
     return {
         "field": ".".join(str(part) for part in fault["loc"]),
         "what": what[:1].lower() + what[1:],

@@ -1,4 +1,4 @@
-"""Answers about certificates of a node."""
+"""Define the response models for a node's certificates."""
 
 from typing import Literal
 
@@ -10,7 +10,10 @@ class _Answer(BaseModel):
 
 
 class CertificateShape(_Answer):
-    """One file in use. `signed_by` is an authority's fingerprint; empty for one of elsewhere."""
+    """A certificate that the node uses.
+
+    `signed_by` is the fingerprint of the issuing CA, or empty if the cluster did not issue it.
+    """
 
     kind: Literal["node", "gateway", "authority"]
     path: str
@@ -22,7 +25,7 @@ class CertificateShape(_Answer):
 
 
 class TrustedShape(_Answer):
-    """An authority that the node trusts; the first one signs."""
+    """A certificate authority (CA) that the node trusts. The first one signs new certificates."""
 
     fingerprint: str
     expires_at_ms: int
@@ -30,7 +33,7 @@ class TrustedShape(_Answer):
 
 
 class SeenShape(_Answer):
-    """What another node showed when it last called this one."""
+    """The certificate that another node presented on its last call to this node."""
 
     node: str
     expires_at_ms: int
@@ -38,7 +41,10 @@ class SeenShape(_Answer):
 
 
 class CertificatesShape(_Answer):
-    """The certificates of the node that answers. `problem`: what keeps it from renewing them."""
+    """The certificates of the responding node.
+
+    `problem` describes anything that prevents the node from renewing them.
+    """
 
     node: str
     now_ms: int

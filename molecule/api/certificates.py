@@ -1,4 +1,4 @@
-"""`/certificates`: what the node that answers shows to others and whom it trusts."""
+"""Serve `/certificates`: the responding node's certificates and trusted CAs."""
 
 from collections.abc import Callable
 
@@ -11,15 +11,15 @@ from molecule.api.surface import Surface
 
 
 def router(surface: Surface, take: Callable[[], object]) -> APIRouter:
-    """The route of certificates; `take`: this port uses from now on what is in the files."""
+    """Build the certificates router. `reload_certificate` reloads the HTTPS certificate."""
     routes = APIRouter(tags=["cluster"])
 
     @routes.get("/certificates", **answers(CertificatesShape))
     async def certificates(request: Request) -> Response:
-        """Certificates of this node, when they end, and the authorities that it trusts."""
+        """List this node's certificates, their expiry times and the CAs that it trusts."""
         answer = await surface.read(request, "certificates")
-        # The node read the files. Who hears of a new certificate there may trust it alone from now
-        # on, so this port must not go on with the old one until its own next look.
+        # The node has just read the files. A client that learns of a new certificate here may trust
+        # only that one from now on, so reload it without waiting for the next poll.
         take()
         return answer
 

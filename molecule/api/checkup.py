@@ -1,4 +1,4 @@
-"""`/checkup`: what only the node that answers can see of itself."""
+"""Serve `/checkup`: local diagnostics that only the responding node can provide."""
 
 from typing import Any
 
@@ -11,7 +11,7 @@ from molecule.api.surface import Surface
 
 
 class FillsShape(BaseModel):
-    """What the latest ended executions of a process left on the disk."""
+    """The disk space used by a process's most recently finished executions."""
 
     environment: str
     process: str
@@ -20,28 +20,34 @@ class FillsShape(BaseModel):
 
 
 class CheckupShape(BaseModel):
-    """Of the node that answers."""
+    """Local diagnostics of the responding node."""
 
     model_config = ConfigDict(defer_build=True, extra="allow")
 
     node: str
-    links: dict[str, bool] = Field(description="Other members: whether it has a link to each.")
-    descriptors_max: int = Field(description="Files and sockets that a process may have open.")
-    extras_missing: list[str] = Field(description="Extras whose libraries are not installed.")
-    log_every_ms: int = Field(0, description="How often it archives the log; 0: never.")
+    links: dict[str, bool] = Field(
+        description="Whether this node has a link to each other member, by node id."
+    )
+    descriptors_max: int = Field(
+        description="Maximum number of file descriptors that an OS process may have open."
+    )
+    extras_missing: list[str] = Field(
+        description="Optional extras whose libraries are not installed on this node."
+    )
+    log_every_ms: int = Field(0, description="How often this node archives the log; 0 means never.")
     ended_from_ms: int
     ended_until_ms: int
     fills: list[FillsShape]
-    settings: dict[str, Any] = Field(description="Those that differ from the defaults.")
+    settings: dict[str, Any] = Field(description="Node settings that differ from their defaults.")
 
 
 def router(surface: Surface) -> APIRouter:
-    """The route of a node's own view."""
+    """Build the router for node diagnostics."""
     routes = APIRouter(tags=["nodes"])
 
     @routes.get("/checkup", **answers(CheckupShape))
     async def checkup(request: Request) -> Response:
-        """Links to other members, limits, missing libraries, which processes fill the disk."""
+        """Get this node's peer links, limits, missing libraries and disk usage by process."""
         return await surface.read(request, "checkup")
 
     return routes

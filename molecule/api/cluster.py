@@ -1,4 +1,4 @@
-"""`/cluster`: the whole at a glance."""
+"""Serve `/cluster`: the cluster status and failover reports."""
 
 from typing import Annotated, Final
 
@@ -14,12 +14,17 @@ from molecule.api.surface import Surface
 
 _SHOW: Final = (FRESH,)
 PostmortemName = Annotated[
-    str, Path(min_length=1, max_length=128, description="NODE.INCARNATION of the life that ended.")
+    str,
+    Path(
+        min_length=1,
+        max_length=128,
+        description="Id of the failover report: NODE.INCARNATION of the lost node.",
+    ),
 ]
 
 
 def router(surface: Surface) -> APIRouter:
-    """All routes of the whole cluster."""
+    """Build the router for the cluster status."""
     routes = APIRouter()
 
     @routes.get(
@@ -29,7 +34,7 @@ def router(surface: Surface) -> APIRouter:
         openapi_extra=queries.documented(_SHOW),
     )
     async def cluster(request: Request) -> Response:
-        """Leader, voters, counts of executions, how many voters may be lost."""
+        """Get the cluster status: leader, voters, execution counts and failure tolerance."""
         return await surface.read(request, "cluster", query=_SHOW)
 
     @routes.get(
@@ -39,7 +44,7 @@ def router(surface: Surface) -> APIRouter:
         openapi_extra=queries.documented(_SHOW),
     )
     async def postmortems(request: Request) -> Response:
-        """Lost lives of nodes, the newest first."""
+        """List the failover reports for lost nodes, newest first."""
         return await surface.read(request, "postmortems", query=_SHOW)
 
     @routes.get(
@@ -49,7 +54,7 @@ def router(surface: Surface) -> APIRouter:
         openapi_extra=queries.documented(_SHOW),
     )
     async def postmortem(request: Request, postmortem: PostmortemName) -> Response:
-        """What one loss was known by and what it cost."""
+        """Get a failover report: how a node's loss was detected, and its impact."""
         return await surface.read(request, "postmortem", name=postmortem, query=_SHOW)
 
     return routes

@@ -1,4 +1,4 @@
-"""`/connections`: how they stand, who waits before them, and their levers."""
+"""Serve `/connections`: status, connectivity tests and operator overrides."""
 
 from typing import Annotated, Any, Final
 
@@ -20,7 +20,11 @@ Name = Annotated[str, Path(min_length=1, max_length=128)]
 
 
 class ConnectionShape(BaseModel):
-    """A connection in an environment; `breaker_state` is closed, open, half_open or none."""
+    """The status of a connection in an environment.
+
+    `breaker_state` is `closed`, `open`, `half_open` or `none`. `levers` lists the active operator
+    overrides.
+    """
 
     model_config = ConfigDict(defer_build=True, extra="allow")
 
@@ -48,7 +52,7 @@ class ConnectionPage(BaseModel):
 
 
 class TestedNode(BaseModel):
-    """What one node saw; `result` is ok or failed."""
+    """The test result from one node. `result` is `ok` or `failed`."""
 
     model_config = ConfigDict(defer_build=True, extra="allow")
 
@@ -61,7 +65,7 @@ class TestedNode(BaseModel):
 
 
 class TestedPage(BaseModel):
-    """A line for each node, by name."""
+    """The test results, one per node, ordered by node name."""
 
     model_config = ConfigDict(defer_build=True, extra="allow")
 
@@ -70,12 +74,12 @@ class TestedPage(BaseModel):
 
 
 def router(surface: Surface) -> APIRouter:
-    """All routes of connections."""
+    """Build the router for connections."""
     routes = APIRouter(tags=["connections"])
 
     @routes.get("/connections", **answers(ConnectionPage), openapi_extra=queries.documented(_LIST))
     async def connections(request: Request) -> Response:
-        """Connections with their breakers and rates, by environment and name."""
+        """List connections with their circuit breakers and rate limits, by environment and name."""
         return await surface.read(request, "connections", query=_LIST)
 
     @routes.get(
@@ -84,7 +88,7 @@ def router(surface: Surface) -> APIRouter:
         openapi_extra=queries.documented(_SHOW),
     )
     async def connection(request: Request, environment: Name, connection: Name) -> Response:
-        """One connection: whether it takes calls now, and how many wait before it."""
+        """Get a connection, including whether it allows calls and how much work is waiting."""
         name = f"{environment}/{connection}"
         return await surface.read(request, "connection", name=name, query=_SHOW)
 
@@ -94,7 +98,7 @@ def router(surface: Surface) -> APIRouter:
         openapi_extra=takes(EmptyBody),
     )
     async def test_connection(request: Request, environment: Name, connection: Name) -> Response:
-        """Have every node open a connection and ask its target the cheapest harmless thing."""
+        """Test a connection from every node with a minimal, harmless request to its target."""
         name = f"{environment}/{connection}"
         return await surface.carry_out(
             request, "test_connection", name, model=EmptyBody, repeat_unknown=True
@@ -121,8 +125,19 @@ def _add_levers(routes: APIRouter, surface: Surface) -> None:
             openapi_extra=takes(model),
         )(move)
 
-    add("pause", "Hold back all calls in the whole cluster; executions wait without a slot.")
-    add("resume", "Let go who waits, in order, few at first.")
-    add("trip", "Open the breaker by hand; it stays open until `reset`.")
-    add("reset", "Close the breaker, whoever opened it: who waits goes on in order, few at first.")
-    add("limit", "Let another rate count than the written one, for now.", LimitBody)
+    add(
+        "pause",
+        "Pause all calls through a connection cluster-wide. Executions wait without "
+        "occupying a worker slot.",
+    )
+    add(
+        "resume",
+        "Resume a paused connection. Waiting executions continue in order, a few at first.",
+    )
+    add("trip", "Open a connection's circuit breaker manually. It stays open until `reset`.")
+    add(
+        "reset",
+        "Close a connection's circuit breaker, however it was opened. Waiting executions "
+        "continue in order, a few at first.",
+    )
+    add("limit", "Override a connection's configured rate limit.", LimitBody)

@@ -1,4 +1,4 @@
-"""`/credentials`: secrets of connections. They go in, and never come out."""
+"""Serve `/credentials`: manage connection secrets, whose values are write-only."""
 
 from typing import Annotated, Final, Literal
 
@@ -17,18 +17,18 @@ Name = Annotated[str, Path(min_length=1, max_length=128)]
 
 
 class SetShape(BaseModel):
-    """A credential that was set. `version` grows with each change of any credential."""
+    """A credential that was set. `version` increases with every change to any credential."""
 
     model_config = ConfigDict(defer_build=True, extra="allow")
 
     environment: str
     credential: str
     version: int
-    master_key: str = Field(description="Id of the master key that seals it.")
+    master_key: str = Field(description="Id of the master key that encrypts the credential.")
 
 
 class CredentialShape(SetShape):
-    """All that is told of a credential. `set_at_ms` is a time of the cluster."""
+    """The metadata of a credential. `set_at_ms` is in cluster time."""
 
     set_at_ms: int
     actor: str
@@ -42,7 +42,7 @@ class CredentialPage(BaseModel):
 
 
 class WrappedShape(BaseModel):
-    """How many credentials were sealed with which master key."""
+    """The number of credentials that were re-encrypted, and the master key used."""
 
     model_config = ConfigDict(defer_build=True, extra="allow")
 
@@ -51,33 +51,41 @@ class WrappedShape(BaseModel):
 
 
 class CredentialBody(BaseModel):
-    """A value to set. No answer, log or message of the cluster repeats it."""
+    """A request to set a credential. The value never appears in responses, logs or messages."""
 
     model_config = ConfigDict(defer_build=True, extra="forbid", populate_by_name=True)
 
-    value: str = Field(min_length=1, description="The secret, as the target wants it.")
+    value: str = Field(
+        min_length=1, description="The secret, in the form that the target system expects."
+    )
     condition: Literal["always", "absent", "present"] = Field(
         "always",
         alias="if",
-        description="Set it only when there is none of this name, or when there is one.",
+        description=(
+            "When to set the credential: `always`, only if it is `absent`, or only if it is "
+            "`present`."
+        ),
     )
 
 
 class WrapBody(BaseModel):
-    """Which credentials get the newest master key."""
+    """A request to re-encrypt credentials with the current master key."""
 
     model_config = ConfigDict(defer_build=True, extra="forbid")
 
-    environment: str = Field("", description="Only those of this environment; empty: all.")
+    environment: str = Field(
+        "",
+        description="Environment whose credentials are re-encrypted. Empty means all environments.",
+    )
 
 
 def router(surface: Surface) -> APIRouter:
-    """All routes of credentials."""
+    """Build the router for credentials."""
     routes = APIRouter(tags=["credentials"])
 
     @routes.get("/credentials", **answers(CredentialPage), openapi_extra=queries.documented(_LIST))
     async def credentials(request: Request) -> Response:
-        """Credentials by environment and name, without their values."""
+        """List credentials by environment and name, without their values."""
         return await surface.read(request, "credentials", query=_LIST)
 
     @routes.put(
@@ -86,7 +94,10 @@ def router(surface: Surface) -> APIRouter:
         openapi_extra=takes(CredentialBody),
     )
     async def put(request: Request, environment: Name, credential: Name) -> Response:
-        """Set the value of a credential. After an unknown outcome look before you repeat."""
+        """Set the value of a credential.
+
+        If the outcome is unknown, check whether the credential changed before retrying.
+        """
         name = f"{environment}/{credential}"
         return await surface.carry_out(
             request, "credential_set", name, model=CredentialBody, repeat_unknown=False
@@ -96,13 +107,13 @@ def router(surface: Surface) -> APIRouter:
         "/credentials/{environment}/{credential}", **answers(CredentialShape), openapi_extra={}
     )
     async def delete(request: Request, environment: Name, credential: Name) -> Response:
-        """Forget a credential; the answer is what was told of it."""
+        """Delete a credential and return its metadata."""
         name = f"{environment}/{credential}"
         return await surface.carry_out(request, "credential_delete", name, repeat_unknown=False)
 
     @routes.post("/credentials/wrap", **answers(WrappedShape), openapi_extra=takes(WrapBody))
     async def wrap(request: Request) -> Response:
-        """Seal credentials with the first master key of the node that answers."""
+        """Re-encrypt credentials with the responding node's first master key."""
         body = await surface.small_body(request, WrapBody)
         asked = ActRequest(action="credential_wrap", id=body.environment)
         return await surface.act(request, asked, repeat_unknown=True)

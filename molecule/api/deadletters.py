@@ -1,4 +1,4 @@
-"""`/deadletters`: documents that failed and are kept until somebody re-drives or discards them."""
+"""Serve `/deadletters`: list, redrive and discard failed documents."""
 
 from typing import Annotated, Final
 
@@ -19,19 +19,31 @@ _FILTERS: Final = (
     Parameter("process", "Name of the process."),
     Parameter("environment", "Name of the environment."),
     Parameter("execution", "Id of the execution."),
-    Parameter("error_class", "Class of the error, like `data` or `transient.unknown`."),
-    Parameter("error_code", "Code of the error."),
-    Parameter("state", "`open`, `redriven` or `discarded`."),
-    Parameter("key", "Concurrency key or a business key of the execution that left it."),
-    Parameter("since", "Failed at or after: ISO 8601 with zone, or milliseconds.", "instant"),
-    Parameter("until", "Failed before this instant.", "instant"),
+    Parameter("error_class", "Error class, such as `data` or `transient.unknown`."),
+    Parameter("error_code", "Error code."),
+    Parameter("state", "State of the dead letter: `open`, `redriven` or `discarded`."),
+    Parameter(
+        "key", "Concurrency key or business key of the execution that produced the dead letter."
+    ),
+    Parameter(
+        "since",
+        "Only documents that failed at or after this time (ISO 8601 with a time zone, or "
+        "Unix milliseconds).",
+        "instant",
+    ),
+    Parameter(
+        "until",
+        "Only documents that failed before this time (ISO 8601 with a time zone, or Unix "
+        "milliseconds).",
+        "instant",
+    ),
     *PAGE,
 )
 LetterName = Annotated[str, Path(min_length=1, max_length=64)]
 
 
 def router(surface: Surface) -> APIRouter:
-    """All routes of dead letters."""
+    """Build the router for dead letters."""
     routes = APIRouter(tags=["deadletters"])
 
     @routes.get(
@@ -40,7 +52,7 @@ def router(surface: Surface) -> APIRouter:
         openapi_extra=queries.documented(_FILTERS),
     )
     async def dead_letters(request: Request) -> Response:
-        """Documents that failed and are kept, newest first."""
+        """List dead letters, newest first."""
         return await surface.read(request, "deadletters", query=_FILTERS)
 
     @routes.get(
@@ -49,7 +61,7 @@ def router(surface: Surface) -> APIRouter:
         openapi_extra=queries.documented(_SHOW),
     )
     async def dead_letter(request: Request, dead_letter: LetterName) -> Response:
-        """One dead letter with its document."""
+        """Get a dead letter with its document."""
         return await surface.read(request, "deadletter", name=dead_letter, query=_SHOW)
 
     _add_ends(routes, surface)
@@ -65,7 +77,10 @@ def _add_ends(routes: APIRouter, surface: Surface) -> None:
         openapi_extra=takes(DiscardBody),
     )
     async def discard(request: Request, dead_letter: LetterName) -> Response:
-        """Let nothing come of a letter any more; its concurrency key is free with the last one."""
+        """Discard a dead letter.
+
+        Resolving the last one that holds a concurrency key releases it.
+        """
         return await surface.carry_out(
             request, "discard", dead_letter, model=DiscardBody, repeat_unknown=True
         )
@@ -76,9 +91,10 @@ def _add_ends(routes: APIRouter, surface: Surface) -> None:
         openapi_extra=takes(RedriveBody),
     )
     async def redrive(request: Request, dead_letter: LetterName) -> Response:
-        """Accept an execution that goes on with the document; `redriven_as` of the answer is it.
+        """Redrive a dead letter by starting an execution that continues with its document.
 
-        Sent again it is the same execution.
+        `redriven_as` in the response is the execution's id. Repeating the request returns the same
+        execution.
         """
         queries.accept(request, (), limits=limits)
         body = await bodies.read(

@@ -1,10 +1,10 @@
-"""What a process shows of deadlines that it broke."""
+"""Define the response model for a process's deadline breaches."""
 
 from pydantic import BaseModel
 
 
 class DeadlineBreaches(BaseModel):
-    """How often a process broke its deadline in one way: late, documents or never_ran."""
+    """A process's deadline breaches of one kind: `late`, `documents` or `never_ran`."""
 
     kind: str
     times: int

@@ -1,4 +1,4 @@
-"""`/apply` and `/environments`: files of a repository on their way in, and out again."""
+"""Serve `/apply` and `/environments`: deploy and export repository files."""
 
 from pathlib import PurePosixPath
 from typing import Final
@@ -20,10 +20,11 @@ from molecule.model.errors import InvalidInput, LimitExceeded
 from molecule.wire.v1.door_pb2 import ActRequest
 
 _APPLY: Final = (
-    Parameter("environment", "Where the files are applied; required."),
+    Parameter("environment", "Environment to apply the files to. Required."),
     Parameter(
         "settings_only",
-        "`true`: only values, addresses and triggers; each process stays on its version.",
+        "If `true`, apply only values, addresses and trigger settings. Every process "
+        "keeps its active version.",
         "flag",
     ),
 )
@@ -31,7 +32,7 @@ _SHOW: Final = (FRESH,)
 
 
 def router(surface: Surface) -> APIRouter:
-    """All routes by which files come and go."""
+    """Build the router for deploying and exporting files."""
     routes = APIRouter(tags=["processes"])
     limits = surface.limits
 
@@ -41,14 +42,14 @@ def router(surface: Surface) -> APIRouter:
         openapi_extra=queries.documented(_SHOW),
     )
     async def files(request: Request, environment: ProcessText) -> Response:
-        """The files of all that is active in an environment; applied, they change nothing."""
+        """Export the active files of an environment. Applying them again changes nothing."""
         return await surface.read(request, "sources", name=environment, query=_SHOW, by_worker=True)
 
     async def ask(request: Request, action: str) -> Response:
         query = queries.accept(request, _APPLY, limits=limits)
         environment = query.get("environment", "")
         if not environment:
-            message = "name the environment: /api/v1/apply?environment=NAME"
+            message = "the environment is required: /api/v1/apply?environment=NAME"
             raise InvalidInput(message, field="environment")
         body = await bodies.read(request, ApplyBody, limits=limits, limit="package_bytes_max")
         asked = ActRequest(
@@ -57,21 +58,21 @@ def router(surface: Surface) -> APIRouter:
             files=_files(body, limits=limits),
             json=orjson.dumps({"settings_only": query.get("settings_only") == "true"}),
         )
-        # Versions are named by their content, so applying twice is like applying once.
+        # Versions are identified by content, so applying is idempotent.
         return await surface.act(request, asked, repeat_unknown=True, by_worker=True)
 
     async def apply(request: Request) -> Response:
-        """Deploy a repository's files to one environment; what is unchanged keeps its version."""
+        """Deploy a repository's files to an environment. Unchanged processes keep their version."""
         return await ask(request, "apply")
 
-    # Two addresses of one verb: `/apply` as the CLI says it, `/processes` is the noun it changes.
+    # One handler has two paths: `/apply` matches the CLI, and `/processes` names the resource.
     extra = takes(ApplyBody, queries.documented(_APPLY))
     for path in ("/apply", "/processes"):
         routes.post(path, **answers(Applied), openapi_extra=extra)(apply)
 
     @routes.post("/apply/plan", **answers(ApplyPlanShape), openapi_extra=extra)
     async def plan(request: Request) -> Response:
-        """What applying these files would change, touch and lack; nothing is changed."""
+        """Preview the changes, effects and missing prerequisites of applying these files."""
         return await ask(request, "plan_apply")
 
     return routes
@@ -88,13 +89,13 @@ def _files(body: ApplyBody, *, limits: Limits) -> dict[str, bytes]:
 
 
 def _safe(path: str) -> str:
-    """The path as sent, when it cannot leave the repository's root."""
+    """Return `path` unchanged, or raise `InvalidInput` if it could escape the repository root."""
     parts = PurePosixPath(path).parts
     if not parts or path != "/".join(parts) or {".", ".."} & set(parts) or "\\" in path:
-        message = f"files: {path!r} is not a path below the repository's root"
+        message = f"files: {path!r} is not a relative path inside the repository"
         raise InvalidInput(message, field="files")
     if not path.isprintable():
-        raise InvalidInput(f"files: {path!r} holds unprintable characters", field="files")
+        raise InvalidInput(f"files: {path!r} contains unprintable characters", field="files")
     return path
 
 

@@ -1,8 +1,8 @@
-"""What the OpenAPI document says of each route beyond what FastAPI sees in its signature.
+"""Add request and response models to the OpenAPI description of routes.
 
-Bodies and answers are handled as bytes for speed; here their models are tied to the routes again.
-The routes only name the models: to build them all takes as long as the rest of a gateway's start,
-and few gateways are ever asked for the document.
+Routes handle bodies as bytes for speed, so FastAPI cannot infer their models. The routes refer to
+models only by name. Building all schemas would double a gateway's startup time, and few gateways
+are ever asked for the document.
 """
 
 from collections.abc import Mapping
@@ -14,17 +14,18 @@ from molecule.api.problems import MEDIA_TYPE
 
 _REF: Final = "#/components/schemas/{model}"
 _PROBLEM: Final = {
-    "description": "A problem document (RFC 9457).",
+    "description": "An error, as RFC 9457 problem details.",
     "content": {MEDIA_TYPE: {"schema": {"$ref": _REF.format(model="ProblemDocument")}}},
 }
 _ANSWERS: Final[dict[str, type[BaseModel]]] = {}
-"""What routes name, for whoever asks for the document."""
+"""The response models that routes refer to, by name."""
 
 
 class ProblemDocument(BaseModel):
-    """RFC 9457, and three members of ours.
+    """An error response: RFC 9457 problem details with extension fields.
 
-    `code` is stable; `retryable`: the same request may succeed later; `definite`: nothing happened.
+    `code` is a stable error code. `retryable` is true if the same request may succeed later.
+    `definite` is true if the request is known to have had no effect.
     """
 
     type: str
@@ -42,7 +43,7 @@ class ProblemDocument(BaseModel):
 def answers(
     model: type[BaseModel], *, status: int = 200, also: Mapping[int, type[BaseModel]] | None = None
 ) -> dict[str, Any]:
-    """Arguments of a route: the models of its answers, and problems for everything else."""
+    """Return route arguments that document the response models and the default error."""
     told = {status: model, **(also or {})}
     _ANSWERS.update((one.__name__, one) for one in told.values())
     responses: dict[int | str, Any] = {code: _answer(one) for code, one in told.items()}
@@ -51,12 +52,12 @@ def answers(
 
 
 def answered() -> tuple[type[BaseModel], ...]:
-    """The models that the routes of this process answer with."""
+    """Return all response models registered by `response_docs`."""
     return tuple(_ANSWERS.values())
 
 
 def takes(model: type[BaseModel], extra: Mapping[str, Any] | None = None) -> dict[str, Any]:
-    """The request body of a route, beside other additions to its operation."""
+    """Return `extra` with `model` added as the operation's request body."""
     schema = {"$ref": _REF.format(model=model.__name__)}
     body = {"required": True, "content": {"application/json": {"schema": schema}}}
     return {**(extra or {}), "requestBody": body}

@@ -1,7 +1,7 @@
-"""The door of the node process as the gateway needs it: a protocol and who is asking.
+"""Define the gateway's interface to the node process, and the caller of a request.
 
-The gateway process hands in a client over the unix socket (`molecule.rpc`), tests a fake in memory.
-Errors come as classes of the one tree, never as those of a transport.
+The gateway process uses a Unix socket client from `molecule.rpc`, and tests use an in-memory fake.
+Failures are always raised as `MoleculeError`, never as transport errors.
 """
 
 from dataclasses import dataclass
@@ -20,41 +20,44 @@ from molecule.wire.v1.door_pb2 import (
 
 
 class DoorClient(Protocol):
-    """Calls into this node's node process. Each raises only `MoleculeError`, within `timeout_s`.
+    """A client for the local node process. Calls raise only `MoleculeError`, within `timeout_s`.
 
-    While the node process is away a call raises `Unavailable` (nothing happened) or
-    `OutcomeUnknown` (it went away in the middle); the client opens its channel again by itself.
+    If the node process is down, a call raises `Unavailable` (no effect). If it exits during the
+    call, the call raises `OutcomeUnknown`. The client reconnects automatically.
     """
 
     async def submit(self, request: SubmitRequest, *, timeout_s: float) -> SubmitReply:
-        """Submissions accepted or refused one by one; repeating with the same keys is safe."""
+        """Send submissions, each accepted or rejected separately.
+
+        Safe to retry with the same keys.
+        """
         ...
 
     async def wait_for(self, request: AwaitRequest, *, timeout_s: float) -> AwaitReply:
-        """Executions as they stand when all are terminal or parked, or when the wait is over."""
+        """Return the executions once all are finished or parked, or when the wait times out."""
         ...
 
     async def read(self, request: ReadRequest, *, timeout_s: float) -> ReadReply:
-        """A resource as JSON."""
+        """Return a resource as JSON."""
         ...
 
     async def act(self, request: ActRequest, *, timeout_s: float) -> ReadReply:
-        """Change something; the answer is the changed thing as JSON."""
+        """Perform an action and return the changed resource as JSON."""
         ...
 
 
 @dataclass(frozen=True, slots=True)
 class Asker:
-    """Who sent an HTTP request, as the gateway sees it; the node process decides who that is."""
+    """The unverified sender of an HTTP request. The node process authenticates it."""
 
     bearer: str
     address: str
     request: str
     trace: bytes = b""
-    """The span that causes what is asked for, packed: `model/trace_context.py`."""
+    """The packed trace context that becomes the parent of any work the request starts."""
 
     def credentials(self) -> Credentials:
-        """The same for the wire."""
+        """Return the caller as a protobuf message."""
         return Credentials(
             bearer=self.bearer, address=self.address, request=self.request, trace=self.trace
         )

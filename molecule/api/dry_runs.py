@@ -1,4 +1,4 @@
-"""`/processes/NAME/dry-run`: what a version would do, with everything listed that it would send."""
+"""Serve `/processes/NAME/dry-run`: run a version without sending its effects."""
 
 from collections.abc import Awaitable
 from typing import Final
@@ -19,11 +19,11 @@ from molecule.wire.v1.door_pb2 import ActRequest, ReadReply
 
 _ASKS: Final = (WAIT,)
 _WAIT_MS: Final = 30_000
-"""Unless the caller says otherwise."""
+"""The default for the `wait` query parameter."""
 
 
 def router(surface: Surface) -> APIRouter:
-    """The one route."""
+    """Build the router for dry runs."""
     routes = APIRouter(tags=["processes"])
     limits = surface.limits
 
@@ -33,7 +33,7 @@ def router(surface: Surface) -> APIRouter:
         openapi_extra=takes(DryRunBody, queries.documented(_ASKS)),
     )
     async def dry_run(request: Request, process: ProcessText) -> Response:
-        """Run a version on real systems and list its effects instead of sending them."""
+        """Run a version with real reads, and list its effects instead of sending them."""
         query = queries.accept(request, _ASKS, limits=limits)
         wait_ms = queries.wait_ms(query) or min(_WAIT_MS, limits.wait_ms_max)
         body = await bodies.read(
@@ -47,7 +47,7 @@ def router(surface: Surface) -> APIRouter:
             asked.wait_ms = int(left_s * 1_000)
             return surface.door.act(asked, timeout_s=left_s + limits.door_answer_ms / 1_000)
 
-        # Twice is like once: neither sends anything.
+        # Safe to retry, because a dry run sends no effects.
         asking = hold.ask(attempt, patience=surface.patience, within_s=wait_ms / 1_000)
         return json_bytes((await attached(request, asking)).json)
 

@@ -1,4 +1,4 @@
-"""Parts of executions as the OpenAPI document tells them; `shapes.py` holds the whole ones."""
+"""Define the response models for execution details: signals, effects and worker crashes."""
 
 from typing import Any
 
@@ -10,7 +10,10 @@ class _Answer(BaseModel):
 
 
 class SignalKept(_Answer):
-    """The signal is committed; `repeated_key`: it was so before, under the same key."""
+    """Confirmation that a signal was stored.
+
+    `repeated_key` is true if it had already been stored under the same idempotency key.
+    """
 
     execution: str
     signal: str
@@ -20,7 +23,10 @@ class SignalKept(_Answer):
 
 
 class Doubt(_Answer):
-    """An effect in doubt: what was sent, where to, and from when it may be called not done."""
+    """An in-doubt effect: a request that may or may not have reached its target system.
+
+    `answer_not_before_ms` is the earliest time at which it can be resolved as not done.
+    """
 
     effect_key: str
     step: str
@@ -36,7 +42,7 @@ class Doubt(_Answer):
 
 
 class Death(_Answer):
-    """The last death of a worker that was charged to an execution."""
+    """The last worker crash that counted against an execution's crash budget."""
 
     node: str
     worker: str
@@ -49,7 +55,7 @@ class Death(_Answer):
 
 
 class AwaitedSignal(_Answer):
-    """A signal that ends WAITING, and where to tell it."""
+    """A signal that a WAITING execution is waiting for. `callback` is where to send it."""
 
     signal: str
     correlation: str
@@ -57,7 +63,7 @@ class AwaitedSignal(_Answer):
 
 
 class UnsentEffect(_Answer):
-    """What a step would have left outside; `effect` is `idempotent` or `once`."""
+    """An effect that a dry run did not send. `effect` is `idempotent` or `once`."""
 
     step: str
     target: str

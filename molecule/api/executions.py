@@ -1,4 +1,4 @@
-"""`/executions`: submit one or many, search, follow, cancel, resolve, release, fail, retry."""
+"""Serve `/executions`: submit, search, inspect, cancel, resolve, release, fail and retry."""
 
 from collections.abc import Mapping, Sequence
 from typing import Annotated, Any, Final
@@ -40,13 +40,27 @@ _KEY_HEADER: Final = "Idempotency-Key"
 _FRESH: Final = (queries.FRESH,)
 _FILTERS: Final = (
     Parameter("process", "Name of the process."),
-    Parameter("state", "One or more states, separated by commas.", "state"),
+    Parameter("state", "One or more execution states, separated by commas.", "state"),
     Parameter("environment", "Name of the environment."),
-    Parameter("key", "The idempotency key of the submission."),
-    Parameter("track.", "A business key: the value of the tracked field NAME."),
-    Parameter("part_of", "Parts of this execution, which are left out else."),
-    Parameter("since", "Accepted at or after: ISO 8601 with zone, or milliseconds.", "instant"),
-    Parameter("until", "Accepted before this instant.", "instant"),
+    Parameter("key", "Idempotency key of the submission."),
+    Parameter("track.", "Business key: the value of the tracked field NAME."),
+    Parameter(
+        "part_of",
+        "List the child executions (parts) of this execution. Without this filter, they are "
+        "omitted.",
+    ),
+    Parameter(
+        "since",
+        "Only executions accepted at or after this time (ISO 8601 with a time zone, or Unix "
+        "milliseconds).",
+        "instant",
+    ),
+    Parameter(
+        "until",
+        "Only executions accepted before this time (ISO 8601 with a time zone, or Unix "
+        "milliseconds).",
+        "instant",
+    ),
     *PAGE,
 )
 ExecutionName = Annotated[
@@ -55,7 +69,7 @@ ExecutionName = Annotated[
 
 
 def router(surface: Surface) -> APIRouter:
-    """All routes of executions."""
+    """Build the router for executions."""
     routes = APIRouter(tags=["executions"])
     _add_submissions(routes, surface)
     _add_reads(routes, surface)
@@ -73,7 +87,11 @@ def _add_submissions(routes: APIRouter, surface: Surface) -> None:
         openapi_extra=takes(SubmitBody, queries.documented((WAIT,), _KEY_HEADER)),
     )
     async def submit(request: Request) -> Response:
-        """Submit one execution. 202: accepted; with `wait`, 200 once it has ended or is parked."""
+        """Submit an execution.
+
+        Returns 202 when it is accepted. With `wait`, returns 200 if it finishes or is parked in
+        time.
+        """
         asked = queries.accept(request, (WAIT,), limits=limits)
         key = submissions.key_of(request, limits=limits)
         body = await bodies.read(
@@ -92,7 +110,10 @@ def _add_submissions(routes: APIRouter, surface: Surface) -> None:
         openapi_extra=takes(BatchBody, queries.documented((WAIT,), _KEY_HEADER)),
     )
     async def submit_batch(request: Request) -> Response:
-        """Submit many executions of one process, each answered alone; 207 when any was refused."""
+        """Submit a batch of executions of one process.
+
+        Each submission has its own result. Returns 207 if any was rejected.
+        """
         asked = queries.accept(request, (WAIT,), limits=limits)
         body = await bodies.read(
             request, BatchBody, limits=limits, limit="submission_body_bytes_max"
@@ -117,14 +138,14 @@ def _add_reads(routes: APIRouter, surface: Surface) -> None:
 
     @routes.get("/executions", **answers(ExecutionPage), openapi_extra=queries.documented(_FILTERS))
     async def find(request: Request) -> Response:
-        """Executions, newest first, by process, state, environment, keys and time."""
+        """List executions, newest first, filtered by process, state, environment, keys and time."""
         return await surface.read(request, "executions", query=_FILTERS)
 
     @routes.get(
         "/executions/{execution}", **answers(Execution), openapi_extra=queries.documented(_FRESH)
     )
     async def show(request: Request, execution: ExecutionName) -> Response:
-        """One execution: state, place, attempts, effects in doubt."""
+        """Get an execution, including its state, node, attempts and in-doubt effects."""
         return await surface.read(request, "execution", name=execution, query=_FRESH)
 
     @routes.get(
@@ -133,14 +154,14 @@ def _add_reads(routes: APIRouter, surface: Surface) -> None:
         openapi_extra=queries.documented(PAGE),
     )
     async def timeline(request: Request, execution: ExecutionName) -> Response:
-        """What happened to one execution, oldest first, also what was refused."""
+        """List an execution's timeline events, oldest first, including rejected commands."""
         return await surface.read(request, "timeline", name=execution, query=PAGE)
 
     @routes.get(
         "/executions/{execution}/why", **answers(Why), openapi_extra=queries.documented(_FRESH)
     )
     async def why(request: Request, execution: ExecutionName) -> Response:
-        """Why it is where it is: answers, each with the log index of the decision behind it."""
+        """Explain an execution's state and placement, with the log index of each decision."""
         return await surface.read(request, "why", name=execution, query=_FRESH)
 
     @routes.get(
@@ -149,7 +170,10 @@ def _add_reads(routes: APIRouter, surface: Surface) -> None:
         openapi_extra=queries.documented((WAIT,)),
     )
     async def result(request: Request, execution: ExecutionName) -> Response:
-        """What an execution ended with; 202 while it is active. `wait` waits for its end."""
+        """Get an execution's result.
+
+        Returns 202 while the execution is active. Use `wait` to wait for it to finish.
+        """
         query = queries.accept(request, (WAIT,), limits=limits)
         reply = await _wait_for(request, surface, execution, wait_ms=queries.wait_ms(query))
         (ended,) = reply.results
@@ -168,7 +192,7 @@ def _add_actions(routes: APIRouter, surface: Surface) -> None:
         "/executions/{execution}/cancel", **answers(Execution), openapi_extra=takes(CancelBody)
     )
     async def cancel(request: Request, execution: ExecutionName) -> Response:
-        """Cancel an execution that has not ended."""
+        """Cancel an execution that has not finished."""
         return await surface.carry_out(
             request, "cancel", execution, model=CancelBody, repeat_unknown=False
         )
@@ -177,7 +201,10 @@ def _add_actions(routes: APIRouter, surface: Surface) -> None:
         "/executions/{execution}/resolve", **answers(Execution), openapi_extra=takes(ResolveBody)
     )
     async def resolve(request: Request, execution: ExecutionName) -> Response:
-        """Answer for the effects in doubt: `done`, `not_done`, `fail`, or `ask` `verify` again."""
+        """Resolve an execution's in-doubt effects.
+
+        Each answer is `done`, `not_done`, `fail`, or `ask`, which runs `verify` again.
+        """
         body = await surface.small_body(request, ResolveBody)
         given = len(body.answers or ())
         if given > limits.answers_per_resolution_max:
@@ -198,7 +225,7 @@ def _add_second_chances(routes: APIRouter, surface: Surface) -> None:
         "/executions/{execution}/release", **answers(Execution), openapi_extra=takes(ReleaseBody)
     )
     async def release(request: Request, execution: ExecutionName) -> Response:
-        """Let a quarantined or held execution go on where it stopped, its crashes forgiven."""
+        """Resume a quarantined or held execution where it stopped, and reset its crash count."""
         return await surface.carry_out(
             request, "release", execution, model=ReleaseBody, repeat_unknown=False
         )
@@ -207,7 +234,7 @@ def _add_second_chances(routes: APIRouter, surface: Surface) -> None:
         "/executions/{execution}/fail", **answers(Execution), openapi_extra=takes(ReleaseBody)
     )
     async def fail(request: Request, execution: ExecutionName) -> Response:
-        """Give up a parked execution: it ends FAILED."""
+        """Abandon a parked execution, which ends as FAILED."""
         return await surface.carry_out(
             request, "fail", execution, model=ReleaseBody, repeat_unknown=False
         )
@@ -218,7 +245,7 @@ def _add_second_chances(routes: APIRouter, surface: Surface) -> None:
         openapi_extra=takes(RetryBody, queries.documented((WAIT,), _KEY_HEADER)),
     )
     async def retry(request: Request, execution: ExecutionName) -> Response:
-        """Submit the input of an execution that has ended again, as a new one that names it."""
+        """Retry a finished execution as a new, linked execution with the same input."""
         asked = queries.accept(request, (WAIT,), limits=limits)
         key = submissions.key_of(request, limits=limits)
         body = await bodies.read(
@@ -275,7 +302,7 @@ def _batch(body: BatchBody, header: str | None, *, limits: Limits) -> list[Submi
             allowed=limits.submissions_per_batch_max,
             asked=count,
         )
-    # One key for the whole batch is enough for a caller that sends the same batch again.
+    # Item keys are derived from the batch's key, so resending the same batch is idempotent.
     whole = submissions.key_from(header, limits=limits) if header is not None else None
     items: list[Submission] = []
     seen: set[str] = set()
@@ -285,7 +312,10 @@ def _batch(body: BatchBody, header: str | None, *, limits: Limits) -> list[Submi
             text = f"{whole}/{position}"
         key = submissions.key_from(text, limits=limits)
         if key in seen:
-            message = f"submissions.{position}: idempotency key {key} is given twice in this batch"
+            message = (
+                f"submissions.{position}: idempotency key {key} appears more than once in "
+                "this batch"
+            )
             raise InvalidInput(message, field=f"submissions.{position}.idempotency_key")
         seen.add(key)
         items.append(
@@ -302,6 +332,6 @@ def _single(answer: Answered, request: Request) -> Response:
     shaped: dict[str, Any] = answer.shape()
     headers = {"idempotency-key": answer.idempotency_key}
     if "durability" not in shaped:
-        # Of a volatile one there is mostly nothing to be found later.
+        # A volatile execution is usually not recorded, so it has no URL.
         headers["location"] = f"/api/v1/executions/{shaped['execution']}"
     return json_answer(shaped, status=200 if answer.has_ended else 202, headers=headers)

@@ -1,4 +1,4 @@
-"""`/cluster/backup`, `/cluster/held`, `/cluster/release`: backups, and life after a restore."""
+"""Serve `/cluster/backup`, `/cluster/held` and `/cluster/release`: backup and recovery."""
 
 from typing import Annotated, Literal
 
@@ -14,18 +14,21 @@ ProcessName = Annotated[str, Path(min_length=1, max_length=128)]
 
 
 class LetGoBody(BaseModel):
-    """What to assume of `once` effects that may have happened before the restore."""
+    """A request to release a process that is held after a restore.
+
+    `assume` says how to treat `once` effects that may have happened before the restore.
+    """
 
     model_config = ConfigDict(defer_build=True, extra="forbid", frozen=True, strict=True)
 
     assume: Literal["done", "verify", "repeat"]
-    triggers: bool = Field(False, description="Its trigger runs again, too.")
+    triggers: bool = Field(False, description="If true, the process's trigger is resumed too.")
     environment: str = ""
     reason: str = ""
 
 
 class BackupShape(BaseModel):
-    """The last backup that is complete; without a name there was none."""
+    """The last complete backup. `name` is empty if there is none."""
 
     name: str
     node: str
@@ -34,14 +37,18 @@ class BackupShape(BaseModel):
     made_at_ms: int
     verified_at_ms: int
     log_archived_until_ms: int = Field(
-        description="A restore leads to any instant from the backup up to this one; 0: to the "
-        "backup only."
+        description=(
+            "Latest time that a restore can reach by replaying the archived log "
+            "after the backup. 0 means that only the backup itself can be restored."
+        )
     )
-    under_way: bool = Field(description="This node is making one.")
+    under_way: bool = Field(
+        description="Whether the responding node is currently creating a backup."
+    )
 
 
 class HeldExecution(BaseModel):
-    """Whatever it would do behind its last checkpoint may have been done since."""
+    """An execution held after a restore. Steps after its last checkpoint may already have run."""
 
     execution: str
     state: str
@@ -52,20 +59,31 @@ class HeldExecution(BaseModel):
 
 
 class HeldProcess(BaseModel):
-    """What a restore holds of a process."""
+    """A process that is held after a restore, with its held executions."""
 
     environment: str
     process: str
     from_ms: int
     trigger_on: bool
-    trigger_only: bool = Field(description="Its executions were let go, its trigger was not.")
+    trigger_only: bool = Field(
+        description=(
+            "True if the process's executions were released but its trigger is still held."
+        )
+    )
     count: int
     executions: list[HeldExecution]
-    missed: list[int] = Field(description="When its schedule would have fired in the gap.")
+    missed: list[int] = Field(
+        description=(
+            "Times in the data-loss window at which the process's schedule would have fired."
+        )
+    )
 
 
 class HeldShape(BaseModel):
-    """Since when the cluster lives from a backup; 0: it was never restored."""
+    """The data-loss window of the last restore, and the processes that are still held.
+
+    The numeric fields are 0 if the cluster has never been restored.
+    """
 
     generation: int
     cause: str
@@ -75,7 +93,7 @@ class HeldShape(BaseModel):
 
 
 class LetGoShape(BaseModel):
-    """How many executions of the time before the restore go on."""
+    """The result of releasing a held process. `released` counts the resumed executions."""
 
     environment: str
     process: str
@@ -85,29 +103,29 @@ class LetGoShape(BaseModel):
 
 
 def router(surface: Surface) -> APIRouter:
-    """All routes about backups and restores."""
+    """Build the router for backups and recovery after a restore."""
     routes = APIRouter(tags=["cluster"])
 
     @routes.get("/cluster/backup", **answers(BackupShape))
     async def last(request: Request) -> Response:
-        """The last backup of the cluster."""
+        """Get the cluster's last backup."""
         return await surface.carry_out(request, "last_backup", repeat_unknown=True)
 
     @routes.post("/cluster/backup", **answers(BackupShape), openapi_extra=takes(EmptyBody))
     async def backup(request: Request) -> Response:
-        """Begin a backup at the node that answers; it goes on behind the answer."""
+        """Start a backup on the responding node. The backup continues after the response."""
         return await surface.carry_out(request, "backup", model=EmptyBody, repeat_unknown=False)
 
     @routes.get("/cluster/held", **answers(HeldShape))
     async def held(request: Request) -> Response:
-        """What a restored cluster holds until people let it go."""
+        """List the processes and executions that are still held after a restore."""
         return await surface.carry_out(request, "held", repeat_unknown=True)
 
     @routes.post(
         "/cluster/release/{process}", **answers(LetGoShape), openapi_extra=takes(LetGoBody)
     )
     async def release(request: Request, process: ProcessName) -> Response:
-        """Let a process go on that a restore holds."""
+        """Release a process that is held after a restore."""
         return await surface.carry_out(
             request, "release_process", process, model=LetGoBody, repeat_unknown=True
         )

@@ -1,8 +1,10 @@
-"""Holds a caller while the node process restarts or the leader changes, by asking again.
+"""Retry calls while the node process restarts or the leader changes.
 
-It decides only whether an error may pass by itself before the caller's deadline; what to answer at
-the deadline is the asker's business. Nothing is ever repeated that could happen twice: submissions
-carry their idempotency keys, and whoever has none says `repeat_unknown=False`.
+This module decides only whether an error may clear before the caller's deadline. The calling code
+decides how to respond at the deadline.
+
+Invariant: a retry never causes a duplicate. Submissions carry idempotency keys, and other
+non-idempotent calls pass `repeat_unknown=False`.
 """
 
 from collections.abc import Awaitable, Callable
@@ -20,13 +22,13 @@ from molecule.model.errors import (
 
 Answer = TypeVar("Answer")
 
-# These say that waiting here is wrong: the caller must slow down or ask another node.
+# These are not retried, because the client should back off or use another node.
 _ANSWERED_AT_ONCE = (Overloaded, Draining, StorageFull, InMaintenance)
 
 
 @dataclass(frozen=True, slots=True)
 class Patience:
-    """A clock and a way to let time pass, given by the root so that tests bring their own."""
+    """The clock, sleep function and interval for retries. Tests inject their own."""
 
     now_s: Callable[[], float]
     pause_s: Callable[[float], Awaitable[None]]
@@ -34,14 +36,14 @@ class Patience:
 
 
 def may_pass(kind: type[MoleculeError], *, repeat_unknown: bool) -> bool:
-    """True when asking again soon may succeed and cannot do harm."""
+    """Return True if an immediate retry may succeed and is safe."""
     if not issubclass(kind, Unavailable) or issubclass(kind, _ANSWERED_AT_ONCE):
         return False
     return kind.definite or repeat_unknown
 
 
 def passing_codes(family: type[MoleculeError] = Unavailable) -> frozenset[str]:
-    """Codes of the errors that may pass when keys make repeating safe."""
+    """Return the codes of the errors that are retried for idempotent calls."""
     own = {family.code} if may_pass(family, repeat_unknown=True) else set()
     return frozenset(own.union(*(passing_codes(leaf) for leaf in family.__subclasses__())))
 
@@ -54,9 +56,10 @@ async def ask(
     repeat_unknown: bool = True,
     is_settled: Callable[[Answer], bool] = lambda _: True,
 ) -> Answer:
-    """The answer of `call(seconds left)`, asked again while it may pass and `within_s` is not over.
+    """Call `call(seconds left)` and retry transient failures for up to `within_s`.
 
-    Then it is the last answer, settled or not, or the last error.
+    A response is also retried until `is_settled` accepts it. At the deadline, return the last
+    response or raise the last error.
     """
     deadline_s = patience.now_s() + within_s
     while True:
@@ -71,7 +74,7 @@ async def ask(
                 raise
             error = refused
         await patience.pause_s(max(0.0, min(patience.repeat_s, deadline_s - patience.now_s())))
-        # No call with no time left: its answer would hide the reason that is known.
+        # Do not call with no time left, because the timeout would hide the real error.
         if patience.now_s() >= deadline_s:
             if error is not None:
                 raise error

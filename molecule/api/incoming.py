@@ -1,7 +1,9 @@
-"""What a caller sent to a listener, as one document with the facts of `$trigger`.
+"""Convert a request to a listener into a document with its `$trigger` metadata.
 
-Nothing is guessed: a type that is missing, doubled, compressed or of many parts is refused. What
-must stay true: the same request gives the same content digest, whatever its other headers are.
+The content type is never guessed. A body is rejected if it is compressed or multipart, or if its
+content type is missing or repeated.
+
+Invariant: the content digest of a request depends on no header other than the content type.
 """
 
 import hashlib
@@ -31,14 +33,14 @@ _TOKEN: Final = frozenset("!#$%&'*+-.^_`|~0123456789abcdefghijklmnopqrstuvwxyz")
 
 @dataclass(frozen=True, slots=True)
 class Declared:
-    """The type of a body; empty `media_type`: it has none, so it must be empty."""
+    """The declared type of a body. If `media_type` is empty, the body must be empty too."""
 
     media_type: str
     charset: str
 
 
 def parts_of(request: Request, prefix: str) -> list[str]:
-    """The decoded parts of the path below `prefix`; what could lead elsewhere is refused."""
+    """Return the decoded path segments after `prefix`, rejecting path traversal."""
     raw: bytes = request.scope.get("raw_path") or request.scope["path"].encode()
     below = raw.partition(b"?")[0].removeprefix(prefix.encode())
     found = []
@@ -46,33 +48,39 @@ def parts_of(request: Request, prefix: str) -> list[str]:
         try:
             text = unquote_to_bytes(part).decode()
         except UnicodeDecodeError:
-            raise InvalidInput("the path is not UTF-8") from None
+            raise InvalidInput("the path is not valid UTF-8") from None
         if text in {".", ".."} or any(sign in "/\\" or not sign.isprintable() for sign in text):
-            raise InvalidInput("the path has a part that is not possible: .., /, \\ or no letters")
+            raise InvalidInput(
+                "a path segment must not be . or .. or contain /, \\ or unprintable characters"
+            )
         found.append(text)
     return found
 
 
 def declared(request: Request) -> Declared:
-    """What the caller says of its body, or `UnsupportedMediaType`."""
+    """Parse the request's content type. Raises `UnsupportedMediaType`."""
     encodings = request.headers.getlist("content-encoding")
     if any(text.strip().lower() not in {"", "identity"} for text in encodings):
-        raise UnsupportedMediaType("send the body as it is, without content-encoding")
+        raise UnsupportedMediaType("content-encoding is not supported; send the body uncompressed")
     told = request.headers.getlist("content-type")
     if len(told) > 1:
-        raise UnsupportedMediaType("the request has more than one content-type")
+        raise UnsupportedMediaType("the request has more than one content-type header")
     if not told:
         return Declared("", "utf-8")
     head, *parameters = (part.strip().lower() for part in told[0].split(";"))
     kind, slash, subtype = head.partition("/")
     if not (slash and kind and subtype and {*kind, *subtype} <= _TOKEN):
-        raise UnsupportedMediaType("the content-type is no type like application/json")
+        raise UnsupportedMediaType(
+            "the content-type is not a valid media type such as application/json"
+        )
     if kind == "multipart":
-        raise UnsupportedMediaType("bodies of many parts are not taken; send one part as it is")
+        raise UnsupportedMediaType(
+            "multipart bodies are not supported; send the content as a single plain body"
+        )
     names = [value.strip('"') for name, _, value in _pairs(parameters) if name == "charset"]
     charset = _CHARSETS.get(names[0] if names else "utf-8")
     if len(names) > 1 or charset is None or (charset != "utf-8" and is_json(head)):
-        raise UnsupportedMediaType("the charset is not possible here; send UTF-8")
+        raise UnsupportedMediaType("the charset is not supported; send UTF-8")
     return Declared(head, charset)
 
 
@@ -81,15 +89,15 @@ def _pairs(parameters: Sequence[str]) -> list[tuple[str, str, str]]:
 
 
 def is_json(media_type: str) -> bool:
-    """True for JSON and for everything that is JSON underneath."""
+    """Return True for `application/json` and for types that end in `+json`."""
     return media_type == "application/json" or media_type.endswith("+json")
 
 
 def value(body: bytes, told: Declared) -> Any:
-    """The document's value: JSON, text, the fields of a form, else bytes; nothing: null."""
+    """Decode a body as JSON, form fields, text or bytes. Return None if it has no type."""
     if not told.media_type:
         if body:
-            raise UnsupportedMediaType("say by content-type what the body is")
+            raise UnsupportedMediaType("a request with a body must have a content-type header")
         return None
     if is_json(told.media_type):
         return parse(body, "JSON")
@@ -101,14 +109,14 @@ def value(body: bytes, told: Declared) -> Any:
 
 
 def query_of(request: Request) -> dict[str, Any]:
-    """Names to texts; a name that came more than once has a list."""
+    """Return the query parameters. A repeated parameter has a list of values."""
     return _fields(request.scope.get("query_string", b"").decode("latin-1"))
 
 
 def submission_input(
     request: Request, *, name: str, path: Mapping[str, str], body: bytes, told: Declared
 ) -> tuple[bytes, str]:
-    """The encoded document, and the digest of what makes two requests under one key equal."""
+    """Return the encoded document and the digest that identifies a repeat of this request."""
     query = query_of(request)
     client = request.client
     facts = {
@@ -135,7 +143,7 @@ def _decoded(body: bytes, charset: str) -> str:
     try:
         return body.decode(charset)
     except UnicodeDecodeError:
-        raise InvalidInput(f"the body is not {charset}") from None
+        raise InvalidInput(f"the body is not valid {charset}") from None
 
 
 def _fields(text: str) -> dict[str, Any]:
@@ -144,7 +152,9 @@ def _fields(text: str) -> dict[str, Any]:
             text, keep_blank_values=True, errors="strict", max_num_fields=_FORM_FIELDS_MAX
         )
     except ValueError:
-        message = f"fields must be UTF-8, and at most {_FORM_FIELDS_MAX}"
+        message = (
+            f"form and query fields must be valid UTF-8, and at most {_FORM_FIELDS_MAX} are allowed"
+        )
         raise InvalidInput(message) from None
     found: dict[str, Any] = {}
     for name, text_value in pairs:
@@ -162,7 +172,7 @@ def _headers(request: Request) -> dict[str, str]:
 
 
 def all_headers(request: Request) -> dict[str, str]:
-    """By names in small letters, also those that never enter a document."""
+    """Return all headers by lower-case name, including those excluded from documents."""
     found: dict[str, str] = {}
     for name, text in request.headers.items():
         found[name] = f"{found[name]}, {text}" if name in found else text
@@ -170,7 +180,7 @@ def all_headers(request: Request) -> dict[str, str]:
 
 
 def signed_parts(request: Request) -> dict[str, str]:
-    """All headers, and what was asked for by the names that signatures know it by."""
+    """Return the inputs for signature verification: all headers, the method and the path."""
     path: bytes = request.scope.get("raw_path") or request.scope["path"].encode()
     query: bytes = request.scope.get("query_string", b"")
     target = path.partition(b"?")[0] + (b"?" + query if query else b"")

@@ -1,7 +1,8 @@
-"""A layer that has large bodies read only for callers whose token is known.
+"""Authenticate the caller before reading a large request body.
 
-Else strangers could have a gateway hold as many of them as it takes requests. What must stay true:
-it refuses nobody whom the node process would let in.
+Otherwise, unauthenticated clients could make the gateway buffer one large body per allowed request.
+
+Invariant: this check never rejects a caller that the node process would accept.
 """
 
 import hashlib
@@ -20,45 +21,47 @@ from molecule.wire.v1.door_pb2 import AwaitRequest
 _LARGE_BYTES: Final = 16 * 1024
 _API: Final = "/api/v1/"
 _JOIN: Final = "/api/v1/cluster/join"
-"""A newcomer has no token of this kind; its secret is in its body."""
+"""A joining node has no API token. Its join secret is in the request body."""
 
 
 class Knock:
-    """Asks the node process about a token before the first large body that comes with it."""
+    """Checks an API token with the node process before the first large body sent with it."""
 
     def __init__(self, door: DoorClient, limits: Limits) -> None:
         self._door = door
         self._within_s = limits.probe_ms_max / 1000
         self._known = b""
-        """Digest of the last token that was let in. The body's own request is checked as ever."""
+        """The digest of the last accepted token. The request itself is still authorized as
+        usual.
+        """
 
     async def check(self, request: Request) -> None:
-        """Raise `Unauthenticated` when a large body comes with a token that nobody knows."""
+        """Raise `Unauthenticated` if the request has a large body and an invalid API token."""
         if not _is_large(request.scope):
             return
         who = asker(request)
         digest = hashlib.sha256(who.bearer.encode()).digest()
         if digest == self._known:
             return
-        # Waits for nothing and tells nothing, so that only the token counts.
+        # This request waits for no executions and returns nothing, so it checks only the token.
         asked = AwaitRequest(credentials=who.credentials())
         try:
             await self._door.wait_for(asked, timeout_s=self._within_s)
         except Unauthenticated:
             raise
         except MoleculeError:
-            return  # the node process is away, or will say itself what this token may not do
+            return  # The node process is down, or will report the missing permission itself.
         self._known = digest
 
 
 class Knocking:
-    """Does so for every request to the API. Listeners have rules of their own: `listening.py`."""
+    """ASGI middleware that authenticates large API requests. Listeners apply their own rules."""
 
     def __init__(self, app: ASGIApp, door: DoorClient, limits: Limits) -> None:
         self._app, self._knock = app, Knock(door, limits)
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        """Serve one ASGI scope."""
+        """Handle one ASGI request."""
         if scope["type"] == "http" and scope["path"].startswith(_API) and scope["path"] != _JOIN:
             try:
                 await self._knock.check(Request(scope))

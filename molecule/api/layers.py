@@ -1,4 +1,4 @@
-"""ASGI layers around every route: names for requests, a bound on their number, a last resort."""
+"""Provide ASGI middleware for request ids, concurrency limits, HEAD and unhandled errors."""
 
 import asyncio
 import secrets
@@ -22,13 +22,13 @@ _HEADERS: Final = (
 
 
 class Naming:
-    """Gives each request an id and each answer the headers that keep browsers from guessing."""
+    """ASGI middleware that assigns a request id and adds security headers to the response."""
 
     def __init__(self, app: ASGIApp) -> None:
         self._app = app
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        """Serve one ASGI scope."""
+        """Handle one ASGI request."""
         if scope["type"] != "http":
             await self._app(scope, receive, send)
             return
@@ -47,7 +47,7 @@ class Naming:
 
 
 class Bounding:
-    """Refuses requests beyond `http_requests_max` at once; `/livez` always passes."""
+    """ASGI middleware that rejects requests beyond `http_requests_max`, except for `/livez`."""
 
     def __init__(self, app: ASGIApp, requests_max: int) -> None:
         self._app = app
@@ -55,12 +55,15 @@ class Bounding:
         self._held = 0
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        """Serve one ASGI scope."""
+        """Handle one ASGI request."""
         if scope["type"] != "http" or scope["path"] == "/livez":
             await self._app(scope, receive, send)
             return
         if self._held >= self._requests_max:
-            message = f"this gateway holds http_requests_max of {self._requests_max} requests"
+            message = (
+                f"this gateway has reached its limit of {self._requests_max} concurrent "
+                "requests (http_requests_max)"
+            )
             error = Overloaded(message, limit="http_requests_max", allowed=self._requests_max)
             refusal = problem_of(error).response(request=scope["state"]["request_id"])
             await refusal(scope, receive, send)
@@ -73,29 +76,35 @@ class Bounding:
 
 
 class Heading:
-    """Answers HEAD as GET, without the body. Not at listeners: a request there begins work."""
+    """ASGI middleware that serves HEAD as GET without a body.
+
+    Listener paths are excluded, because a request to a listener starts an execution.
+    """
 
     def __init__(self, app: ASGIApp, *, but_below: str) -> None:
         self._app = app
         self._but_below = but_below
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        """Serve one ASGI scope."""
+        """Handle one ASGI request."""
         is_head = scope["type"] == "http" and scope["method"] == "HEAD"
         if is_head and not scope["path"].startswith(self._but_below):
-            # A copy: the server looks into its own to know that no body may follow.
+            # Copy the scope, because the server uses the original method to omit the body.
             scope = {**scope, "method": "GET"}
         await self._app(scope, receive, send)
 
 
 class Shielding:
-    """Answers for faults of ours, inside the other layers, so that such an answer is named too."""
+    """ASGI middleware that turns unhandled exceptions into error responses.
+
+    It runs inside the request id middleware, so that these responses carry an id too.
+    """
 
     def __init__(self, app: ASGIApp) -> None:
         self._app = app
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        """Serve one ASGI scope."""
+        """Handle one ASGI request."""
         has_begun = False
 
         async def note_begin(message: Message) -> None:
@@ -106,12 +115,13 @@ class Shielding:
         try:
             await self._app(scope, receive, note_begin)
         except asyncio.CancelledError:
-            # The gateway stops and waited long enough: the caller must not take that for an answer.
+            # The shutdown grace period has ended. Tell the client that the outcome is unknown.
             if has_begun or scope["type"] != "http":
                 raise
             keys = scope["state"].get(KEYS, {})
             stops = OutcomeUnknown(
-                "this node stops; ask another one again, with the same key", **keys
+                "this node is shutting down; retry on another node with the same idempotency key",
+                **keys,
             )
             unknown = problem_of(stops).response(request=scope["state"]["request_id"])
             await unknown(scope, receive, send)

@@ -1,4 +1,4 @@
-"""What the API says of dead letters."""
+"""Define the response models for dead letters."""
 
 from pydantic import BaseModel, ConfigDict
 
@@ -10,10 +10,13 @@ class _Answer(BaseModel):
 
 
 class DeadLetterHead(_Answer):
-    """A document that failed and is kept for repair. `id` is `INDEX.NUMBER` of its log entry.
+    """A dead letter: a failed document that is stored for repair.
 
-    `stood_at` had the document; `step`, perhaps one inside of it, failed. `state`: open, redriven
-    (as the execution `redriven_as`) or discarded; then `settled_by` tells who did it.
+    `id` is `INDEX.NUMBER`, where INDEX is its log entry. `stood_at` is the step that received the
+    document, and `step` is the step that failed, which may be nested in it.
+
+    `state` is `open`, `redriven` (as the execution `redriven_as`) or `discarded`. `settled_by` is
+    the user who redrove or discarded it.
     """
 
     id: str
@@ -35,7 +38,7 @@ class DeadLetterHead(_Answer):
 
 
 class RedrivePlan(_Answer):
-    """Where a document would go on (`/`: at the first step), or why it is refused."""
+    """The step at which a redrive would start (`/` is the first), or why it would be rejected."""
 
     refused: str
     version: str | None = None
@@ -43,9 +46,9 @@ class RedrivePlan(_Answer):
 
 
 class DeadLetter(DeadLetterHead):
-    """The same with the document as it was when it failed, if the asker may see it.
+    """A dead letter with its document as it was at the failure, if the caller may see it.
 
-    `edited_documents`: what it was re-driven with instead.
+    `edited_documents` contains the replacement if the document was edited for a redrive.
     """
 
     documents: list[ResultDocument] | None = None

@@ -1,10 +1,13 @@
-"""What people have set by hand, as processes and nodes show it."""
+"""Define the response fields for process overrides and node restart safety."""
 
 from pydantic import BaseModel
 
 
 class Levers(BaseModel):
-    """Who holds a process back, or its trigger; `pause_mode` is pause, freeze or stop."""
+    """The operator overrides of a process and its trigger.
+
+    `pause_mode` is `pause`, `freeze` or `stop`.
+    """
 
     paused: bool
     paused_at_ms: int
@@ -20,7 +23,7 @@ class Levers(BaseModel):
 
 
 class Restarting(BaseModel):
-    """Whether the node can be restarted now, and because of what."""
+    """Whether a node can be restarted safely now, and why."""
 
     safe_to_restart: bool
     restart_because: str

@@ -1,6 +1,8 @@
-"""The HTTPS port: bound or refused clearly, TLS 1.3 only, with bounds on headers and idle callers.
+"""Run the HTTPS server: TLS 1.3 only, with limits on headers and idle clients.
 
-The application knows nothing of it. What must stay true: nothing is ever answered in clear text.
+The application does not depend on this module.
+
+Invariant: the server never responds in plaintext.
 """
 
 import asyncio
@@ -23,10 +25,10 @@ _PORT_MAX: Final = 65_535
 
 
 def bind(address: str, *, setting: str) -> socket.socket:
-    """A listening socket at `host:port`; `InvalidConfig` names the setting when there is none."""
+    """Return a socket listening on `host:port`. Raises `InvalidConfig` naming `setting`."""
     host, _, port = address.rpartition(":")
     if not host or not port.isdecimal() or int(port) > _PORT_MAX:
-        message = f"{setting}: {address!r} is not host:port; write it like 127.0.0.1:7443"
+        message = f"{setting}: {address!r} is not in the form host:port, such as 127.0.0.1:7443"
         raise InvalidConfig(message, setting=setting)
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
     try:
@@ -36,8 +38,8 @@ def bind(address: str, *, setting: str) -> socket.socket:
     except OSError as error:
         reason = os.strerror(error.errno) if error.errno and error.errno > 0 else str(error)
         message = (
-            f"{setting}: cannot listen on {address}: {reason}; "
-            f"free the port or set {setting} (MOLECULE_{setting.upper()}) to another"
+            f"{setting}: cannot listen on {address}: {reason}; free the port or set "
+            f"{setting} (MOLECULE_{setting.upper()}) to a different address"
         )
         raise InvalidConfig(message, setting=setting, errno=error.errno) from None
     listening.setblocking(False)
@@ -45,7 +47,7 @@ def bind(address: str, *, setting: str) -> socket.socket:
 
 
 def tls_context(files: TlsFiles, *, setting: str) -> ssl.SSLContext:
-    """TLS 1.3 only, with the certificate of `files`; callers prove who they are by token."""
+    """Return a TLS 1.3 server context. Clients authenticate by API token, not by certificate."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     try:
@@ -61,7 +63,7 @@ def tls_context(files: TlsFiles, *, setting: str) -> ssl.SSLContext:
 
 
 def server(app: ASGIApp, context: ssl.SSLContext, *, limits: Limits) -> "GatewayServer":
-    """The HTTP server for one listening socket; run it with `serve(sockets=[...])`."""
+    """Create the HTTP server for one listening socket. Run it with `serve(sockets=[...])`."""
     return GatewayServer(
         uvicorn.Config(
             app,
@@ -81,29 +83,30 @@ def server(app: ASGIApp, context: ssl.SSLContext, *, limits: Limits) -> "Gateway
 
 
 class GatewayServer(uvicorn.Server):
-    """The server without signals of its own: the root owns those, and ends with an exit code."""
+    """A uvicorn server that leaves signal handling and the exit code to the gateway's main."""
 
     @contextlib.contextmanager
     def capture_signals(self) -> Generator[None, None, None]:
-        """Nothing is captured."""
+        """Install no signal handlers."""
         yield
 
     def stop(self) -> None:
-        """End gracefully: no new callers, those that are here get `http_stop_ms_max`."""
+        """Stop accepting connections, and give open requests `http_stop_ms_max` to finish."""
         self.should_exit = True
 
     def bound(self) -> Iterator[tuple[str, int]]:
-        """Where it listens, once it has started."""
+        """Yield the host and port of each listening socket, once the server has started."""
         for one in self.servers:
             for sock in one.sockets:
                 yield sock.getsockname()[:2]
 
 
 class _Bounded(HttpToolsProtocol):
-    """The library's protocol, which alone takes a head of any size and waits for ever for its end.
+    """Uvicorn's HTTP protocol, with added limits on header size and slow clients.
 
-    A caller that has sent nothing of its next request is idle: that has a bound of its own. So has
-    one that takes nothing of its answer, or it would hold a request for as long as it likes.
+    Uvicorn alone accepts headers of any size and waits for them indefinitely. This class also
+    closes the connection of a client that is idle or that stops reading its response, which would
+    otherwise hold a request slot forever.
     """
 
     bytes_max: int
@@ -117,7 +120,9 @@ class _Bounded(HttpToolsProtocol):
     _came_on = False
     _fault = ""
     _head_bytes = 0
-    """Since the request began, or since the last byte of its body: headers may follow that."""
+    """Bytes received since the request started or since the last body data, to limit
+    trailers too.
+    """
 
     def connection_made(self, transport: Any) -> None:
         super().connection_made(transport)
@@ -132,9 +137,9 @@ class _Bounded(HttpToolsProtocol):
         if self._head_bytes <= self.bytes_max or self.transport.is_closing():
             return
         if self._is_in_head:
-            self.send_400_response("The head of the request is too large.")
+            self.send_400_response("The request headers are too large.")
         else:
-            self.transport.close()  # it may have its answer already
+            self.transport.close()  # A response may already have been sent.
 
     def connection_lost(self, exc: Exception | None) -> None:
         self._forget()
@@ -151,9 +156,9 @@ class _Bounded(HttpToolsProtocol):
         self._is_in_head, self._came_on, self._head_bytes = False, True, 0
         self._forget()
         if self.parser.should_upgrade() and any(_tells_a_body(*header) for header in self.headers):
-            # The parser would take the body for the next request, and this one for an empty one.
-            self._fault = "A request with a body is only taken without Upgrade."
-            raise ValueError(self._fault)  # ends the parsing
+            # The parser would treat this request as empty and its body as the next request.
+            self._fault = "A request with a body must not have an Upgrade header."
+            raise ValueError(self._fault)  # Aborts parsing.
         super().on_headers_complete()
 
     def send_400_response(self, told: str) -> None:
@@ -174,7 +179,7 @@ class _Bounded(HttpToolsProtocol):
             self._watch_rest()
 
     def _watch_rest(self) -> None:
-        """Of a body that nobody reads any more: the library forgets callers that still send."""
+        """Limit how long a client may keep sending after its response, which uvicorn does not."""
         if self.cycle.response_complete:
             self._forget()
             self._timer = self.loop.call_later(self.idle_s, self.transport.close)

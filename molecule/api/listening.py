@@ -1,7 +1,8 @@
-"""`/in/ENVIRONMENT/PATH`: requests to listeners become submissions, results become answers.
+"""Serve HTTP listeners at `/in/ENVIRONMENT/PATH` by submitting executions.
 
-The gateway decides nothing: who may call, and which version it is, is the node process's word.
-What must stay true: no text of an execution's failure goes to a caller of a listener.
+The node process, not the gateway, authorizes the caller and chooses the version.
+
+Invariant: an execution's error message is never returned to a listener's caller.
 """
 
 from typing import Any, Final
@@ -31,7 +32,7 @@ _EXECUTION_HEADER: Final = "molecule-execution"
 
 
 def router(surface: Surface) -> APIRouter:
-    """The one route of all listeners; not in the OpenAPI document, for it is the users'."""
+    """Build the catch-all route for listeners. They are user-defined, so OpenAPI omits them."""
     routes = APIRouter()
     known = Routes(surface.door, surface.limits, surface.patience)
     paces = Paces(surface.limits.callers_paced_max)
@@ -48,10 +49,10 @@ def router(surface: Surface) -> APIRouter:
         try:
             return await _taken(request, surface, route, parameters)
         except NotFound:
-            # The process was changed since the gateway asked; whose rules hold now it learns anew.
+            # The process changed since the route table was loaded, so reload the table.
             known.forget()
             await known.find(request.method, parts)
-            raise Unavailable("the listener was changed a moment ago: ask again") from None
+            raise Unavailable("the listener has just been changed; retry the request") from None
 
     return routes
 
@@ -89,9 +90,10 @@ async def _taken(
 
 
 async def _admitted(request: Request, surface: Surface, route: Route, body: bytes) -> str:
-    """How a listener with a key of its own knew the caller, by the bytes as they came.
+    """Verify the listener's own authentication against the raw body, and return its kind.
 
-    Raises `Unauthenticated`. Empty: there is no such key, and the node process knows who it is.
+    Returns "" if the listener has none, in which case the node process authenticates the caller.
+    Raises `Unauthenticated`.
     """
     if route.auth not in CHECKED_AUTHS:
         return ""
@@ -141,7 +143,7 @@ def _answered(answer: Answered, route: Route, request: Request) -> Response:
 
 
 def _sent(result: SubmitResult, headers: dict[str, str]) -> Response:
-    """What the step `respond` said, whatever became of the execution afterwards."""
+    """Return the response set by a `respond` step, regardless of how the execution ended."""
     answer = result.answer
     response = Response(answer.body, status_code=answer.status)
     for header in answer.headers:
@@ -152,7 +154,9 @@ def _sent(result: SubmitResult, headers: dict[str, str]) -> Response:
 
 def _told(problem: Problem | None, *, request: str) -> Response:
     if problem is None:
-        problem = Problem("internal", 500, "the gateway has no answer", False, False)
+        problem = Problem(
+            "internal", 500, "the gateway received no result for the submission", False, False
+        )
     return problem.response(request=request)
 
 
@@ -161,18 +165,18 @@ def _values(result: SubmitResult) -> list[Any]:
 
 
 def _problem(result: SubmitResult) -> Problem:
-    """Of an execution that gave no result: its id and its code, never its texts."""
+    """Return the problem for an execution without a result, omitting its error message."""
     facts: dict[str, object] = {"execution": result.execution}
     if result.error_code:
         facts["error_code"] = result.error_code
     if result.state in ACTIVE:
-        message = "the execution was accepted and has not ended in time; it goes on"
+        message = "the execution was accepted but did not finish in time; it is still running"
         return Problem("not_ended_in_time", 504, message, True, False, facts)
     if result.volatile and result.error_code == DeadlineExceeded.code:
-        message = "the execution had not ended in time; it was volatile, so it was ended"
+        message = "the volatile execution did not finish in time and was stopped"
         return Problem("not_ended_in_time", 504, message, True, False, facts)
     if result.state == ExecutionState.COMPLETED:
-        message = "the execution has ended, and what it answered is not kept any more"
+        message = "the execution completed, but its result has been purged"
         return Problem("purged", 410, message, False, False, facts)
     if result.state == ExecutionState.FAILED:
         message = "the execution failed"
@@ -180,5 +184,5 @@ def _problem(result: SubmitResult) -> Problem:
     if result.state == ExecutionState.CANCELLED:
         message = "the execution was cancelled"
         return Problem("execution_cancelled", 502, message, False, True, facts)
-    message = "the execution is parked: it waits for a person"
+    message = "the execution is parked and needs an operator's attention"
     return Problem("execution_parked", 502, message, False, False, facts)

@@ -1,10 +1,12 @@
-"""The certificate of the HTTPS port, taken again from its files while the port is open.
+"""Reload the HTTPS certificate from its files while the server is running.
 
-Connections that exist stay as they are. What must stay true: the live context never holds a
-certificate and a key that do not fit, for it would refuse every caller.
+Existing connections are unaffected.
+
+Invariant: the live TLS context never has a mismatched certificate and key, which would fail every
+handshake.
 """
 
-import _ssl  # its reader of certificates: the package for them takes 10 MB of a gateway
+import _ssl  # for its certificate parser; `cryptography` would add 10 MB to the gateway
 import asyncio
 import os
 import ssl
@@ -23,7 +25,7 @@ _LOOK_S: Final = 2.0
 
 
 class LiveCertificate:
-    """Owned by the gateway. Tests call `look` with a clock of their own."""
+    """Polls the gateway's certificate files. Tests inject a clock and call `reload` directly."""
 
     def __init__(
         self,
@@ -32,24 +34,25 @@ class LiveCertificate:
         *,
         now_s: Callable[[], float] = time.time,
     ) -> None:
-        """`context` has the certificate that is in the files now."""
+        """Start tracking `context`, which must already have the current certificate loaded."""
         self._files, self._context, self._now_s = files, context, now_s
         self._taken = self._content()
         self._expires_s = self._expiry()
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Poll the files until cancelled."""
         while True:
-            await asyncio.sleep(_LOOK_S)  # files tell nobody that they changed
+            await asyncio.sleep(_LOOK_S)  # There is no change notification for the files.
             self.look()
 
     def look(self) -> bool:
-        """Take what is in the files when it is new and fits; True when something was taken."""
+        """Load the certificate if its files changed and are valid. Return True if it was loaded."""
         found = self._content()
         if not all(found) or found == self._taken:
             return False
         try:
-            # The certificate and its key are replaced one after the other: a look may fall between.
+            # Try a scratch context first: the two files are replaced separately and may not match
+            # yet.
             ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(*self._paths)
             expires_s = self._expiry()
             self._context.load_cert_chain(*self._paths)
@@ -60,14 +63,15 @@ class LiveCertificate:
         return True
 
     def expired(self) -> str:
-        """Empty, or that callers refuse this port for its certificate, and what to do."""
+        """Return a message with the fix if the certificate has expired, otherwise ""."""
         if self._now_s() < self._expires_s:
             return ""
         ended = time.strftime("%Y-%m-%d %H:%M:%SZ", time.gmtime(self._expires_s))
         config = os.environ.get("MOLECULE_CONFIG_FILE", "CONFIG")
         return (
-            f"certificates_expired: {self._files.certificate} at {ended}; where the key of the "
-            f"authority is, run: molecule ca issue --offline --config {config} --ca-key ca.key"
+            f"certificates_expired: {self._files.certificate} expired at {ended}; on the "
+            "machine that has the CA key, run: molecule ca issue --offline --config "
+            f"{config} --ca-key ca.key"
         )
 
     @property
@@ -81,5 +85,6 @@ class LiveCertificate:
             return (b"",)
 
     def _expiry(self) -> float:
-        told = _ssl._test_decode_cert(self._files.certificate)  # type: ignore[attr-defined]  # noqa: SLF001  # see the import
+        # see the import
+        told = _ssl._test_decode_cert(self._files.certificate)  # type: ignore[attr-defined]  # noqa: SLF001
         return float(ssl.cert_time_to_seconds(str(told["notAfter"])))

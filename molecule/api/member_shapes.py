@@ -1,4 +1,4 @@
-"""Answers about emptying nodes, and about who takes part in the cluster."""
+"""Define the response models for draining nodes and changing cluster membership."""
 
 from pydantic import BaseModel, ConfigDict
 
@@ -8,7 +8,7 @@ class _Answer(BaseModel):
 
 
 class MoveShape(_Answer):
-    """Where an execution or a trigger would go; `goes_to` is empty when it would wait."""
+    """The node that an execution or trigger would move to. `goes_to` is empty if it would wait."""
 
     execution: str
     environment: str
@@ -18,10 +18,10 @@ class MoveShape(_Answer):
 
 
 class DrainPlanShape(_Answer):
-    """What draining a node would bring about. `refusals` tells why it would not be begun.
+    """The predicted result of draining a node.
 
-    `moves` counts executions by the node that would get them, `waits` those that would wait, by
-    what they wait for.
+    `refusals` lists the reasons why the drain would be rejected. `moves` counts executions by
+    destination node. `waits` counts the executions that would wait, by reason.
     """
 
     node: str
@@ -39,7 +39,7 @@ class DrainPlanShape(_Answer):
 
 
 class TokenShape(_Answer):
-    """A join token; it is shown once and kept nowhere."""
+    """A join token. It is shown only once and is not stored."""
 
     token: str
     role: str
@@ -47,7 +47,7 @@ class TokenShape(_Answer):
 
 
 class AdmittedShape(_Answer):
-    """A node that may join now, with the certificate that it has."""
+    """Confirmation that a node may join with its existing certificate."""
 
     node: str
     role: str
@@ -55,7 +55,7 @@ class AdmittedShape(_Answer):
 
 
 class AuthorityShape(_Answer):
-    """The certificate of the cluster's authority, PEM. A token holds its fingerprint."""
+    """The cluster's CA certificate in PEM format. Join tokens contain its fingerprint."""
 
     cluster: str
     ca: str
@@ -69,7 +69,7 @@ class PeerShape(_Answer):
 
 
 class JoinedShape(_Answer):
-    """What a newcomer needs to start."""
+    """The certificates and settings that a joining node needs to start."""
 
     cluster: str
     node: str
@@ -83,14 +83,18 @@ class JoinedShape(_Answer):
 
 
 class LeftShape(_Answer):
-    """A node that is no member any more."""
+    """Confirmation that a node was removed from the cluster."""
 
     node: str
     left: bool
 
 
 class TransferShape(_Answer):
-    """Leadership is about to move, or `to` leads already; it is empty when any voter will do."""
+    """The result of requesting a leadership transfer.
+
+    The transfer is about to start unless `to` is already the leader. `to` is empty if any voter may
+    take over.
+    """
 
     asked: bool
     to: str

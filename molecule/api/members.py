@@ -1,4 +1,4 @@
-"""`/cluster/...`: tokens, joining, leaving, moving leadership."""
+"""Serve the `/cluster` routes for join tokens, joining, leaving and leadership transfer."""
 
 from typing import Annotated
 
@@ -24,43 +24,43 @@ NewName = Annotated[str, Path(pattern=NODE_NAME)]
 
 
 def router(surface: Surface) -> APIRouter:
-    """All routes that change who takes part."""
+    """Build the router for cluster membership."""
     routes = APIRouter(tags=["cluster"])
 
     async def act(
         request: Request, action: str, model: type[BaseModel], name: str = ""
     ) -> Response:
-        # Each carries its own name or digest, so twice is like once.
+        # Each of these actions carries a unique name or digest, so it is idempotent.
         return await surface.carry_out(request, action, name, model=model, repeat_unknown=True)
 
     @routes.post("/cluster/tokens", **answers(TokenShape), openapi_extra=takes(TokenBody))
     async def token(request: Request) -> Response:
-        """Make a token that lets one node in, once."""
+        """Create a single-use join token."""
         return await act(request, "token", TokenBody)
 
     @routes.post("/cluster/admit/{node}", **answers(AdmittedShape), openapi_extra=takes(AdmitBody))
     async def admit(request: Request, node: NewName) -> Response:
-        """Let a node in that has a certificate of the cluster already."""
+        """Admit a node that already has a certificate from the cluster's CA."""
         return await act(request, "admit_node", AdmitBody, node)
 
     @routes.get("/cluster/authority", **answers(AuthorityShape))
     async def authority(request: Request) -> Response:
-        """The certificate of the cluster's authority; for everybody."""
+        """Get the cluster's CA certificate. No authentication is required."""
         return await surface.carry_out(request, "authority", repeat_unknown=True)
 
     @routes.post("/cluster/join", **answers(JoinedShape), openapi_extra=takes(JoinBody))
     async def join(request: Request) -> Response:
-        """Use a token: certificates for a newcomer, which then asks to receive the log."""
+        """Redeem a join token for certificates. The joining node then requests the log."""
         return await act(request, "join", JoinBody)
 
     @routes.post("/cluster/leave/{node}", **answers(LeftShape), openapi_extra=takes(LeaveBody))
     async def leave(request: Request, node: NodeName) -> Response:
-        """Take a drained or dead node out for good."""
+        """Remove a drained or dead node from the cluster permanently."""
         return await act(request, "leave", LeaveBody, node)
 
     @routes.post("/cluster/transfer", **answers(TransferShape), openapi_extra=takes(TransferBody))
     async def transfer(request: Request) -> Response:
-        """Let another voter lead."""
+        """Transfer leadership to another voter."""
         return await act(request, "transfer", TransferBody)
 
     return routes

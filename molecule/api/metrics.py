@@ -1,7 +1,7 @@
-"""What the gateway counts of itself, and the middle layer that counts it.
+"""Define the gateway's metrics and the middleware that records them.
 
-Labels are bounded: a door is the first part of a path that is served, anything else is `other`; ids
-never become labels.
+Label cardinality is limited. The `door` label is the first segment of a known path, or `other`. Ids
+are never used as labels.
 """
 
 import os
@@ -24,7 +24,7 @@ _BUCKETS: Final = (0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2
 
 
 class GatewayMetrics:
-    """Counters of one gateway process, in a registry of their own."""
+    """The metrics of one gateway process, in a dedicated registry."""
 
     def __init__(self, doors: Iterable[str], spans: Spans | None = None) -> None:
         self._spans = spans
@@ -32,30 +32,32 @@ class GatewayMetrics:
         self._doors = frozenset(doors)
         self._requests = Counter(
             "molecule_http_requests",
-            "HTTP requests answered by this gateway.",
+            "HTTP requests served by this gateway, by API section (`door`), method and "
+            "status code.",
             ("door", "method", "code"),
             registry=self.registry,
         )
         self._durations = Histogram(
             "molecule_http_request_duration_seconds",
-            "From the first byte of a request to the end of its answer.",
+            "Time from the start of an HTTP request to the end of its response.",
             ("door",),
             buckets=_BUCKETS,
             registry=self.registry,
         )
         self.in_flight = Gauge(
             "molecule_http_requests_in_flight",
-            "HTTP requests that this gateway holds now.",
+            "HTTP requests that this gateway is currently handling.",
             registry=self.registry,
         )
         self._node_answers = Gauge(
             "molecule_gateway_node_process_up",
-            "1 when the node process gave its metrics for this scrape.",
+            "1 if the node process returned its metrics for this scrape, otherwise 0.",
             registry=self.registry,
         )
         self._dropped = Counter(
             "molecule_gateway_telemetry_dropped",
-            "Spans that no collector took, and log lines that were counted instead of repeated.",
+            "Gateway spans that were not delivered to a collector, and log lines that "
+            "were suppressed.",
             ("kind",),
             registry=self.registry,
         )
@@ -63,14 +65,14 @@ class GatewayMetrics:
         Restarts(self.registry, "molecule_gateway_restarts", os.environ.get(RESTARTS, ""))
 
     def note(self, path: str, method: str, *, code: int, seconds: float, trace: str = "") -> None:
-        """Count one answered request; `trace`: the id of the one that it is in, when recorded."""
+        """Record a finished request. `trace` is its trace id if it was sampled."""
         door = self._door(path)
         known = method if method in _METHODS else "other"
         self._requests.labels(door, known, str(code)).inc()
         self._durations.labels(door).observe(seconds, {"trace_id": trace} if trace else None)
 
     def written(self, node_text: str | None, form: Form) -> bytes:
-        """All in this form: the node process's part, if there is one, and ours."""
+        """Render the node process's metrics, if available, followed by the gateway's."""
         self._node_answers.set(0 if node_text is None else 1)
         self._dropped.labels("log_line").inc(logs.take_hidden())
         self._dropped.labels("span").inc(self._spans.take_dropped() if self._spans else 0)
@@ -83,14 +85,14 @@ class GatewayMetrics:
 
 
 class Counting:
-    """ASGI layer: counts each request and how long it took."""
+    """ASGI middleware that records the count and duration of requests."""
 
     def __init__(self, app: ASGIApp, metrics: GatewayMetrics) -> None:
         self._app = app
         self._metrics = metrics
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        """Serve one ASGI scope."""
+        """Handle one ASGI request."""
         if scope["type"] != "http":
             await self._app(scope, receive, send)
             return

@@ -1,4 +1,4 @@
-"""`/nodes`: looking at nodes, emptying one."""
+"""Serve `/nodes`: list, inspect and drain nodes."""
 
 from typing import Annotated, Final
 
@@ -18,14 +18,14 @@ NodeName = Annotated[str, Path(min_length=1, max_length=64)]
 
 
 def router(surface: Surface) -> APIRouter:
-    """All routes of nodes."""
+    """Build the router for nodes."""
     routes = APIRouter()
 
     @routes.get(
         "/nodes", tags=["nodes"], **answers(NodePage), openapi_extra=queries.documented(PAGE)
     )
     async def nodes(request: Request) -> Response:
-        """All nodes, by id."""
+        """List all nodes, ordered by id."""
         return await surface.read(request, "nodes", query=PAGE)
 
     @routes.get(
@@ -35,7 +35,7 @@ def router(surface: Surface) -> APIRouter:
         openapi_extra=queries.documented(_SHOW),
     )
     async def node(request: Request, node: NodeName) -> Response:
-        """One node: identity, load, what it holds."""
+        """Get a node, including its identity, load and assignments."""
         return await surface.read(request, "node", name=node, query=_SHOW)
 
     _drain(routes, surface)
@@ -46,7 +46,7 @@ def _drain(routes: APIRouter, surface: Surface) -> None:
 
     @routes.get("/nodes/{node}/drain-plan", tags=["nodes"], **answers(DrainPlanShape))
     async def drain_plan(request: Request, node: NodeName) -> Response:
-        """What draining a node would bring about; nothing is changed."""
+        """Preview the result of draining a node, without changing anything."""
         return await surface.carry_out(request, "plan_drain", node, repeat_unknown=True)
 
     @routes.post(
@@ -56,7 +56,7 @@ def _drain(routes: APIRouter, surface: Surface) -> None:
         openapi_extra=takes(DrainBody),
     )
     async def drain(request: Request, node: NodeName) -> Response:
-        """Give a node no new work, move its triggers, and have it hand back what it holds."""
+        """Drain a node: assign it no new work, and move its triggers and executions away."""
         return await surface.carry_out(request, "drain", node, model=DrainBody, repeat_unknown=True)
 
     @routes.post(
@@ -66,7 +66,7 @@ def _drain(routes: APIRouter, surface: Surface) -> None:
         openapi_extra=takes(UndrainBody),
     )
     async def undrain(request: Request, node: NodeName) -> Response:
-        """Let a node take work again."""
+        """Let a drained node accept work again."""
         return await surface.carry_out(
             request, "undrain", node, model=UndrainBody, repeat_unknown=True
         )

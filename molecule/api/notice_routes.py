@@ -1,4 +1,4 @@
-"""`/routes`: by which ways people are told, and whether one works."""
+"""Serve `/routes`: list and test notification routes."""
 
 from typing import Annotated, Any, Final
 
@@ -19,7 +19,7 @@ Name = Annotated[str, Path(min_length=1, max_length=128)]
 
 
 class RouteShape(BaseModel):
-    """A route as the environment's file has it; times in milliseconds."""
+    """A notification route, as configured in its environment. Times are in milliseconds."""
 
     model_config = ConfigDict(defer_build=True, extra="allow")
 
@@ -33,7 +33,7 @@ class RouteShape(BaseModel):
 
 
 class RoutePage(BaseModel):
-    """All routes, by environment and name."""
+    """All notification routes, by environment and name."""
 
     model_config = ConfigDict(defer_build=True, extra="allow")
 
@@ -42,12 +42,12 @@ class RoutePage(BaseModel):
 
 
 def router(surface: Surface) -> APIRouter:
-    """All paths of routes."""
+    """Build the router for notification routes."""
     paths = APIRouter(tags=["routes"])
 
     @paths.get("/routes", **answers(RoutePage), openapi_extra=queries.documented(_LIST))
     async def routes(request: Request) -> Response:
-        """By which ways people are told, and of what."""
+        """List the notification routes and the alerts that each receives."""
         return await surface.read(request, "routes", query=_LIST)
 
     @paths.get(
@@ -56,7 +56,7 @@ def router(surface: Surface) -> APIRouter:
         openapi_extra=queries.documented(_SHOW),
     )
     async def route(request: Request, environment: Name, route: Name) -> Response:
-        """One route, and when it told somebody something that still goes on."""
+        """Get a notification route, including its last delivery of an active notification."""
         return await surface.read(request, "route", name=f"{environment}/{route}", query=_SHOW)
 
     @paths.post(
@@ -65,7 +65,7 @@ def router(surface: Surface) -> APIRouter:
         openapi_extra=takes(EmptyBody),
     )
     async def test_route(request: Request, environment: Name, route: Name) -> Response:
-        """Send a message that says that it is a test; a line for each node that tried."""
+        """Send a test notification through a route. Returns a result for each node that tried."""
         return await surface.carry_out(
             request, "test_route", f"{environment}/{route}", model=EmptyBody, repeat_unknown=False
         )

@@ -1,4 +1,4 @@
-"""`/bulk-actions`: one action for many; `/cluster/changes` and `/cluster/maintenance`."""
+"""Serve `/bulk-actions`, `/cluster/changes` and `/cluster/maintenance`."""
 
 from typing import Annotated, Final
 
@@ -17,17 +17,32 @@ from molecule.wire.v1.door_pb2 import ActRequest
 
 _SHOW: Final = (FRESH,)
 _CHANGES: Final = (
-    Parameter("since", "At or after: ISO 8601 with zone, or milliseconds.", "instant"),
-    Parameter("until", "Before this instant.", "instant"),
-    Parameter("kind", "deployment, rollback, settings, credential, lever, bulk, node, ..."),
-    Parameter("subject", "A part of the name of what was changed."),
+    Parameter(
+        "since",
+        "Only changes at or after this time (ISO 8601 with a time zone, or Unix milliseconds).",
+        "instant",
+    ),
+    Parameter(
+        "until",
+        "Only changes before this time (ISO 8601 with a time zone, or Unix milliseconds).",
+        "instant",
+    ),
+    Parameter(
+        "kind",
+        "Kind of change, such as `deployment`, `rollback`, `settings`, `credential`, `lever` "
+        "(operator override), `bulk` or `node`.",
+    ),
+    Parameter("subject", "Substring of the name of the changed resource."),
     *PAGE,
 )
 BulkName = Annotated[str, Path(min_length=1, max_length=100)]
 
 
 class BulkShape(BaseModel):
-    """A bulk action: `state` is running, done or stopped. With `plan` only what it would be."""
+    """A bulk action, or its preview if `plan` was set.
+
+    `state` is `running`, `done` or `stopped`.
+    """
 
     model_config = ConfigDict(defer_build=True, extra="allow")
 
@@ -36,14 +51,14 @@ class BulkShape(BaseModel):
 
 
 class BulkPage(BaseModel):
-    """Bulk actions that are remembered, the newest first."""
+    """One page of retained bulk actions, newest first."""
 
     items: list[BulkShape]
     next: str | None
 
 
 class BulkItem(BaseModel):
-    """What became of one: `done`, `open`, or the code of its refusal."""
+    """One item of a bulk action. `outcome` is `done`, `open` or the code of its rejection."""
 
     item: str
     outcome: str
@@ -52,14 +67,14 @@ class BulkItem(BaseModel):
 
 
 class BulkItemPage(BaseModel):
-    """Items in the order in which they are done."""
+    """One page of a bulk action's items, in processing order."""
 
     items: list[BulkItem]
     next: str | None
 
 
 class ChangeShape(BaseModel):
-    """Who changed what, when and why; `times` counts what came about again and again."""
+    """A change history entry: who changed what, when and why. `times` counts its repeats."""
 
     id: str
     at_ms: int
@@ -73,7 +88,7 @@ class ChangeShape(BaseModel):
 
 
 class ChangePage(BaseModel):
-    """Changes, the newest first; before `complete_since_ms` some may be missing."""
+    """One page of changes, newest first. Changes before `complete_since_ms` may be missing."""
 
     items: list[ChangeShape]
     next: str | None
@@ -81,22 +96,22 @@ class ChangePage(BaseModel):
 
 
 def router(surface: Surface) -> APIRouter:
-    """All of these routes."""
+    """Build the router for bulk actions, change history and maintenance."""
     routes = APIRouter(tags=["operations"])
     _add_cluster(routes, surface)
     _add_reads(routes, surface)
 
     @routes.post("/bulk-actions", **answers(BulkShape), openapi_extra=takes(BulkBody))
     async def begin(request: Request) -> Response:
-        """Do something to all that a filter finds; the cluster works it off."""
+        """Start a bulk action on all items that match a filter. It runs in the background."""
         body = await surface.small_body(request, BulkBody)
         asked = ActRequest(action="begin_bulk", json=orjson.dumps(body.model_dump()))
-        # Without an id of its own a second try would be a second action.
+        # Without a client-supplied id, a retry would start a second bulk action.
         return await surface.act(request, asked, repeat_unknown=bool(body.id))
 
     @routes.post("/bulk-actions/{bulk}/stop", **answers(BulkShape), openapi_extra=takes(LeverBody))
     async def stop(request: Request, bulk: BulkName) -> Response:
-        """Do nothing more for it; what was done stays done."""
+        """Stop a bulk action. Items that were already processed are not reverted."""
         return await surface.carry_out(
             request, "stop_bulk", bulk, model=LeverBody, repeat_unknown=True
         )
@@ -108,14 +123,14 @@ def _add_reads(routes: APIRouter, surface: Surface) -> None:
 
     @routes.get("/bulk-actions", **answers(BulkPage), openapi_extra=queries.documented(PAGE))
     async def bulks(request: Request) -> Response:
-        """Bulk actions that are remembered, the newest first."""
+        """List the retained bulk actions, newest first."""
         return await surface.read(request, "bulks", query=PAGE)
 
     @routes.get(
         "/bulk-actions/{bulk}", **answers(BulkShape), openapi_extra=queries.documented(_SHOW)
     )
     async def bulk(request: Request, bulk: BulkName) -> Response:
-        """How far one is, and what became of its items in numbers."""
+        """Get a bulk action's progress and its item counts by outcome."""
         return await surface.read(request, "bulk", name=bulk, query=_SHOW)
 
     @routes.get(
@@ -124,7 +139,7 @@ def _add_reads(routes: APIRouter, surface: Surface) -> None:
         openapi_extra=queries.documented(PAGE),
     )
     async def items(request: Request, bulk: BulkName) -> Response:
-        """What became of each item."""
+        """List the items of a bulk action with their outcomes."""
         return await surface.read(request, "bulk_items", name=bulk, query=PAGE)
 
 
@@ -134,14 +149,18 @@ def _add_cluster(routes: APIRouter, surface: Surface) -> None:
         "/cluster/changes", **answers(ChangePage), openapi_extra=queries.documented(_CHANGES)
     )
     async def changes(request: Request) -> Response:
-        """Who changed what, when and why: deployments, settings, levers, members, upgrades."""
+        """List the change history: deployments, settings, overrides, membership and upgrades."""
         return await surface.read(request, "changes", query=_CHANGES)
 
     @routes.post(
         "/cluster/maintenance", **answers(ClusterShape), openapi_extra=takes(MaintenanceBody)
     )
     async def maintenance(request: Request) -> Response:
-        """Start nothing in the whole cluster; with `refuse` accept nothing new either."""
+        """Set the cluster's maintenance mode.
+
+        During maintenance, no executions are started. With the mode `refuse`, new submissions are
+        also rejected.
+        """
         return await surface.carry_out(
             request, "maintenance", model=MaintenanceBody, repeat_unknown=True
         )

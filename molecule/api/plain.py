@@ -1,7 +1,8 @@
-"""Submissions without the framework around their endpoints, to be found before its own routes.
+"""Route submissions directly to their endpoints, bypassing FastAPI's parameter handling.
 
-They take the request as it came. What the framework would do for their parameters, of which there
-are none, is a good part of what a small submission costs; its own routes stay for its document.
+These endpoints take only the raw request, and FastAPI's overhead is a large part of the cost of a
+small submission. The plain routes are matched first. The FastAPI routes remain for the OpenAPI
+document.
 """
 
 from typing import Final
@@ -15,12 +16,12 @@ _PATHS: Final = ("/executions", "/executions:batch")
 
 
 def is_plain(path: str) -> bool:
-    """Whether one of these endpoints answers there."""
+    """Return True if `path` is served by a fast-path route."""
     return path.startswith(_PREFIX) and path.removeprefix(_PREFIX) in _PATHS
 
 
 def submissions_of(router: APIRouter) -> list[Route]:
-    """The same endpoints once more, plain."""
+    """Return plain Starlette routes for the submission endpoints of `router`."""
     return [
         Route(f"{_PREFIX}{route.path}", route.endpoint, methods=["POST"])
         for route in router.routes

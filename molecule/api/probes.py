@@ -1,7 +1,7 @@
-"""`/livez`, `/readyz`, `/startupz`, `/metrics`: for those who watch a node.
+"""Serve `/livez`, `/readyz`, `/startupz` and `/metrics`.
 
-`/livez` speaks of this process alone. The others ask the node process once, briefly, without
-holding: a probe must tell how it is now.
+`/livez` reports only on the gateway process. The others query the node process once, with a short
+timeout and no retries, because a probe must reflect the current state.
 """
 
 from collections.abc import Callable
@@ -22,7 +22,9 @@ from molecule.wire.v1.door_pb2 import ReadRequest
 
 _TEXT_ANSWER: Final[dict[int | str, dict[str, Any]]] = {
     200: {
-        "description": "Prometheus text; OpenMetrics for who accepts it.",
+        "description": (
+            "Metrics in the Prometheus text format, or in OpenMetrics if the client accepts it."
+        ),
         "content": {"text/plain": {}, "application/openmetrics-text": {}},
     }
 }
@@ -31,33 +33,37 @@ _TEXT_ANSWER: Final[dict[int | str, dict[str, Any]]] = {
 def router(
     surface: Surface, metrics: GatewayMetrics, expired: Callable[[], str] = str
 ) -> APIRouter:
-    """All routes of probes. `expired` tells, in words, that the certificate of the port is."""
+    """Build the router for probes. `expired` returns a message if the HTTPS certificate expired."""
     routes = APIRouter(tags=["probes"])
 
     @routes.get("/livez", **answers(Alive))
     async def alive() -> Response:
-        """Whether the gateway process answers; nothing else is asked.
+        """Check that the gateway process is alive.
 
-        It says, too, when its certificate has expired. A restart would not mend that.
+        An expired certificate is reported in the response but does not fail the probe, because a
+        restart would not fix it.
         """
         told = {"certificates_expired": reason} if (reason := expired()) else {}
         return json_answer({"alive": True, **told}, headers={})
 
     @routes.get("/readyz", **answers(Readiness, also={503: Readiness}))
     async def ready(request: Request) -> Response:
-        """Whether this node takes work now: a leader, an open store, not draining. Says why not."""
+        """Check that this node can accept work: it has a leader, an open store and is not draining.
+
+        Returns 503 with the reasons if it is not ready.
+        """
         health = await _health(surface, request)
         return _probe(health, holds=health["ready"])
 
     @routes.get("/startupz", **answers(Readiness, also={503: Readiness}))
     async def started(request: Request) -> Response:
-        """Whether the node process has read its data folder and joined in."""
+        """Check that the node process has loaded its data directory and joined the cluster."""
         health = await _health(surface, request)
         return _probe(health, holds=health["started"])
 
     @routes.get("/metrics", responses=_TEXT_ANSWER)
     async def everything_counted(request: Request) -> Response:
-        """Metrics of the node process and of this gateway."""
+        """Get the metrics of the node process and this gateway."""
         form = exposition.asked_for(request.headers.get("accept", ""))
         text = await _node_metrics(surface, request, form)
         return Response(metrics.written(text, form), headers={"content-type": form.media_type})
@@ -85,7 +91,7 @@ async def _health(surface: Surface, request: Request) -> dict[str, Any]:
         reply = await surface.door.read(_asked(request, "health"), timeout_s=_timeout_s(surface))
         told |= orjson.loads(reply.json)
     except (MoleculeError, orjson.JSONDecodeError) as error:
-        told["reasons"] = [f"the node process does not answer: {error}"]
+        told["reasons"] = [f"the node process is not responding: {error}"]
     return told
 
 

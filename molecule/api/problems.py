@@ -1,7 +1,7 @@
-"""Errors as RFC 9457 problem documents: everything in them comes from the error tree.
+"""Convert errors to RFC 9457 problem details, and define the HTTP-specific errors.
 
-Also the few errors that only HTTP knows, as leaves of the same tree. What is not in the tree
-becomes `internal` without its text; its traceback goes to the gateway's log under the request's id.
+Any exception that is not a `MoleculeError` is returned as `internal` without its message. Its
+traceback is logged with the request id.
 """
 
 import math
@@ -25,34 +25,34 @@ MEDIA_TYPE = "application/problem+json"
 _RETRY_AFTER = frozenset({429, 503, 507})
 _METHODS = ("DELETE", "GET", "PATCH", "POST", "PUT")
 _SCHEMES = {"basic": "Basic", "hmac": "Signature"}
-"""What a listener with a key of its own asks its callers for."""
+"""The `WWW-Authenticate` scheme for each kind of listener authentication."""
 KEYS = "keys"
-"""By this name the state of a request has the keys under which it may have been accepted."""
+"""The request state entry with the idempotency keys under which it may have been accepted."""
 _BODY_LEFT_UNREAD = frozenset({408, 413})
 
 
 class InvalidJson(InvalidInput):
-    """The body is not JSON; `line` and `column` (from 1) say where it stops being JSON."""
+    """The request body is not valid JSON. `line` and `column` (from 1) locate the error."""
 
     code = "invalid_json"
 
 
 class UnsupportedMediaType(InvalidInput):
-    """The body is declared to be something else than JSON."""
+    """The content type or encoding of the request body is not supported."""
 
     code = "unsupported_media_type"
     http = 415
 
 
 class MethodNotAllowed(InvalidInput):
-    """The address exists, but not for this method."""
+    """The path exists but does not support this HTTP method."""
 
     code = "method_not_allowed"
     http = 405
 
 
 class BodyTooSlow(InvalidInput):
-    """The body did not arrive in time; nothing was accepted."""
+    """The request body was not received in time. The request was not accepted."""
 
     code = "body_too_slow"
     http = 408
@@ -61,7 +61,7 @@ class BodyTooSlow(InvalidInput):
 
 @dataclass(frozen=True, slots=True)
 class Problem:
-    """One problem document, before it is bytes."""
+    """An error response before serialization."""
 
     code: str
     status: int
@@ -71,7 +71,7 @@ class Problem:
     facts: Mapping[str, object] = field(default_factory=dict)
 
     def document(self, *, request: str = "") -> dict[str, object]:
-        """The members in their order; facts come last and never hide a member."""
+        """Return the problem's fields. Facts come last and never override a standard field."""
         members: dict[str, object] = {
             "type": f"urn:molecule:problem:{self.code}",
             "title": self.code.replace("_", " "),
@@ -87,7 +87,7 @@ class Problem:
         return members | told
 
     def headers(self) -> dict[str, str]:
-        """Headers that go with the status."""
+        """Return the response headers that this problem requires."""
         headers: dict[str, str] = {}
         if self.status in _RETRY_AFTER:
             after_ms = self.facts.get("retry_after_ms")
@@ -107,7 +107,7 @@ class Problem:
         return headers
 
     def response(self, *, request: str = "") -> Response:
-        """The answer to a caller."""
+        """Return the HTTP response for this problem."""
         return Response(
             orjson.dumps(self.document(request=request), default=str),
             status_code=self.status,
@@ -117,7 +117,7 @@ class Problem:
 
 
 def problem_of(error: MoleculeError) -> Problem:
-    """The problem that an error of the tree is."""
+    """Convert a `MoleculeError` to a problem."""
     return Problem(
         code=error.code,
         status=error.http,
@@ -129,7 +129,7 @@ def problem_of(error: MoleculeError) -> Problem:
 
 
 def problem_of_refusal(result: SubmitResult, *, idempotency_key: str) -> Problem:
-    """The problem of one refused submission, as the node process described it."""
+    """Convert a submission that the node process rejected to a problem."""
     return Problem(
         code=result.refused_code,
         status=result.refused_http,
@@ -141,10 +141,10 @@ def problem_of_refusal(result: SubmitResult, *, idempotency_key: str) -> Problem
 
 
 def problem_of_http(error: HTTPException, request: Request) -> Problem:
-    """Refusals that the routing makes before any of our code runs."""
+    """Convert an error raised by the framework's router to a problem."""
     if error.status_code == HTTPStatus.METHOD_NOT_ALLOWED:
         allowed = ", ".join(_methods_at(request))
-        message = f"{request.method} is not possible at {request.url.path}; use {allowed}"
+        message = f"{request.method} is not allowed at {request.url.path}; use {allowed}"
         return problem_of(MethodNotAllowed(message, allowed=allowed))
     if error.status_code == HTTPStatus.NOT_FOUND:
         return problem_of(
@@ -155,7 +155,7 @@ def problem_of_http(error: HTTPException, request: Request) -> Problem:
 
 
 def _methods_at(request: Request) -> list[str]:
-    """All methods that this address takes; the routing itself names those of its first route."""
+    """Return all methods allowed for the path. The router reports only those of its first match."""
     return [
         method
         for method in _METHODS
@@ -167,21 +167,21 @@ def _methods_at(request: Request) -> list[str]:
 
 
 async def answer_known(request: Request, error: Exception) -> Response:
-    """Handler of every error of the tree."""
+    """Handle a `MoleculeError`."""
     if not isinstance(error, MoleculeError):
         return await answer_unknown(request, error)
     return problem_of(error).response(request=request_id(request))
 
 
 async def answer_http(request: Request, error: Exception) -> Response:
-    """Handler of what the routing refuses."""
+    """Handle an error raised by the framework's router."""
     if not isinstance(error, HTTPException):
         return await answer_unknown(request, error)
     return problem_of_http(error, request).response(request=request_id(request))
 
 
 async def answer_unknown(request: Request, error: Exception) -> Response:
-    """Handler of everything else, a fault of ours: told to the log, never to the caller."""
+    """Handle an unexpected exception by logging it. The client gets no details."""
     name = request_id(request)
     log.error(
         "request_failed",
@@ -189,7 +189,7 @@ async def answer_unknown(request: Request, error: Exception) -> Response:
         path=request.url.path,
         exc_info=(type(error), error, error.__traceback__),
     )
-    message = f"the gateway failed; its log has the reason under request {name}"
+    message = f"the gateway failed with an internal error; search its log for request {name}"
     return Problem(
         code=MoleculeError.code,
         status=MoleculeError.http,
@@ -201,5 +201,5 @@ async def answer_unknown(request: Request, error: Exception) -> Response:
 
 
 def request_id(request: Request) -> str:
-    """The id that the gateway gave to this request."""
+    """Return the id that the gateway assigned to this request."""
     return str(request.scope.get("state", {}).get("request_id", ""))

@@ -1,4 +1,4 @@
-"""`/processes`: what is deployed, and what people do to it; `deploying.py` brings it there."""
+"""Serve `/processes`: inspect, pause, promote and roll back deployed processes."""
 
 from functools import partial
 from typing import Annotated, Final
@@ -25,27 +25,27 @@ from molecule.api.version_shapes import Activated, VersionSources
 _FILTERS: Final = (Parameter("environment", "Name of the environment."), *PAGE)
 _SHOW: Final = (FRESH,)
 _REPEATABLE: Final = frozenset({"pause", "freeze", "resume", "log_level"})
-"""What is like once when it is done twice, whatever others did in between."""
+"""The actions that are safe to retry, even if other changes happened in between."""
 
 ProcessText = Annotated[str, Path(min_length=1, max_length=256)]
 
 
 def router(surface: Surface) -> APIRouter:
-    """All routes of processes."""
+    """Build the router for processes."""
     routes = APIRouter(tags=["processes"])
     _add_actions(routes, surface)
     _add_versions(routes, surface)
 
     @routes.get("/processes", **answers(ProcessPage), openapi_extra=queries.documented(_FILTERS))
     async def find(request: Request) -> Response:
-        """Deployed processes, by name."""
+        """List the deployed processes, ordered by name."""
         return await surface.read(request, "processes", query=_FILTERS)
 
     @routes.get(
         "/processes/{process}", **answers(ProcessShape), openapi_extra=queries.documented(_SHOW)
     )
     async def show(request: Request, process: ProcessText) -> Response:
-        """One process with its versions."""
+        """Get a process with its versions."""
         return await surface.read(request, "process", name=process, query=_SHOW)
 
     @routes.get(
@@ -54,7 +54,7 @@ def router(surface: Surface) -> APIRouter:
         openapi_extra=queries.documented(_SHOW),
     )
     async def version(request: Request, process: ProcessText, version: ProcessText) -> Response:
-        """What a version holds, as it was written; the beginning of its hash is enough."""
+        """Get the source files of a version. A prefix of the version's hash is sufficient."""
         return await surface.read(request, "version", name=f"{process}/{version}", query=_SHOW)
 
     return routes
@@ -67,28 +67,34 @@ def _add_actions(routes: APIRouter, surface: Surface) -> None:
         "/processes/{process}/pause", **answers(ProcessShape), openapi_extra=takes(PauseBody)
     )
     async def pause(request: Request, process: ProcessText) -> Response:
-        """Start nothing of a process from now on; what is accepted waits, what runs goes on."""
+        """Pause a process. Accepted executions wait, and running executions continue."""
         return await act(request, "pause", process, PauseBody)
 
     @routes.post(
         "/processes/{process}/freeze", **answers(ProcessShape), openapi_extra=takes(PauseBody)
     )
     async def freeze(request: Request, process: ProcessText) -> Response:
-        """Start nothing, and stop what runs before its next step; it keeps its place."""
+        """Freeze a process: pause it and halt running executions before their next step.
+
+        The halted executions keep their position.
+        """
         return await act(request, "freeze", process, PauseBody)
 
     @routes.post(
         "/processes/{process}/stop", **answers(ProcessShape), openapi_extra=takes(StopBody)
     )
     async def stop(request: Request, process: ProcessText) -> Response:
-        """The same, also in the middle of a step; with `cancel` what runs ends CANCELLED."""
+        """Stop a process: pause it and interrupt running executions, even during a step.
+
+        The interrupted executions keep their position, or end as CANCELLED if `cancel` is true.
+        """
         return await act(request, "stop", process, StopBody)
 
     @routes.post(
         "/processes/{process}/resume", **answers(ProcessShape), openapi_extra=takes(PauseBody)
     )
     async def resume(request: Request, process: ProcessText) -> Response:
-        """Let a paused process start its work again."""
+        """Resume a paused process."""
         return await act(request, "resume", process, PauseBody)
 
     @routes.post(
@@ -97,7 +103,7 @@ def _add_actions(routes: APIRouter, surface: Surface) -> None:
         openapi_extra=takes(LogLevelBody),
     )
     async def log_level(request: Request, process: ProcessText) -> Response:
-        """Have the workers of all nodes log more or less of a process, for a while."""
+        """Change the log level of a process on the workers of all nodes, temporarily."""
         return await act(request, "log_level", process, LogLevelBody)
 
     @routes.post(
@@ -106,7 +112,7 @@ def _add_actions(routes: APIRouter, surface: Surface) -> None:
         openapi_extra=takes(SettleKeyBody),
     )
     async def settle_key(request: Request, process: ProcessText) -> Response:
-        """Let go of a concurrency key that is held for dead letters, once they are settled."""
+        """Release a concurrency key that is held for dead letters, once they are dealt with."""
         return await act(request, "settle_key", process, SettleKeyBody)
 
 
@@ -117,14 +123,14 @@ def _add_versions(routes: APIRouter, surface: Surface) -> None:
         "/processes/{process}/promote", **answers(Activated), openapi_extra=takes(PromoteBody)
     )
     async def promote(request: Request, process: ProcessText) -> Response:
-        """Make the version that is active in one environment the active one of another."""
+        """Promote the active version of a process from one environment to another."""
         return await act(request, "promote", process, PromoteBody)
 
     @routes.post(
         "/processes/{process}/rollback", **answers(Activated), openapi_extra=takes(RollbackBody)
     )
     async def rollback(request: Request, process: ProcessText) -> Response:
-        """Make the version active again that was so before; what runs stays on its own."""
+        """Roll a process back to an earlier version. Running executions stay on their version."""
         return await act(request, "rollback", process, RollbackBody)
 
 

@@ -1,7 +1,7 @@
-"""Query parameters: one declaration serves the check and the OpenAPI document.
+"""Declare query parameters once, for both validation and the OpenAPI document.
 
-A name that was not declared, a name given twice or a value out of form is refused, with its name: a
-filter that is silently ignored would answer another question.
+Unknown, repeated and malformed parameters are rejected by name, because silently ignoring a filter
+would return misleading results.
 """
 
 from collections.abc import Mapping, Sequence
@@ -19,29 +19,30 @@ from molecule.model.execution import ExecutionState
 
 @dataclass(frozen=True, slots=True)
 class Parameter:
-    """A query parameter. A name ending in `.` begins many: `track.` stands for `track.NAME`."""
+    """A query parameter. A name ending in `.` is a prefix: `track.` matches `track.NAME`."""
 
     name: str
     doc: str
     kind: str = "text"
-    """`text | state | instant | duration | count | flag`"""
+    """One of `text`, `state`, `instant`, `duration`, `count` and `flag`."""
 
 
 WAIT: Final = Parameter(
-    "wait", "How long to wait for the end of the execution: `30s`, `500ms`.", "duration"
+    "wait", "How long to wait for the execution to finish, such as `30s` or `500ms`.", "duration"
 )
-LIMIT: Final = Parameter("limit", "Rows of one page.", "count")
-CURSOR: Final = Parameter("cursor", "`next` of the page before.")
+LIMIT: Final = Parameter("limit", "Maximum number of items per page.", "count")
+CURSOR: Final = Parameter("cursor", "Pagination cursor: the `next` value of the previous page.")
 FRESH: Final = Parameter(
     "fresh",
-    "`true`: read behind everything committed before this call, not this node's copy.",
+    "If `true`, the result includes everything committed before this request. Otherwise "
+    "it comes from this node's replica, which may lag.",
     "flag",
 )
 PAGE: Final = (LIMIT, CURSOR, FRESH)
 
 
 def accept(request: Request, parameters: Sequence[Parameter], *, limits: Limits) -> dict[str, str]:
-    """The parameters given, checked and in the form of the door: instants and durations in ms."""
+    """Validate and return a request's query parameters, with times in milliseconds."""
     exact = {item.name: item for item in parameters if not item.name.endswith(".")}
     accepted: dict[str, str] = {}
     unknown: list[str] = []
@@ -51,8 +52,8 @@ def accept(request: Request, parameters: Sequence[Parameter], *, limits: Limits)
             unknown.append(name)
             continue
         if name in accepted:
-            raise InvalidInput(f"{name} is given twice", field=name)
-        # A cursor holds what a row is called by, which may be longer than any filter.
+            raise InvalidInput(f"query parameter {name} is specified more than once", field=name)
+        # A cursor contains a row's key, which may be longer than any filter.
         if len(text) > limits.filter_length_max and parameter is not CURSOR:
             raise LimitExceeded(
                 limit="filter_length_max", allowed=limits.filter_length_max, asked=len(text)
@@ -60,18 +61,18 @@ def accept(request: Request, parameters: Sequence[Parameter], *, limits: Limits)
         accepted[name] = _checked(text, name=name, kind=parameter.kind, limits=limits)
     if unknown:
         known = ", ".join(parameter.name for parameter in parameters) or "none"
-        message = f"no such query parameter: {', '.join(sorted(unknown))} (known: {known})"
+        message = f"unknown query parameter: {', '.join(sorted(unknown))} (supported: {known})"
         raise InvalidInput(message, unknown_fields=sorted(unknown))
     return accepted
 
 
 def wait_ms(accepted: Mapping[str, str]) -> int:
-    """The wait that was asked for; 0 when none was."""
+    """Return the requested wait in milliseconds, or 0 if there is none."""
     return int(accepted.get(WAIT.name, "0"))
 
 
 def documented(parameters: Sequence[Parameter], *headers: str) -> dict[str, Any]:
-    """The same parameters for the OpenAPI document, and request headers by name."""
+    """Return the OpenAPI description of `parameters` and of the named request headers."""
     listed: list[dict[str, Any]] = [
         {
             "name": f"{parameter.name}NAME" if parameter.name.endswith(".") else parameter.name,
@@ -119,7 +120,9 @@ def _states(text: str, name: str) -> str:
     wrong = [part for part in asked if part not in set(ExecutionState)]
     if wrong:
         known = ", ".join(ExecutionState)
-        raise InvalidInput(f"{name}: no such state {wrong[0]!r} (known: {known})", field=name)
+        raise InvalidInput(
+            f"{name}: unknown state {wrong[0]!r} (valid states: {known})", field=name
+        )
     return ",".join(asked)
 
 
@@ -131,22 +134,27 @@ def _instant_ms(text: str, name: str) -> int:
     except ValueError:
         instant = None
     if instant is None or instant.tzinfo is None:
-        message = f"{name} must be like 2026-01-31T12:00:00Z (with a time zone) or milliseconds"
+        message = (
+            f"{name} must be a timestamp with a time zone, such as 2026-01-31T12:00:00Z, or "
+            "Unix milliseconds"
+        )
         raise InvalidInput(message, field=name)
-    # Nothing here is from before 1970, and 0 would be no bound.
+    # Clamp to 1: no data predates 1970, and 0 would mean no limit.
     return max(1, int(instant.timestamp() * 1000))
 
 
 def _duration_ms(text: str, name: str) -> int:
     asked = durations.milliseconds(text)
     if asked is None:
-        raise InvalidInput(f"{name} must be like 30s, 500ms or 1m, not {text!r}", field=name)
+        raise InvalidInput(
+            f"{name} must be a duration such as 30s, 500ms or 1m, not {text!r}", field=name
+        )
     return asked
 
 
 def _count(text: str, *, name: str, limits: Limits) -> int:
     if not text.isdecimal() or len(text) > 9 or int(text) == 0:
-        raise InvalidInput(f"{name} must be a number from 1, not {text!r}", field=name)
+        raise InvalidInput(f"{name} must be a positive integer, not {text!r}", field=name)
     if int(text) > limits.page_size_max:
         raise LimitExceeded(limit="page_size_max", allowed=limits.page_size_max, asked=int(text))
     return int(text)

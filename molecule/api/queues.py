@@ -1,4 +1,4 @@
-"""`/queues`: what waits in queues and in lists that are collected, for people."""
+"""Serve `/queues`: inspect queues and the lists built by `collect` steps."""
 
 from typing import Annotated, Any, Final
 
@@ -16,7 +16,11 @@ Name = Annotated[str, Path(min_length=1, max_length=1024)]
 
 
 class QueueShape(BaseModel):
-    """A queue in numbers. `collects` names a list of `collect`, which goes on at `until_ms`."""
+    """The statistics of a queue.
+
+    For a list built by a `collect` step, `collects` is its name and `until_ms` is when it is
+    released.
+    """
 
     model_config = ConfigDict(defer_build=True, extra="allow")
 
@@ -35,14 +39,18 @@ class QueueShape(BaseModel):
 
 
 class QueuePage(BaseModel):
-    """Queues that hold something, by environment and name."""
+    """One page of non-empty queues, by environment and name."""
 
     items: list[QueueShape]
     next: str | None
 
 
 class ItemShape(BaseModel):
-    """An item; `execution` has it now, `tries` failed with it."""
+    """A queue item.
+
+    `execution` is the execution that has currently taken it. `tries` counts the failed attempts to
+    process it.
+    """
 
     model_config = ConfigDict(defer_build=True, extra="allow")
 
@@ -56,19 +64,19 @@ class ItemShape(BaseModel):
 
 
 class ItemPage(BaseModel):
-    """Items, the oldest first."""
+    """One page of queue items, oldest first."""
 
     items: list[ItemShape]
     next: str | None
 
 
 def router(surface: Surface) -> APIRouter:
-    """All routes of queues."""
+    """Build the router for queues."""
     routes = APIRouter(tags=["queues"])
 
     @routes.get("/queues", **answers(QueuePage), openapi_extra=queries.documented(_LIST))
     async def queues(request: Request) -> Response:
-        """Queues that hold something, by environment and name."""
+        """List the non-empty queues, by environment and name."""
         return await surface.read(request, "queues", query=_LIST)
 
     @routes.get(
@@ -77,7 +85,7 @@ def router(surface: Surface) -> APIRouter:
         openapi_extra=queries.documented(PAGE),
     )
     async def items(request: Request, environment: Name, queue: Name) -> Response:
-        """What is in one queue, also what an execution has taken and not finished."""
+        """List the items in a queue, including those that an unfinished execution has taken."""
         return await surface.read(request, "items", name=f"{environment}/{queue}", query=PAGE)
 
     return routes

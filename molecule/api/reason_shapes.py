@@ -1,4 +1,4 @@
-"""Answers of `why` and post-mortems as the OpenAPI document tells them."""
+"""Define the response models for execution explanations (`why`) and failover reports."""
 
 from typing import Any
 
@@ -10,7 +10,10 @@ class _Answer(BaseModel):
 
 
 class Reason(_Answer):
-    """One answer. `decided`: the entry at `index` decided it; else it is the view at that index.
+    """One explanation of an execution's state.
+
+    If `decided` is true, the log entry at `index` made the decision. Otherwise, the explanation
+    describes the state at that index.
 
     `question` is one of no_leader, accepted, pending, here, moved, repeated, refused, waiting,
     parked, ended, slow.
@@ -25,7 +28,10 @@ class Reason(_Answer):
 
 
 class Why(_Answer):
-    """Why an execution is where it is. `incomplete` says what is missing of its timeline."""
+    """The explanation of an execution's current state and placement.
+
+    `incomplete` describes any part of its timeline that is missing.
+    """
 
     execution: str
     state: str
@@ -35,7 +41,7 @@ class Why(_Answer):
 
 
 class MovedExecution(_Answer):
-    """An execution that a lost node held: its token there and the state it went to."""
+    """An execution that was on a lost node, with its fencing token there and its next state."""
 
     execution: str
     token: int
@@ -44,10 +50,10 @@ class MovedExecution(_Answer):
 
 
 class Postmortem(_Answer):
-    """What the loss of one life of a node was known by and what it cost.
+    """A failover report: how the loss of a node incarnation was detected, and its impact.
 
-    `executions` names the first of those that `moved` counts. `without_leader_ms` is 0 when the
-    node did not lead, or when the next leader had not heard it.
+    `executions` lists the first of the executions counted in `moved`. `without_leader_ms` is 0 if
+    the node was not the leader, or if the next leader had not heard from it.
     """
 
     id: str
@@ -70,7 +76,7 @@ class Postmortem(_Answer):
 
 
 class PostmortemPage(_Answer):
-    """The post-mortems that are kept, the newest first; always one page."""
+    """All retained failover reports, newest first, in a single page."""
 
     items: list[Postmortem]
     next: str | None

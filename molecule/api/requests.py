@@ -1,6 +1,6 @@
-"""What callers may send, field by field; anything else is refused by name.
+"""Define the request body models, which reject unknown fields.
 
-These models are the one declaration of request bodies: the check and the OpenAPI document use them.
+Both validation and the OpenAPI document use these models.
 """
 
 import base64
@@ -24,15 +24,21 @@ class _Request(BaseModel):
 
 
 class _Input(_Request):
-    input: Any = Field(None, description="The value of a single document.")
+    input: Any = Field(None, description="Value of a single input document.")
     documents: list[Any] | None = Field(
-        None, description="Values of many documents, in order; instead of `input`."
+        None,
+        description=(
+            "Values of several input documents, in order. Cannot be combined with `input`."
+        ),
     )
 
     expires: Text = Field(
         "",
-        description="Not begun by then, it ends as FAILED with `expired`: `10m` after it was "
-        "accepted, or an instant as ISO 8601 with a zone.",
+        description=(
+            "Latest start time: a duration after acceptance, such as `10m`, or an "
+            "ISO 8601 timestamp with a time zone. An execution that has not started "
+            "by then ends as FAILED with the code `expired`."
+        ),
     )
 
     @model_validator(mode="after")
@@ -44,47 +50,69 @@ class _Input(_Request):
 
     @property
     def values(self) -> list[Any]:
-        """One value per document; none when the caller sent neither field."""
+        """One value per input document; empty if the caller sent neither field."""
         if self.documents is not None:
             return self.documents
         return [self.input] if "input" in self.model_fields_set else []
 
 
 class SubmitBody(_Input):
-    """One submission."""
+    """A request to start one execution."""
 
     process: Name
-    environment: Text = Field("", description="Empty: the only one where the process is deployed.")
-    version: VersionText | None = Field(None, description="Content hash; default: the active one.")
-    priority: Priority = Field(0, description="1 to 9, higher first; 0: that of the process.")
+    environment: Text = Field(
+        "",
+        description=(
+            "Name of the environment. May be empty if the process is deployed in only one."
+        ),
+    )
+    version: VersionText | None = Field(
+        None, description=("Content hash of the process version. Defaults to the active version.")
+    )
+    priority: Priority = Field(
+        0,
+        description=(
+            "Priority from 1 to 9, where higher runs first. 0 uses the process's priority."
+        ),
+    )
 
 
 class DryRunBody(_Input):
-    """What a dry run begins with, and what it is told instead of asking the world outside."""
+    """The input of a dry run, and the mock responses that replace external calls."""
 
-    environment: Text = Field("", description="Empty: the only one where the process is deployed.")
-    version: VersionText | None = Field(None, description="Content hash; default: the active one.")
+    environment: Text = Field(
+        "",
+        description=(
+            "Name of the environment. May be empty if the process is deployed in only one."
+        ),
+    )
+    version: VersionText | None = Field(
+        None, description=("Content hash of the process version. Defaults to the active version.")
+    )
     answers: dict[str, Any] | None = Field(
-        None, description="By step, as in the cases of a repository."
+        None, description="Mock responses by step, in the same format as in test cases."
     )
-    signals: list[dict[str, Any]] | None = Field(None, description="What `await` is told.")
+    signals: list[dict[str, Any]] | None = Field(
+        None, description="Signals to deliver to `await` steps."
+    )
     tables: dict[str, dict[str, Any]] | None = Field(
-        None, description="Rows that stand for those of the key tables."
+        None, description="Rows to use instead of the real rows of key tables, by table."
     )
-    trigger: Any = Field(None, description="What `$trigger` is.")
+    trigger: Any = Field(None, description="Value of `$trigger` in expressions.")
     at: Text | int | None = Field(
-        None, description="When it takes place, for `$now()`: ISO 8601 or milliseconds."
+        None,
+        description=("Simulated time for `$now()`, as an ISO 8601 timestamp or Unix milliseconds."),
     )
 
 
 class BatchItem(_Input):
-    """One of many submissions to the same process."""
+    """One submission in a batch."""
 
     idempotency_key: str | None = None
 
 
 class BatchBody(_Request):
-    """Many submissions to one process, each accepted or refused by itself."""
+    """A batch of submissions to one process. Each is accepted or rejected separately."""
 
     process: Name
     environment: Text = ""
@@ -94,187 +122,296 @@ class BatchBody(_Request):
 
 
 class CancelBody(_Request):
-    """Why an execution is cancelled; shown in its timeline."""
+    """A request to cancel an execution. The reason is shown in its timeline."""
 
     reason: str = ""
 
 
 class EmptyBody(_Request):
-    """Nothing: `{}`."""
+    """An empty JSON object: `{}`."""
 
 
 class DrainBody(_Request):
-    """How long executions may go on to a place where they can stop."""
+    """A request to drain a node."""
 
-    timeout_ms: int | None = Field(None, ge=0, description="Default: the limit drain_ms_default.")
-    reason: str = Field("", description="Why; shown in `cluster changes`.")
+    timeout_ms: int | None = Field(
+        None,
+        ge=0,
+        description=(
+            "How long executions may keep running to reach a point where they can stop. "
+            "Defaults to the limit `drain_ms_default`."
+        ),
+    )
+    reason: str = Field(
+        "", description="Reason for the change, shown in `molecule cluster changes`."
+    )
 
 
 class UndrainBody(_Request):
-    """Why a node takes work again."""
+    """A request to let a drained node accept work again."""
 
-    reason: str = Field("", description="Why; shown in `cluster changes`.")
+    reason: str = Field(
+        "", description="Reason for the change, shown in `molecule cluster changes`."
+    )
 
 
 class ReleaseBody(_Request):
-    """Why a parked execution is let go, or given up; shown in its timeline."""
+    """A request to release or fail a parked execution. The reason is shown in its timeline."""
 
     reason: str = ""
 
 
 class RetryBody(_Request):
-    """How an execution that has ended is tried again."""
+    """A request to retry a finished execution."""
 
     version: VersionText | None = Field(
-        None, description="Content hash of a version; default: the active one."
+        None, description=("Content hash of the process version. Defaults to the active version.")
     )
 
 
 class PauseBody(_Request):
-    """Where and why a process is paused or resumed."""
+    """A request to pause, freeze or resume a process."""
 
-    environment: Text = Field("", description="Empty: the only one where the process is deployed.")
+    environment: Text = Field(
+        "",
+        description=(
+            "Name of the environment. May be empty if the process is deployed in only one."
+        ),
+    )
     reason: str = ""
 
 
 class LogLevelBody(PauseBody):
-    """What workers write into their logs about a process for a while."""
+    """A request to change the workers' log level for a process temporarily."""
 
     level: Literal["debug", "info", "warning", "error", "off"] = Field(
-        description="off: as the nodes are configured."
+        description=(
+            "Log level for the process. `off` removes the override and restores the "
+            "nodes' configured level."
+        )
     )
-    for_ms: int = Field(600_000, ge=1_000, le=86_400_000, description="Then it is as before.")
+    for_ms: int = Field(
+        600_000,
+        ge=1_000,
+        le=86_400_000,
+        description="How long the log level applies before it reverts.",
+    )
 
 
 class StopBody(PauseBody):
-    """How a process is stopped at once."""
+    """A request to stop a process immediately."""
 
-    cancel: bool = Field(False, description="What runs ends CANCELLED; else it keeps its place.")
+    cancel: bool = Field(
+        False,
+        description=(
+            "If true, running executions end as CANCELLED. Otherwise they keep their "
+            "position and can resume."
+        ),
+    )
 
 
 class RewindBody(_Request):
-    """To which place a trigger goes back."""
+    """A request to rewind a trigger to an earlier offset."""
 
     to: str = Field(
         min_length=1,
-        description="A schedule: an instant. sql.watch: a value of its watermark, or `beginning`.",
+        description=(
+            "Offset to rewind to: a timestamp for a schedule, or a watermark value "
+            "or `beginning` for `sql.watch`."
+        ),
     )
     reason: str = ""
 
 
 class MaintenanceBody(_Request):
-    """What the cluster does with new work for now."""
+    """A request to change the cluster's maintenance mode.
+
+    With `accept`, new work is accepted but not started. With `refuse`, it is rejected. `off` ends
+    maintenance.
+    """
 
     mode: Literal["accept", "refuse", "off"]
     for_ms: int = Field(
-        0, ge=0, le=_YEAR_MS, description="It ends by itself after so long; 0: by a person."
+        0,
+        ge=0,
+        le=_YEAR_MS,
+        description=("How long maintenance lasts. With 0, it lasts until an operator ends it."),
     )
     reason: str = ""
 
 
 class BulkBody(_Request):
-    """An action for all that a filter finds."""
+    """A request to apply an action to all executions or dead letters that match a filter."""
 
     action: Literal["cancel", "retry", "resolve", "release", "fail", "redrive", "discard"]
     filter: dict[str, str] = Field(
-        description="process, environment, state, step, error, key, execution, since, until (ms)"
+        description=(
+            "Selects the items. Keys: process, environment, state, step, error, key, "
+            "execution, since and until (Unix milliseconds)."
+        )
     )
-    plan: bool = Field(False, description="Only tell how many it would be, and what it may cause.")
-    rate: str = Field("", description="So many at most in a time: `10/s`, `100/m`.")
-    max: int | None = Field(None, ge=1, description="Only the oldest so many.")
+    plan: bool = Field(
+        False,
+        description=(
+            "If true, only report the number of matching items and the possible consequences."
+        ),
+    )
+    rate: str = Field(
+        "", description=("Maximum rate at which items are processed, such as `10/s` or `100/m`.")
+    )
+    max: int | None = Field(
+        None, ge=1, description="Maximum number of items to process. The oldest are chosen."
+    )
     reason: str = ""
     options: dict[str, Any] = Field(
-        default_factory=dict, description="resolve: answer; retry, redrive: version; redrive: from"
+        default_factory=dict,
+        description=(
+            "Options of the action: `answer` for resolve, `version` for retry and "
+            "redrive, and `from` for redrive."
+        ),
     )
-    id: str = Field("", max_length=100, description="The same id again is the same action.")
+    id: str = Field(
+        "",
+        max_length=100,
+        description=(
+            "Idempotency key of the bulk action. A request with the same id refers to "
+            "the same action."
+        ),
+    )
 
 
 class LeverBody(_Request):
-    """Why a lever of a connection is moved."""
+    """The reason for an operator action, such as pausing a connection, trigger or queue."""
 
     reason: str = ""
 
 
 class LimitBody(LeverBody):
-    """A rate that counts for now instead of the written one."""
+    """A request to override a connection's configured rate limit."""
 
-    limit: int = Field(ge=0, le=RATE_LIMIT_MAX, description="So many; 0: as its file says again.")
-    per_ms: int = Field(1_000, ge=1, le=RATE_PER_MS_MAX, description="In any such time.")
+    limit: int = Field(
+        ge=0,
+        le=RATE_LIMIT_MAX,
+        description=("Maximum number of calls per `per_ms`. 0 restores the configured rate limit."),
+    )
+    per_ms: int = Field(
+        1_000, ge=1, le=RATE_PER_MS_MAX, description="Length of the time window for `limit`."
+    )
 
 
 class PromoteBody(_Request):
-    """From where to where the version of a process goes that is active there."""
+    """A request to promote a process's active version from one environment to another."""
 
     from_environment: Name
-    environment: Name = Field(description="Where it becomes active.")
+    environment: Name = Field(description="Environment in which the version becomes active.")
     version: VersionText | None = Field(
-        None, description="Refused when another one is active in `from_environment` by now."
+        None,
+        description=(
+            "Expected active version in `from_environment`. The request is rejected "
+            "if a different one is active."
+        ),
     )
     instead_of: VersionText | None = Field(
-        None, description="Refused when another one is active in `environment` by now."
+        None,
+        description=(
+            "Expected active version in `environment`. The request is rejected if a "
+            "different one is active."
+        ),
     )
-    reason: str = Field("", description="Why; shown in `cluster changes`.")
+    reason: str = Field(
+        "", description="Reason for the change, shown in `molecule cluster changes`."
+    )
 
 
 class RollbackBody(_Request):
-    """To which version an environment goes back."""
+    """A request to roll a process back to an earlier version."""
 
-    environment: Text = Field("", description="Empty: the only one where the process is deployed.")
+    environment: Text = Field(
+        "",
+        description=(
+            "Name of the environment. May be empty if the process is deployed in only one."
+        ),
+    )
     version: VersionText | None = Field(
-        None, description="Any version that is kept; default: the one that was active before."
+        None,
+        description=("Stored version to roll back to. Defaults to the previously active version."),
     )
     instead_of: VersionText | None = Field(
-        None, description="Refused when another one is active by now."
+        None,
+        description=(
+            "Expected active version. The request is rejected if a different one is active."
+        ),
     )
-    reason: str = Field("", description="Why; shown in `cluster changes`.")
+    reason: str = Field(
+        "", description="Reason for the change, shown in `molecule cluster changes`."
+    )
 
 
 class SettleKeyBody(_Request):
-    """A concurrency key whose dead letters are settled."""
+    """A request to release a concurrency key whose dead letters have been dealt with."""
 
     concurrency_key: Annotated[str, Field(min_length=1, max_length=256)]
-    environment: Text = Field("", description="Empty: the only one where the process is deployed.")
+    environment: Text = Field(
+        "",
+        description=(
+            "Name of the environment. May be empty if the process is deployed in only one."
+        ),
+    )
 
 
 class DiscardBody(_Request):
-    """Why nothing is to come of a dead letter."""
+    """A request to discard a dead letter, with the reason."""
 
     reason: Annotated[str, Field(min_length=1)]
 
 
 class RedriveBody(_Request):
-    """How the document of a dead letter goes on."""
+    """A request to redrive a dead letter."""
 
     document: Any = Field(
-        None, description="Another value for the document, which is kept beside the first one."
+        None,
+        description=("Replacement value for the document. It is stored alongside the original."),
     )
     from_: Text = Field(
         "",
         alias="from",
-        description="Path of the step at which it begins, `/` for the first one; default: the step "
-        "that had the document when it failed.",
+        description=(
+            "Path of the step to start at, or `/` for the first step. Defaults to "
+            "the step that had the document when it failed."
+        ),
     )
     version: VersionText | None = Field(
-        None, description="Content hash of a version; default: the active one."
+        None, description=("Content hash of the process version. Defaults to the active version.")
     )
     repeat: bool = Field(
-        False, description="Agree that effects `once` may happen for it a second time."
+        False, description=("If true, allow `once` effects to run a second time for this document.")
     )
     reason: str = ""
-    plan: bool = Field(False, description="Only tell what would happen: `plan` of the answer.")
+    plan: bool = Field(
+        False,
+        description=(
+            "If true, change nothing and describe what would happen in the response's `plan` field."
+        ),
+    )
 
 
 class PurgeBody(_Request):
-    """What is purged; with `plan` it is only counted."""
+    """A request to purge data of finished executions. With `plan`, the data is only counted."""
 
     classes: list[Name] = Field(
         [],
         max_length=16,
-        description="`completed_documents`, `failed_documents`, `timelines`, `history`; "
-        "empty: all of them.",
+        description=(
+            "Retention classes to purge: `completed_documents`, `failed_documents`, "
+            "`timelines` or `history`. An empty list means all."
+        ),
     )
     older_than_ms: Annotated[int, Field(ge=0)] | None = Field(
-        None, description="What ended longer ago than this; default: each class's own time."
+        None,
+        description=(
+            "Purge only executions that finished longer ago than this. Defaults to "
+            "each class's retention period."
+        ),
     )
     plan: bool = False
 
@@ -284,20 +421,26 @@ Pem = Annotated[str, Field(min_length=1, max_length=16_384)]
 
 
 class TokenBody(_Request):
-    """A token that lets one node in."""
+    """A request to create a join token, which admits one node."""
 
     role: Literal["voter"] = "voter"
-    lifetime_ms: int | None = Field(None, gt=0, description="Default: join_token_ms_default.")
+    lifetime_ms: int | None = Field(
+        None,
+        gt=0,
+        description=(
+            "How long the join token is valid. Defaults to the limit `join_token_ms_default`."
+        ),
+    )
 
 
 class AdmitBody(_Request):
-    """A node that has its certificate already."""
+    """A request to admit a node that already has a certificate."""
 
     role: Literal["voter"] = "voter"
 
 
 class JoinBody(_Request):
-    """A newcomer: who it wants to be, its token's secret, and what is to be signed."""
+    """A request to join the cluster, with the join token's secret and the node's CSRs."""
 
     cluster: Name
     secret: Name
@@ -309,28 +452,35 @@ class JoinBody(_Request):
 
 
 class LeaveBody(_Request):
-    """A node leaves for good."""
+    """A request to remove a node from the cluster permanently."""
 
-    dead: bool = Field(False, description="The node is lost and will not come back, or never came.")
+    dead: bool = Field(
+        False, description="Set to true if the node is permanently lost or never joined."
+    )
 
 
 class TransferBody(_Request):
-    """Who is to lead."""
+    """A request to transfer leadership."""
 
-    to: Text = Field("", description="Empty: the voter that is furthest.")
+    to: Text = Field(
+        "",
+        description=(
+            "Voter to transfer leadership to. If empty, the most up-to-date voter is chosen."
+        ),
+    )
 
 
 class AnswerBody(_Request):
-    """What a person found out about one effect in doubt."""
+    """An operator's resolution of one in-doubt effect."""
 
     effect: Annotated[str, Field(min_length=1, max_length=1024)] = Field(
-        description="The effect key, as the execution shows it."
+        description="Effect key, as listed in the execution's `doubts`."
     )
     answer: Literal["done", "not_done", "fail", "ask"]
 
 
 class ResolveBody(_Request):
-    """Answers to the effects in doubt of one execution, one by one or all alike."""
+    """Resolutions for an execution's in-doubt effects, either individually or one for all."""
 
     answers: list[AnswerBody] | None = None
     all: Literal["done", "not_done", "fail", "ask"] | None = None
@@ -339,19 +489,21 @@ class ResolveBody(_Request):
     @model_validator(mode="after")
     def _one_of_both(self) -> Self:
         if (self.answers is None) == (self.all is None):
-            message = "send either answers (one by one) or all (the same for every effect in doubt)"
+            message = (
+                "send either answers (one per effect) or all (one answer for every in-doubt effect)"
+            )
             raise ValueError(message)
         return self
 
 
 class FileInBase64(_Request):
-    """A file that is not UTF-8 text."""
+    """A base64-encoded file, for content that is not UTF-8 text."""
 
     base64: str
 
     @property
     def content(self) -> bytes:
-        """The bytes; `ValueError` when it is not base64."""
+        """The decoded bytes. Raises `ValueError` if the base64 is invalid."""
         try:
             return base64.b64decode(self.base64, validate=True)
         except binascii.Error as error:
@@ -359,6 +511,6 @@ class FileInBase64(_Request):
 
 
 class ApplyBody(_Request):
-    """The files of a user's repository, by their path below its root."""
+    """The files of a process repository, by path relative to its root."""
 
     files: dict[str, str | FileInBase64] = Field(min_length=1)

@@ -1,4 +1,4 @@
-"""`/retention`: what is kept and how full the disks are, and purging."""
+"""Serve `/retention`: report retained data and disk usage, and purge data."""
 
 from typing import Final
 
@@ -16,18 +16,18 @@ _SHOW: Final = (FRESH,)
 
 
 def router(surface: Surface) -> APIRouter:
-    """All routes of retention."""
+    """Build the router for retention."""
     routes = APIRouter(tags=["retention"])
 
     @routes.get("/retention", **answers(RetentionShape), openapi_extra=queries.documented(_SHOW))
     async def retention(request: Request) -> Response:
-        """What each class keeps and takes on the answering node, and the disks it knows of."""
+        """Get the limits and size of each retention class on this node, and known disk usage."""
         return await surface.read(request, "retention", query=_SHOW)
 
     @routes.post("/retention/purge", **answers(PurgeAnswer), openapi_extra=takes(PurgeBody))
     async def purge(request: Request) -> Response:
-        """Purge what ended long ago, also while the cluster takes no submissions."""
-        # A horizon never goes back, so twice is like once.
+        """Purge old data of finished executions. This works even while submissions are rejected."""
+        # Idempotent, because a retention cutoff never moves backwards.
         return await surface.carry_out(request, "purge", model=PurgeBody, repeat_unknown=True)
 
     return routes

@@ -1,23 +1,31 @@
-"""Answers about retention as the OpenAPI document tells them; see `shapes.py`."""
+"""Define the response models for retention and purging."""
 
 from pydantic import BaseModel, ConfigDict, Field
 
 
 class RetentionClassShape(BaseModel):
-    """One class. What was never purged has neither time nor horizon."""
+    """The limits and size of one retention class.
+
+    Classes that are never purged have no retention period or cutoff.
+    """
 
     model_config = ConfigDict(defer_build=True, extra="allow", populate_by_name=True)
 
     class_: str = Field(alias="class")
     kept_ms: int | None = None
     bytes_max: int | None = None
-    horizon_at_ms: int | None = Field(None, description="What ended before this instant is purged.")
+    horizon_at_ms: int | None = Field(
+        None,
+        description=(
+            "Retention cutoff: data of executions that finished before this time has been purged."
+        ),
+    )
     rows: int
     bytes: int
 
 
 class DiskShape(BaseModel):
-    """The volume of a node's data folder, as far as the answering node knows."""
+    """The usage of a node's data volume, as last known to the responding node."""
 
     node: str
     total_bytes: int
@@ -28,7 +36,10 @@ class DiskShape(BaseModel):
 
 
 class RetentionShape(BaseModel):
-    """What is kept on the answering node. `level` is that of the fullest voter."""
+    """The data retained on the responding node.
+
+    `level` is the disk pressure level of the fullest voter.
+    """
 
     level: str
     fullest_node: str
@@ -38,7 +49,7 @@ class RetentionShape(BaseModel):
 
 
 class PurgedClass(BaseModel):
-    """How many executions that ended before an instant had something of a class."""
+    """The number of executions that finished before a cutoff and had data of one class."""
 
     model_config = ConfigDict(defer_build=True, extra="allow", populate_by_name=True)
 
@@ -48,8 +59,10 @@ class PurgedClass(BaseModel):
 
 
 class PurgeAnswer(BaseModel):
-    """What was purged, or with `plan` would be."""
+    """The data that was purged, or that would be purged if `plan` is true."""
 
     plan: bool
     classes: list[PurgedClass]
-    documents_of: int = Field(description="Executions whose stored documents were let go.")
+    documents_of: int = Field(
+        description="Number of executions whose stored documents were released."
+    )

@@ -1,7 +1,7 @@
-"""Which listener takes a request: learned from the node process, kept for a moment.
+"""Match requests to listeners, using a short-lived cache of the node process's routes.
 
-The gateway keeps nothing that it could not learn again. What must stay true: a path that was
-applied before a request came is found, because a miss asks behind everything committed by then.
+Invariant: a listener that was applied before a request arrived is always found, because a cache
+miss triggers a read of everything committed by then.
 """
 
 import asyncio
@@ -23,7 +23,7 @@ from molecule.wire.v1.door_pb2 import ReadRequest
 
 @dataclass(frozen=True, slots=True)
 class Route:
-    """One listener, as the node process shows it."""
+    """The routing information of one listener, as returned by the node process."""
 
     environment: str
     process: str
@@ -40,7 +40,7 @@ class Route:
 
 
 class Routes:
-    """What this gateway knows of the listeners."""
+    """A gateway's cache of listener routes."""
 
     def __init__(self, door: DoorClient, limits: Limits, patience: Patience) -> None:
         self._door = door
@@ -48,16 +48,19 @@ class Routes:
         self._patience = patience
         self._known: list[Route] = []
         self._asked_s: float | None = None
-        """When what is known was asked for."""
+        """The time when the cached routes were requested."""
         self._fresh_s: float | None = None
-        """When the last fresh answer was asked for; what was applied before that is in it."""
+        """The start of the last fresh read. The cache contains everything applied before
+        that time.
+        """
         self._one = asyncio.Lock()
         self._again = asyncio.Lock()
 
     async def find(self, method: str, parts: Sequence[str]) -> tuple[Route, dict[str, str]]:
-        """The listener of these path parts and its parameters.
+        """Return the listener that matches the method and path segments, and the path parameters.
 
-        `NotFound` when there is none, `MethodNotAllowed` when there is one for another method.
+        Raises `NotFound` if no listener has the path, and `MethodNotAllowed` if only the method
+        differs.
         """
         came_s = self._patience.now_s()
         kept_s = self._limits.listeners_kept_ms / 1000
@@ -73,12 +76,12 @@ class Routes:
             return found
         allowed = sorted({route.method for route, _ in self._fitting(parts)})
         if allowed:
-            message = f"{method} is not possible there; use {', '.join(allowed)}"
+            message = f"{method} is not allowed at this path; use {', '.join(allowed)}"
             raise MethodNotAllowed(message, allowed=", ".join(allowed))
-        raise NotFound("nothing listens at this path")
+        raise NotFound("no listener is deployed at this path")
 
     def forget(self) -> None:
-        """What is known was wrong: ask again before the next request."""
+        """Invalidate the cache, so that the next request reloads it."""
         self._asked_s = None
 
     def _match(self, method: str, parts: Sequence[str]) -> tuple[Route, dict[str, str]] | None:
@@ -97,8 +100,8 @@ class Routes:
         return [(route, found) for route, found in matched if found is not None]
 
     async def _learn(self, came_s: float) -> None:
-        """What was applied before `came_s`, and perhaps more; it may wait for a leader."""
-        # One asks for all that wait: what was asked for after a request came is fresh enough.
+        """Load all routes applied before `arrived_s`. This may wait for a leader."""
+        # One read serves all waiters: a read that started after a request arrived is fresh enough.
         async with self._one:
             if self._fresh_s is not None and self._fresh_s > came_s:
                 return
@@ -107,18 +110,18 @@ class Routes:
             self._asked_s = self._fresh_s = asked_s
 
     async def _look_again(self, came_s: float) -> None:
-        """What this node's copy has by now. Never behind who waits for a leader in `_learn`."""
+        """Refresh the routes from this node's replica, without waiting behind `_load_fresh`."""
         async with self._again:
             if self._asked_s is not None and self._asked_s > came_s:
                 return
             asked_s, fresh_s = self._patience.now_s(), self._fresh_s
             known = await self._read(came_s, fresh=False)
-            if self._fresh_s == fresh_s:  # else others have learned more meanwhile
+            if self._fresh_s == fresh_s:  # Otherwise, a fresh read finished meanwhile.
                 self._known, self._asked_s = known, asked_s
 
     async def _read(self, came_s: float, *, fresh: bool) -> list[Route]:
         asked = ReadRequest(resource="listeners", fresh=fresh)
-        # Who stood behind another one has waited already.
+        # Time spent waiting for the lock counts towards the deadline.
         until_s = came_s + self._limits.door_wait_for_leader_ms / 1000
         asking = hold.ask(
             lambda left_s: self._door.read(asked, timeout_s=left_s),

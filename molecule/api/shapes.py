@@ -1,7 +1,8 @@
-"""Answers of the node process as the OpenAPI document tells them.
+"""Define the main response models: executions, processes, nodes and the cluster.
 
-The gateway passes the JSON on as it came: these models document it and tests hold the fakes to
-them; a newer node may add fields. Instants end in `_at_ms` and are cluster time in milliseconds.
+The gateway forwards the node process's JSON unchanged. These models document it, and tests check
+the fakes against them. A newer node may add fields. Timestamps end in `_at_ms` and are cluster time
+in milliseconds.
 """
 
 from typing import Any
@@ -21,14 +22,14 @@ class _Answer(BaseModel):
 
 
 class ErrorText(_Answer):
-    """Why an execution or a document failed."""
+    """The error with which an execution or a document failed."""
 
     code: str
     message: str
 
 
 class ResultDocument(_Answer):
-    """A document of a result. Bytes stand as `{"$bytes": base64}`."""
+    """An output document. Binary values are encoded as `{"$bytes": base64}`."""
 
     id: str
     value: Any
@@ -37,7 +38,7 @@ class ResultDocument(_Answer):
 
 
 class ExecutionResult(_Answer):
-    """What an execution ended with; `documents` when it is COMPLETED."""
+    """The result of an execution. `documents` is present if it is COMPLETED."""
 
     execution: str
     state: ExecutionState
@@ -46,9 +47,10 @@ class ExecutionResult(_Answer):
 
 
 class Submitted(ExecutionResult):
-    """An accepted submission. `repeated_key`: the first answer to a key that was known.
+    """An accepted submission.
 
-    `durability: volatile`: it ran and ended, and nothing of it is kept.
+    `repeated_key` is true if the idempotency key was already known and this is the original
+    execution. If `durability` is `volatile`, the execution has finished and was not stored.
     """
 
     idempotency_key: str
@@ -57,7 +59,7 @@ class Submitted(ExecutionResult):
 
 
 class BatchResult(_Answer):
-    """One of a batch: the fields of a submission when it was accepted, else `problem`."""
+    """The result of one submission in a batch. `problem` is set if it was rejected."""
 
     idempotency_key: str
     execution: str | None = None
@@ -69,7 +71,7 @@ class BatchResult(_Answer):
 
 
 class BatchAnswer(_Answer):
-    """Answers to the submissions of a batch, in their order."""
+    """The results of a batch, in submission order."""
 
     accepted: int
     refused: int
@@ -77,7 +79,10 @@ class BatchAnswer(_Answer):
 
 
 class DryRunShape(_Answer):
-    """What a dry run came to. `assumed`: steps that went on with an answer that nobody gave."""
+    """The result of a dry run.
+
+    `assumed` lists the steps that continued with an assumed response because no mock was given.
+    """
 
     execution: str
     process: str
@@ -96,7 +101,7 @@ class DryRunShape(_Answer):
 
 
 class ExecutionHead(_Answer):
-    """One row of a list of executions. Empty texts and 0 mean: none."""
+    """A summary of an execution, as shown in lists. Empty strings and 0 mean not set."""
 
     id: str
     durability: str | None = None
@@ -113,9 +118,11 @@ class ExecutionHead(_Answer):
 
 
 class Execution(ExecutionHead):
-    """One execution. `error_code`, `error`, `step` and `ended_at_ms` once it has ended.
+    """An execution.
 
-    `durability: volatile`: one of a sample, recorded after its end; others of its kind are not.
+    `error_code`, `error`, `step` and `ended_at_ms` are present once it has finished. If
+    `durability` is `volatile`, it was sampled and recorded after it finished; other volatile
+    executions are not recorded.
     """
 
     idempotency_key: str
@@ -157,7 +164,10 @@ class Execution(ExecutionHead):
 
 
 class TimelineRow(_Answer):
-    """One thing that happened, in the order of the log: a state change, a step, a refused word."""
+    """A timeline event, such as a state change, a step run or a rejected stale command.
+
+    Events are in log order.
+    """
 
     index: int
     number: int
@@ -184,7 +194,7 @@ class TimelinePage(_Answer):
 
 
 class FormerVersion(_Answer):
-    """A version that was active, since when and by whom."""
+    """A previously active version, with its activation time and the user who activated it."""
 
     version: str
     activated_at_ms: int
@@ -192,12 +202,13 @@ class FormerVersion(_Answer):
 
 
 class DeploymentShape(Levers, _Answer):
-    """Which version of a process is active in an environment, and how its trigger fares.
+    """The active version of a process in an environment, and the status of its trigger.
 
-    `replaced`: the version directly before it; `former`: the way of a rollback, newest first.
-    `trigger_state`: empty (it has none), off, paused, listening, held (since a restore), waiting
-    (for a node), starting (nothing told yet), running, failing, unknown (no leader is heard).
-    `trigger_lag`: messages that wait at its source, null when nobody knows.
+    `replaced` is the previous version. `former` lists the rollback targets, newest first.
+
+    `trigger_state` is empty (no trigger), off, paused, listening, held (after a restore), waiting
+    (for a node), starting (no report yet), running, failing or unknown (no contact with a leader).
+    `trigger_lag` is the number of messages waiting at the source, or null if unknown.
     """
 
     process: str
@@ -229,7 +240,7 @@ class DeploymentShape(Levers, _Answer):
 
 
 class HeldKey(_Answer):
-    """A concurrency key that is held for dead letters, and how many executions wait for it."""
+    """A concurrency key held by unresolved dead letters, and the number of waiting executions."""
 
     environment: str
     process: str
@@ -256,7 +267,7 @@ class VersionShape(_Answer):
 
 
 class ProcessShape(_Answer):
-    """A process: where which version is active, and every version that is kept."""
+    """A process, with its active version in each environment and all stored versions."""
 
     process: str
     deployments: list[DeploymentShape]
@@ -265,7 +276,7 @@ class ProcessShape(_Answer):
 
 
 class AppliedProcess(_Answer):
-    """A process as it stands in the environment now."""
+    """The state of a process in the environment after applying files."""
 
     process: str
     version: str
@@ -274,7 +285,7 @@ class AppliedProcess(_Answer):
 
 
 class Applied(_Answer):
-    """What stands after applying files; `warnings` are findings that refused nothing."""
+    """The result of applying files. `warnings` lists lint findings that did not block it."""
 
     environment: str
     index: int
@@ -283,7 +294,7 @@ class Applied(_Answer):
 
 
 class NodeShape(Restarting, _Answer):
-    """A member of the cluster as it registered, and what it holds."""
+    """A node's registration details and current assignments."""
 
     id: str
     incarnation: int
@@ -317,7 +328,7 @@ class NodePage(_Answer):
 
 
 class GroupShape(_Answer):
-    """How far a trigger event of many records is (a file, say)."""
+    """The progress of a trigger event with many records, such as a file."""
 
     id: str
     environment: str
@@ -336,7 +347,7 @@ class GroupShape(_Answer):
 
 
 class LearnerShape(_Answer):
-    """A member without a vote yet; numbers are known to the leader only, else 0."""
+    """A learner: a member that does not vote yet. Its progress is 0 unless the leader responds."""
 
     id: str
     log_index: int
@@ -346,9 +357,10 @@ class LearnerShape(_Answer):
 
 
 class ClusterShape(_Answer):
-    """The cluster as the node that answers sees it.
+    """The cluster status as seen by the responding node.
 
-    `counts` holds executions by state; `conservation_gap` is what was accepted and is nowhere: 0.
+    `counts` is the number of executions in each state. `conservation_gap` is the number of accepted
+    executions that are unaccounted for, and should always be 0.
     """
 
     cluster: str
@@ -368,19 +380,19 @@ class ClusterShape(_Answer):
     conservation: dict[str, int]
     conservation_gap: int
     alerts: list[AlertShape]
-    held_processes: int = 0  # by a restore
+    held_processes: int = 0  # held after a restore
     groups: list[GroupShape]
 
 
 class Alive(_Answer):
-    """Whether the gateway process answers."""
+    """The liveness of the gateway process."""
 
     alive: bool
     certificates_expired: str = ""
 
 
 class Readiness(_Answer):
-    """Whether this node takes work, and why not."""
+    """Whether this node is ready to accept work, and the reasons if it is not."""
 
     ready: bool
     started: bool

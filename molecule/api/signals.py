@@ -1,4 +1,4 @@
-"""`/executions/{execution}/signals/{name}`: tell an execution something. Its `await` takes it."""
+"""Serve `/executions/{execution}/signals/{name}`: send a signal to an execution."""
 
 from typing import Annotated, Any, Final
 
@@ -16,19 +16,24 @@ from molecule.wire.v1.door_pb2 import ActRequest
 
 _KEY_HEADER: Final = "Idempotency-Key"
 _CORRELATION: Final = Parameter(
-    "correlation", "Which of several documents it is for: what its `await` calls `correlation`."
+    "correlation",
+    "Selects the waiting document that receives the signal. Must match the `correlation` "
+    "of its `await` step.",
 )
 _BODY: Final[dict[str, Any]] = {
     "requestBody": {
         "required": False,
-        "description": "Any JSON value: what the document that waits gets. Nothing is `null`.",
+        "description": (
+            "Signal payload: any JSON value, which the waiting document receives. An empty "
+            "body means `null`."
+        ),
         "content": {"application/json": {"schema": {}}},
     }
 }
 
 
 def router(surface: Surface) -> APIRouter:
-    """The route of signals."""
+    """Build the router for signals."""
     routes = APIRouter(tags=["executions"])
     limits = surface.limits
 
@@ -39,10 +44,12 @@ def router(surface: Surface) -> APIRouter:
     )
     async def signal(
         request: Request,
-        execution: Annotated[str, Path(min_length=1, max_length=128, description="Its id.")],
+        execution: Annotated[
+            str, Path(min_length=1, max_length=128, description="Id of the execution.")
+        ],
         name: Annotated[str, Path(min_length=1, description="Name of the signal.")],
     ) -> Response:
-        """Tell an execution something; kept until its `await` takes it, also when that is later."""
+        """Send a signal to an execution. The signal is stored until an `await` step consumes it."""
         asked = queries.accept(request, (_CORRELATION,), limits=limits)
         key = submissions.key_of(request, limits=limits)
         value = await bodies.read_value(request, limits=limits, limit="signal_body_bytes_max")

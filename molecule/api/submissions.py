@@ -1,7 +1,9 @@
-"""Submissions: keys made before the first hop, asked again by key until the caller's deadline.
+"""Build submissions and send them to the node process, retrying until the deadline.
 
-One function serves the single submission and the batch. What must stay true: a submission is never
-sent under another key than the one its caller is told.
+Each submission gets its idempotency key before the first attempt. Single submissions and batches
+share one code path.
+
+Invariant: a submission is only ever sent under the key that is returned to its caller.
 """
 
 import secrets
@@ -33,41 +35,43 @@ from molecule.model.keys import make_key
 from molecule.wire.v1.door_pb2 import Submission, SubmitRequest, SubmitResult
 
 _PASSING: Final = passing_codes()
-_UNKNOWN: Final = "not answered in time; ask again with the same idempotency key"
+_UNKNOWN: Final = (
+    "the request timed out with an unknown outcome; retry with the same idempotency key"
+)
 
 
 @dataclass(frozen=True, slots=True)
 class Target:
-    """What is to be executed: process, environment, version; empty texts mean the obvious one."""
+    """The process, environment and version to run. Empty strings select the default."""
 
     process: str
     environment: str
     version: str
     retry_of: str = ""
-    """An execution that has ended: the process, the environment and the input are its own."""
+    """The id of a finished execution whose process, environment and input are reused."""
     listener: str = ""
-    """The listener that the submission came to, whose rules hold: `POST /orders/{order}`."""
+    """The listener that received the submission and whose rules apply: `POST /orders/{order}`."""
     admitted: str = ""
-    """How the listener's own check knew the caller: `hmac` or `basic`."""
+    """The listener authentication that the caller passed: `hmac` or `basic`."""
 
 
 @dataclass(frozen=True, slots=True)
 class Answered:
-    """What became of one submission: `result` when it was accepted, else `problem`."""
+    """The outcome of one submission: `result` if it was accepted, otherwise `problem`."""
 
     idempotency_key: str
     result: SubmitResult | None = None
     problem: Problem | None = None
     is_volatile: bool = False
-    """Nothing of it is kept: what it was refused with is all there is to know."""
+    """True for a volatile execution. It is not stored, so it cannot be looked up by key."""
 
     @property
     def has_ended(self) -> bool:
-        """True when the execution needs no more waiting: it is terminal or parked."""
+        """True if the execution is finished or parked, so there is no need to wait for it."""
         return self.result is not None and self.result.state not in ACTIVE
 
     def shape(self) -> dict[str, Any]:
-        """The answer's JSON."""
+        """Return the outcome as a JSON object."""
         if self.problem is not None:
             return {
                 "idempotency_key": self.idempotency_key,
@@ -78,7 +82,7 @@ class Answered:
 
 
 def shape(result: SubmitResult) -> dict[str, Any]:
-    """An accepted execution as JSON; its documents are passed on as the bytes they came in."""
+    """Return an accepted execution as a JSON object, embedding its documents without parsing."""
     shaped: dict[str, Any] = {
         "execution": result.execution,
         "state": result.state,
@@ -94,12 +98,12 @@ def shape(result: SubmitResult) -> dict[str, Any]:
 
 
 def is_kept(result: SubmitResult) -> bool:
-    """False when its documents were purged: it has a result, which nobody can tell any more."""
+    """Return False if the execution's result documents have been purged."""
     return result.error_code != Purged.code
 
 
 def key_from(text: str | None, *, limits: Limits) -> str:
-    """The caller's idempotency key without quotes around it, or a new one that holds its time."""
+    """Validate and unquote the caller's idempotency key, or generate one if `text` is None."""
     if text is None:
         return make_key(time.time_ns() // 1_000_000, secrets.token_bytes(10))
     key = text[1:-1] if len(text) >= 2 and text[0] == text[-1] == '"' else text
@@ -110,13 +114,16 @@ def key_from(text: str | None, *, limits: Limits) -> str:
             asked=len(key),
         )
     if not key or not key.isascii() or not key.isprintable() or " " in key:
-        message = "an idempotency key is 1 or more visible ASCII characters without spaces"
+        message = (
+            "an idempotency key must consist of one or more printable ASCII characters "
+            "without spaces"
+        )
         raise InvalidInput(message, field="Idempotency-Key")
     return key
 
 
 def key_of(request: Request, *, limits: Limits) -> str:
-    """The key of a request that is one submission, noted: whoever cuts it off tells it."""
+    """Return the idempotency key of a request and record it for use in error responses."""
     key = key_from(request.headers.get("idempotency-key"), limits=limits)
     request.scope.setdefault("state", {})[KEYS] = {"idempotency_key": key}
     return key
@@ -125,7 +132,7 @@ def key_of(request: Request, *, limits: Limits) -> str:
 def submission(
     values: Sequence[Any], *, key: str, limits: Limits, priority: int = 0, expires: str = ""
 ) -> Submission:
-    """One submission, its documents encoded as the cluster keeps them."""
+    """Build a submission with `values` encoded as documents."""
     if len(values) > limits.documents_per_submission_max:
         raise LimitExceeded(
             limit="documents_per_submission_max",
@@ -141,8 +148,8 @@ def submission(
     if expires:
         span_ms, until_ms = durations.milliseconds(expires), instants.milliseconds(expires)
         if not span_ms and not until_ms:
-            message = f"expires: {expires!r} is neither a duration like 10m nor an instant"
-            raise InvalidInput(f"{message} like 2026-01-31T12:00:00Z", field="expires")
+            message = f"expires: {expires!r} is neither a duration such as 10m nor a timestamp"
+            raise InvalidInput(f"{message} such as 2026-01-31T12:00:00Z", field="expires")
         made.expires_in_ms, made.expires_at_ms = span_ms or 0, until_ms or 0
     return made
 
@@ -158,17 +165,19 @@ async def submit(
     limits: Limits,
     as_refused: bool = False,
 ) -> list[Answered]:
-    """The answer to each submission, in order, before the caller's deadline.
+    """Send submissions and return their outcomes in order, before the caller's deadline.
 
-    The deadline is the caller's wait, or `door_wait_for_leader_ms` for one that only wants to be
-    accepted. Refusals that may pass are asked again until then, alone, with their keys; at the end
-    they are told like silence or, `as_refused`, as they are when it is certain that none is kept.
+    The deadline is `wait_ms`, or `door_wait_for_leader_ms` if the caller waits only for acceptance.
+    Until then, submissions with transient rejections are retried under their keys.
+
+    At the deadline, these rejections are reported as `OutcomeUnknown`. With `as_refused`, they are
+    reported unchanged if no attempt had an unknown outcome.
     """
     answers: dict[str, Answered] = {}
     was_unknown = False
 
     async def attempt(left_s: float) -> bool:
-        """True when no answer is left that may pass."""
+        """Send the unresolved submissions. Return True if none needs another retry."""
         nonlocal was_unknown
         open_ones = [
             item
@@ -213,7 +222,7 @@ def _note(
     answers: dict[str, Answered], asked: Sequence[Submission], results: Sequence[SubmitResult]
 ) -> None:
     if len(results) != len(asked):
-        message = f"the node process answered {len(results)} of {len(asked)} submissions"
+        message = f"the node process returned {len(results)} results for {len(asked)} submissions"
         raise OutcomeUnknown(message)
     for item, result in zip(asked, results, strict=True):
         key = item.idempotency_key
@@ -238,9 +247,9 @@ def _left_open(item: Submission, error: MoleculeError) -> Answered:
 
 
 def _settled(answer: Answered) -> Answered:
-    """At the deadline a refusal that might have passed is told like silence: ask again by key.
+    """Convert a transient rejection that remains at the deadline to `OutcomeUnknown`.
 
-    Not that of a volatile one: there is nothing to find by its key.
+    Volatile submissions are unchanged, because they cannot be looked up by key.
     """
     if not _may_pass(answer) or answer.problem is None or answer.is_volatile:
         return answer
@@ -255,7 +264,7 @@ def _settled(answer: Answered) -> Answered:
 
 
 def _no_longer_definite(error: MoleculeError) -> MoleculeError:
-    """It is true of the last call only: an earlier one may have been carried out."""
+    """Convert `error` to `OutcomeUnknown`, because an earlier attempt may have taken effect."""
     return OutcomeUnknown(
         f"{_UNKNOWN} ({error.message})", last_code=error.code, last_reason=error.message
     )

@@ -1,6 +1,6 @@
-"""What every router needs of the application: the door, the limits, the clock, and who is asking.
+"""Give routers shared access to the node client, limits, retry timing and caller.
 
-Routers are built by functions that take a `Surface`; none keeps state of its own.
+Each router is built by a function that takes an `ApiContext` and keeps no state of its own.
 """
 
 from collections.abc import Awaitable, Mapping, Sequence
@@ -36,7 +36,7 @@ Body = TypeVar("Body", bound=BaseModel)
 
 @dataclass(frozen=True, slots=True)
 class Surface:
-    """Handed to each router when the application is built."""
+    """The dependencies and request helpers that are passed to every router."""
 
     door: DoorClient
     limits: Limits
@@ -51,9 +51,9 @@ class Surface:
         query: Sequence[Parameter] = (),
         by_worker: bool = False,
     ) -> Response:
-        """The node process's JSON of a resource as it came. `query`: the parameters it takes.
+        """Read a resource from the node process and return its JSON unchanged.
 
-        `by_worker` as in `act`.
+        `query` lists the allowed query parameters. `by_worker` has the same meaning as in `act`.
         """
         filters = queries.accept(request, query, limits=self.limits)
         fresh = filters.pop("fresh", "false") == "true"
@@ -69,7 +69,7 @@ class Surface:
             patience=self.patience,
             within_s=self.limits.door_wait_for_leader_ms / 1000,
         )
-        # Reads change nothing, so they may be repeated.
+        # Reads have no side effects, so they are safe to retry.
         reply = await nothing_happened(asking)
         return json_bytes(reply.json, age_ms=reply.age_ms)
 
@@ -81,13 +81,15 @@ class Surface:
         repeat_unknown: bool,
         by_worker: bool = False,
     ) -> Response:
-        """Carry out a change. Repeated after an unknown outcome only when twice is like once.
+        """Send an action to the node process and return its JSON response.
 
-        `by_worker`: one goes through all files for it, which has a time of its own.
+        Set `repeat_unknown` only for idempotent actions, because it retries after an unknown
+        outcome. Set `by_worker` if a worker must process files for the action, which extends the
+        timeout.
         """
         asked.credentials.CopyFrom(asker(request).credentials())
         was_unknown = False
-        # The node process waits as long for a leader: that there was none must arrive here, too.
+        # The node process waits equally long for a leader. Allow time for its error to arrive.
         slack_s = self.limits.door_answer_ms / 1000 + self._work_s(by_worker)
 
         async def attempt(left_s: float) -> ReadReply:
@@ -108,9 +110,12 @@ class Surface:
         except (Unavailable, NotFound) as error:
             if not (was_unknown and error.definite):
                 raise
-            # It is true of the last call only: an earlier one may have been carried out, and what
-            # it took away is not found any more.
-            message = f"not answered in time; look before you repeat ({error.message})"
+            # The error is definite only for the last attempt. An earlier attempt may have
+            # succeeded, and may be the reason why the resource is no longer found.
+            message = (
+                "the request timed out with an unknown outcome; check whether it took effect "
+                f"before retrying ({error.message})"
+            )
             raise OutcomeUnknown(message, last_code=error.code) from None
         return json_bytes(reply.json, age_ms=reply.age_ms)
 
@@ -124,7 +129,7 @@ class Surface:
         repeat_unknown: bool,
         by_worker: bool = False,
     ) -> Response:
-        """The same for an action that is described by its small body alone, if it has one."""
+        """Build an action from the request's optional small JSON body, and send it with `act`."""
         asked = ActRequest(action=action, id=name)
         if model is None:
             queries.accept(request, (), limits=self.limits)
@@ -137,14 +142,14 @@ class Surface:
         return self.limits.worker_reply_ms_max / 1000 if by_worker else 0.0
 
     async def small_body(self, request: Request, model: type[Body]) -> Body:
-        """What describes an action, checked; query parameters are refused."""
+        """Read and validate an action's small JSON body. Rejects all query parameters."""
         queries.accept(request, (), limits=self.limits)
         limit = "http_small_body_bytes_max"
         return await bodies.read(request, model, limits=self.limits, limit=limit)
 
 
 async def nothing_happened(reading: Awaitable[Answer]) -> Answer:
-    """The answer of a read. Only its answer can be unknown, so its failure is definite."""
+    """Await a read and report timeouts as definite errors, since reads have no side effects."""
     try:
         return await reading
     except (OutcomeUnknown, DeadlineExceeded) as error:
@@ -152,7 +157,7 @@ async def nothing_happened(reading: Awaitable[Answer]) -> Answer:
 
 
 def asker(request: Request) -> Asker:
-    """Who sent the request: its bearer token as sent, its address, its id."""
+    """Return the request's unverified bearer token, client address, id and trace context."""
     scheme, _, token = request.headers.get("authorization", "").partition(" ")
     client = request.client
     return Asker(
@@ -164,13 +169,13 @@ def asker(request: Request) -> Asker:
 
 
 def json_bytes(payload: bytes, *, age_ms: int = 0) -> Response:
-    """JSON that is bytes already, with how old it is."""
+    """Return a response for serialized JSON, with a header that gives the data's age."""
     headers = {AGE_HEADER: str(age_ms)}
     return Response(payload or b"{}", headers=headers, media_type="application/json")
 
 
 def json_answer(value: Any, *, status: int = 200, headers: Mapping[str, str]) -> Response:
-    """A value as JSON."""
+    """Return a response with `value` serialized as JSON."""
     return Response(
         orjson.dumps(value),
         status_code=status,

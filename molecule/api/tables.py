@@ -1,4 +1,4 @@
-"""`/tables`: key tables of environments, which steps `table.*` read and write, for people."""
+"""Serve `/tables`: inspect and edit the key tables that `table.*` steps use."""
 
 from typing import Annotated, Any, Final, Literal
 
@@ -17,11 +17,13 @@ from molecule.wire.v1.door_pb2 import ActRequest
 _SHOW: Final = (FRESH,)
 _LIST: Final = (Parameter("environment", "Name of the environment."), *PAGE)
 Name = Annotated[str, Path(min_length=1, max_length=128)]
-Key = Annotated[str, Path(min_length=1, max_length=4096, description="May hold slashes.")]
+Key = Annotated[
+    str, Path(min_length=1, max_length=4096, description="Key of the row. May contain slashes.")
+]
 
 
 class TableShape(BaseModel):
-    """A table in numbers; `unique` names the further keys that find its rows."""
+    """The statistics of a key table. `unique` lists the names of its secondary unique keys."""
 
     model_config = ConfigDict(defer_build=True, extra="allow")
 
@@ -32,14 +34,14 @@ class TableShape(BaseModel):
 
 
 class TablePage(BaseModel):
-    """Tables that have rows, by environment and name."""
+    """One page of non-empty key tables, by environment and name."""
 
     items: list[TableShape]
     next: str | None
 
 
 class RowShape(BaseModel):
-    """One row. `changed_at_ms` is a time of the cluster."""
+    """A row of a key table. `changed_at_ms` is in cluster time."""
 
     model_config = ConfigDict(defer_build=True, extra="allow")
 
@@ -50,7 +52,7 @@ class RowShape(BaseModel):
 
 
 class RowPage(BaseModel):
-    """Rows in the order of their keys."""
+    """One page of rows, ordered by key."""
 
     items: list[RowShape]
     next: str | None
@@ -61,26 +63,34 @@ class TableRowBody(BaseModel):
 
     model_config = ConfigDict(defer_build=True, extra="forbid", populate_by_name=True)
 
-    value: Any = Field(description="Any JSON value.")
+    value: Any = Field(description="Value of the row: any JSON value.")
     unique: dict[str, str] = Field(
-        default_factory=dict, description="Further keys: each belongs to one row at most."
+        default_factory=dict,
+        description=(
+            "Secondary unique keys of the row, by name. Each value may belong to at most one row."
+        ),
     )
     condition: Literal["always", "absent", "present", "equals"] = Field(
         "always",
         alias="if",
-        description="Write only when there is no row, when there is one, or when it `equals`.",
+        description=(
+            "When to write the row: `always`, only if it is `absent`, only if it is "
+            "`present`, or only if its value `equals` the field `equals`."
+        ),
     )
-    equals: Any = Field(None, description="With `if: equals`: the value that the row must have.")
+    equals: Any = Field(
+        None, description="Value that the existing row must have. Used only with `if: equals`."
+    )
 
 
 def router(surface: Surface) -> APIRouter:
-    """All routes of key tables."""
+    """Build the router for key tables."""
     routes = APIRouter(tags=["tables"])
     _add_changes(routes, surface)
 
     @routes.get("/tables", **answers(TablePage), openapi_extra=queries.documented(_LIST))
     async def tables(request: Request) -> Response:
-        """Key tables that have rows, by environment and name."""
+        """List the non-empty key tables, by environment and name."""
         return await surface.read(request, "tables", query=_LIST)
 
     @routes.get(
@@ -89,7 +99,7 @@ def router(surface: Surface) -> APIRouter:
         openapi_extra=queries.documented(PAGE),
     )
     async def rows(request: Request, environment: Name, table: Name) -> Response:
-        """Rows of one table, in the order of their keys."""
+        """List the rows of a key table, ordered by key."""
         return await surface.read(request, "rows", name=f"{environment}/{table}", query=PAGE)
 
     @routes.get(
@@ -98,7 +108,7 @@ def router(surface: Surface) -> APIRouter:
         openapi_extra=queries.documented(_SHOW),
     )
     async def row(request: Request, environment: Name, table: Name, key: Key) -> Response:
-        """One row."""
+        """Get a row of a key table."""
         name = f"{environment}/{table}/{key}"
         return await surface.read(request, "row", name=name, query=_SHOW)
 
@@ -112,10 +122,15 @@ def _add_changes(routes: APIRouter, surface: Surface) -> None:
         openapi_extra=takes(TableRowBody),
     )
     async def put(request: Request, environment: Name, table: Name, key: Key) -> Response:
-        """Write a row, if it is as `if` says. After an unknown outcome look before you repeat."""
+        """Write a row if the condition in `if` is met.
+
+        If the outcome is unknown, read the row before retrying.
+        """
         body = await surface.small_body(request, TableRowBody)
         if ("equals" in body.model_fields_set) != (body.condition == "equals"):
-            raise InvalidInput("equals: belongs to `if: equals`, which needs it", field="equals")
+            raise InvalidInput(
+                "equals: is required with `if: equals` and not allowed otherwise", field="equals"
+            )
         asked = ActRequest(
             action="table_put",
             id=f"{environment}/{table}/{key}",
@@ -127,6 +142,6 @@ def _add_changes(routes: APIRouter, surface: Surface) -> None:
         "/tables/{environment}/{table}/{key:path}", **answers(RowShape), openapi_extra={}
     )
     async def delete(request: Request, environment: Name, table: Name, key: Key) -> Response:
-        """Take a row out; the answer is the row as it was."""
+        """Delete a row and return its last contents."""
         name = f"{environment}/{table}/{key}"
         return await surface.carry_out(request, "table_delete", name, repeat_unknown=False)

@@ -1,7 +1,7 @@
-"""Requests as part of traces: a span of the gateway for each that may cause work.
+"""Record a gateway span for each request that may start work.
 
-What must stay true: without a collector nothing is made up, and what the caller says of its trace
-goes on to the executions all the same.
+Invariant: without a collector, the gateway creates no trace context, but it still propagates the
+caller's context to executions.
 """
 
 import secrets
@@ -24,7 +24,7 @@ _SERVER_FAULT: Final = 500
 
 
 def came_with(request: Request) -> bytes:
-    """The span that causes what this request starts, packed; empty: it is in no trace."""
+    """Return the packed parent context for work that this request starts; empty if none."""
     own: bytes | None = request.scope.get("state", {}).get(_STATE)
     if own is not None:
         return own
@@ -33,20 +33,20 @@ def came_with(request: Request) -> bytes:
 
 
 def recorded(scope: Scope) -> str:
-    """The id of the trace that the gateway records of this request; empty: of none."""
+    """Return the request's trace id if the gateway samples it, otherwise an empty string."""
     own = trace_context.unpacked(scope.get("state", {}).get(_STATE, b""))
     return own.trace.hex() if own is not None and own.sampling is Sampling.YES else ""
 
 
 class Tracing:
-    """ASGI layer: ends a span with each answer; added only where spans are sent."""
+    """ASGI middleware that records one span per request. Installed only if tracing is enabled."""
 
     def __init__(self, app: ASGIApp, spans: Spans) -> None:
         self._app = app
         self._spans = spans
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        """Serve one ASGI scope."""
+        """Handle one ASGI request."""
         is_read = scope["type"] != "http" or scope["method"] in _READS
         if is_read and not scope.get("path", "").startswith(_LISTENERS):
             await self._app(scope, receive, send)
@@ -87,7 +87,7 @@ def _route(scope: Scope) -> str:
 
 
 def _span(scope: Scope, own: TraceContext, parent: bytes, *, began_ns: int, code: int) -> Span:
-    """Named by the route: a path may hold what a caller wrote."""
+    """Build the request's span. It is named by route, because the path may contain user data."""
     route = _route(scope)
     return Span(
         f"{scope['method']} {route}",

@@ -1,4 +1,4 @@
-"""`/triggers`: how they fare, and their levers; also those of queues."""
+"""Serve `/triggers`, and the operator overrides for triggers and queues."""
 
 from typing import Annotated, Final
 
@@ -20,8 +20,8 @@ Name = Annotated[str, Path(min_length=1, max_length=256)]
 class TriggerShape(BaseModel):
     """The trigger of a deployed process.
 
-    `state`: off, paused, listening, held (since a restore), waiting (for a node), starting,
-    running, failing, unknown.
+    `state` is off, paused, listening, held (after a restore), waiting (for a node), starting,
+    running, failing or unknown.
     """
 
     model_config = ConfigDict(defer_build=True, extra="allow")
@@ -36,14 +36,14 @@ class TriggerShape(BaseModel):
 
 
 class TriggerPage(BaseModel):
-    """Triggers by environment and process."""
+    """One page of triggers, by environment and process."""
 
     items: list[TriggerShape]
     next: str | None
 
 
 class QueueSteered(BaseModel):
-    """What became of a queue: whether it is paused, or how many items were removed."""
+    """The result of a queue action: whether the queue is paused, or how many items were removed."""
 
     model_config = ConfigDict(defer_build=True, extra="allow")
 
@@ -52,12 +52,12 @@ class QueueSteered(BaseModel):
 
 
 def router(surface: Surface) -> APIRouter:
-    """All routes of triggers, and the levers of queues."""
+    """Build the router for triggers and queue actions."""
     routes = APIRouter(tags=["triggers"])
 
     @routes.get("/triggers", **answers(TriggerPage), openapi_extra=queries.documented(_LIST))
     async def triggers(request: Request) -> Response:
-        """Triggers of deployed processes, and how they fare."""
+        """List the triggers of deployed processes with their status."""
         return await surface.read(request, "triggers", query=_LIST)
 
     @routes.get(
@@ -66,7 +66,7 @@ def router(surface: Surface) -> APIRouter:
         openapi_extra=queries.documented(_SHOW),
     )
     async def trigger(request: Request, environment: Name, process: Name) -> Response:
-        """One trigger: where it runs, how it fares, who paused it."""
+        """Get a trigger, including its node, its status and who paused it."""
         return await surface.read(request, "trigger", name=f"{environment}/{process}", query=_SHOW)
 
     _add_levers(routes, surface)
@@ -95,10 +95,25 @@ def _add_levers(routes: APIRouter, surface: Surface) -> None:
             openapi_extra=takes(model),
         )(move)
 
-    add("trigger", "pause", "Run it nowhere, whatever is deployed, until `resume`.", TriggerShape)
-    add("trigger", "resume", "Let it run again; what it missed goes by its type.", TriggerShape)
-    add("trigger", "fire", "Have a schedule fire once now.", TriggerShape)
-    add("trigger", "rewind", "Have it go back to an earlier place.", TriggerShape, RewindBody)
-    add("queue", "pause", "Hand nothing out; what is put into it is kept.", QueueSteered)
-    add("queue", "resume", "Hand its items out again.", QueueSteered)
-    add("queue", "purge", "Remove for ever what nobody has taken.", QueueSteered)
+    add(
+        "trigger",
+        "pause",
+        "Pause a trigger on all nodes until it is resumed, even across deployments.",
+        TriggerShape,
+    )
+    add(
+        "trigger",
+        "resume",
+        "Resume a paused trigger. Whether it catches up on missed events depends on its type.",
+        TriggerShape,
+    )
+    add("trigger", "fire", "Fire a schedule trigger once, immediately.", TriggerShape)
+    add("trigger", "rewind", "Rewind a trigger to an earlier offset.", TriggerShape, RewindBody)
+    add("queue", "pause", "Pause delivery from a queue. New items are still stored.", QueueSteered)
+    add("queue", "resume", "Resume delivery from a paused queue.", QueueSteered)
+    add(
+        "queue",
+        "purge",
+        "Permanently delete all items of a queue that no execution has taken.",
+        QueueSteered,
+    )

@@ -1,4 +1,4 @@
-"""What is asked and answered about upgrades."""
+"""Define the request and response models for upgrades."""
 
 from pydantic import BaseModel, ConfigDict, Field
 
@@ -8,15 +8,19 @@ class _Answer(BaseModel):
 
 
 class FinalizeBody(BaseModel):
-    """Why it is time."""
+    """A request to finalize an upgrade."""
 
     model_config = ConfigDict(defer_build=True, extra="forbid", frozen=True, strict=True)
 
-    reason: str = Field("", max_length=256, description="Kept with the time and who asked.")
+    reason: str = Field(
+        "",
+        max_length=256,
+        description="Reason for the action, stored with the time and the caller's identity.",
+    )
 
 
 class NodeVersionShape(_Answer):
-    """What a node runs; `rules` are the newest that its software knows."""
+    """A node's software version. `rules` is the newest rules version that it supports."""
 
     id: str
     software: str
@@ -26,7 +30,7 @@ class NodeVersionShape(_Answer):
 
 
 class PastUpgradeShape(_Answer):
-    """When newer rules began; nobody is named when the cluster began with them."""
+    """A past change of the rules version. `actor` is empty for the cluster's initial version."""
 
     rules: int
     at_ms: int
@@ -35,7 +39,12 @@ class PastUpgradeShape(_Answer):
 
 
 class UpgradeShape(_Answer):
-    """`rules` count for everybody now; `switches_on` waits for `finalize`, and that for all."""
+    """The upgrade status of the cluster.
+
+    `rules` is the rules version (the version of the replicated state machine's behaviour) in
+    effect. `switches_on` lists the features that finalizing enables, and `waits_for` lists what
+    blocks finalizing.
+    """
 
     rules: int
     newest_rules: int
@@ -48,7 +57,11 @@ class UpgradeShape(_Answer):
 
 
 class CheckShape(_Answer):
-    """One check; `ok` is null when the cluster cannot know, and `then` says what to do."""
+    """The result of one preflight check.
+
+    `ok` is null if the cluster cannot determine it. `told` is the finding, and `then` is the
+    recommended action.
+    """
 
     check: str
     ok: bool | None
@@ -57,7 +70,10 @@ class CheckShape(_Answer):
 
 
 class PreflightShape(_Answer):
-    """`may_upgrade` is false when any check failed. `node` is the one that looked."""
+    """The results of the upgrade preflight checks.
+
+    `may_upgrade` is false if any check failed. `node` is the node that ran the checks.
+    """
 
     node: str
     may_upgrade: bool
@@ -65,7 +81,7 @@ class PreflightShape(_Answer):
 
 
 class FinalShape(_Answer):
-    """The rules that count now; `repeated` when they did before."""
+    """The rules version in effect after finalizing. `repeated` is true if it is unchanged."""
 
     rules: int
     repeated: bool

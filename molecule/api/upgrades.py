@@ -1,4 +1,4 @@
-"""`/upgrade`: may the next version come, how far is it, make it final."""
+"""Serve `/upgrade`: preflight checks, upgrade status and finalization."""
 
 from fastapi import APIRouter, Request
 from starlette.responses import Response
@@ -9,24 +9,24 @@ from molecule.api.upgrade_shapes import FinalizeBody, FinalShape, PreflightShape
 
 
 def router(surface: Surface) -> APIRouter:
-    """All routes of upgrades."""
+    """Build the router for upgrades."""
     routes = APIRouter(tags=["cluster"])
 
     @routes.get("/upgrade", **answers(UpgradeShape))
     async def status(request: Request) -> Response:
-        """Versions by node, the rules that count, what `finalize` would switch on."""
+        """Get each node's version, the rules version in effect and what finalizing would enable."""
         return await surface.carry_out(request, "upgrade_status", repeat_unknown=True)
 
     @routes.get("/upgrade/preflight", **answers(PreflightShape))
     async def preflight(request: Request) -> Response:
-        """Whether the next version may be installed now; nothing is changed."""
+        """Check whether the next version can be installed now, without changing anything."""
         return await surface.carry_out(
             request, "upgrade_preflight", repeat_unknown=True, by_worker=True
         )
 
     @routes.post("/upgrade/finalize", **answers(FinalShape), openapi_extra=takes(FinalizeBody))
     async def finalize(request: Request) -> Response:
-        """Begin with all that the new version brought; from then on there is no way back."""
+        """Finalize an upgrade and enable the new version's features. This cannot be undone."""
         return await surface.carry_out(
             request, "upgrade_finalize", model=FinalizeBody, repeat_unknown=True
         )

@@ -1,4 +1,4 @@
-"""Answers about versions and what activating them means, as the OpenAPI document tells them."""
+"""Define the response models for process versions, apply plans and activation."""
 
 from typing import Any
 
@@ -10,7 +10,7 @@ class _Answer(BaseModel):
 
 
 class TargetShape(_Answer):
-    """A connection that a process uses, and where it leads in this environment."""
+    """A connection that a process uses, and its address in this environment."""
 
     connection: str
     connector: str
@@ -18,7 +18,7 @@ class TargetShape(_Answer):
 
 
 class TouchShape(_Answer):
-    """A step that leaves something outside: `effect` is `idempotent` or `once`."""
+    """A step with an external effect, and its target. `effect` is `idempotent` or `once`."""
 
     step: str
     type: str
@@ -28,9 +28,10 @@ class TouchShape(_Answer):
 
 
 class PlannedProcess(_Answer):
-    """What `apply` would do to one process.
+    """The change that `apply` would make to one process.
 
-    `change`: `new`, `changed` (another version), `switched` (only its trigger), `unchanged`.
+    `change` is `new`, `changed` (a different version), `switched` (only its trigger is turned on or
+    off) or `unchanged`.
     """
 
     process: str
@@ -48,7 +49,7 @@ class PlannedProcess(_Answer):
 
 
 class ChangedSetting(_Answer):
-    """A value or address of the environment; null where it is absent."""
+    """A changed value or address of the environment. Null means absent."""
 
     name: str
     was: Any
@@ -56,7 +57,10 @@ class ChangedSetting(_Answer):
 
 
 class ApplyPlanShape(_Answer):
-    """What `apply` of these files would change. `left_alone`: active, and not in the files."""
+    """The changes that applying these files would make.
+
+    `left_alone` lists the active processes that are not in the files.
+    """
 
     environment: str
     is_new: bool
@@ -68,7 +72,7 @@ class ApplyPlanShape(_Answer):
 
 
 class EffectShape(_Answer):
-    """A step with an effect. `digest` is of what its author wrote of it."""
+    """A step with an external effect. `digest` is a hash of the step's definition."""
 
     step: str
     type: str
@@ -78,7 +82,7 @@ class EffectShape(_Answer):
 
 
 class VersionSources(_Answer):
-    """A version with all files that it holds, as they were written."""
+    """A process version with all its source files, as originally written."""
 
     process: str
     version: str
@@ -90,14 +94,14 @@ class VersionSources(_Answer):
 
 
 class EnvironmentFiles(_Answer):
-    """What is active in an environment, as files of a repository by their path."""
+    """The active contents of an environment as repository files, by path."""
 
     environment: str
     files: dict[str, str]
 
 
 class Activated(_Answer):
-    """Which version is active in an environment now, and which one was."""
+    """The version that is now active in an environment, and the version that it replaced."""
 
     process: str
     environment: str
