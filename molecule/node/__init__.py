@@ -1,10 +1,11 @@
-"""The node process: submits, deploys, leads, and runs assignments through workers. Layer 5.
+"""The node process: accepts submissions, deploys, leads and runs assignments on workers.
 
-It may import every layer below; surfaces talk to it over `door.proto`. Decisions live in round
-classes without I/O (`agent_rounds.py`, `leader_rounds.py`); the other files are shells around them.
+This package is layer 5 and may import every lower layer. The HTTP surfaces talk to it through the
+gRPC service defined in `door.proto`. The leader and the agent make their decisions in classes that
+do no I/O; the modules around them are thin shells.
 
-Start with `runtime.py` (what is wired to what), then `replica.py` (from a committed entry to what a
-voter keeps), `leader.py` (the rounds of the leader) and `agent.py` (the rounds of a node's own
-work). Where a lost node's work is moved: `molecule/scheduler/plan.py` decides, `leader.py`
-proposes, `cluster` applies.
+Start reading at `runtime.py`, which wires the components together. Then read `replication/` (how a
+committed entry reaches a voter's state), `leader/` (what only the leader does) and `agent/` (how a
+node runs its assignments). On failover, `molecule.scheduler` decides where the lost node's work
+goes, `leader/` proposes the commands, and `molecule.cluster` applies them.
 """

@@ -1,6 +1,6 @@
-"""The main function of a node process; started by the supervisor (`molecule.serve`) only."""
+"""The entry point of the node process. Only the supervisor (`molecule.serve`) starts it."""
 
-from molecule.telemetry import lean  # noqa: F401  # for what it does
+from molecule.telemetry import lean  # noqa: F401  # imported for its side effects
 
 # isort: split
 import asyncio
@@ -30,29 +30,29 @@ _PR_SET_PDEATHSIG = 1
 
 
 class _Ending:
-    """Why this life ends: the first reason counts."""
+    """The exit code of this process. The first request to exit decides it."""
 
     def __init__(self) -> None:
         self.code: int | None = None
         self.event = asyncio.Event()
 
     def fatal(self, message: str) -> None:
-        """Something that this life cannot mend; the next one may."""
+        """Exit because of an error that a restart may fix."""
         _log.error("node_stops", reason=message)
         self._set(1)
 
     def refused(self, message: str) -> None:
-        """Something that no further life can mend by itself: a person must act."""
+        """Exit because of an error that needs an operator, since a restart would not fix it."""
         print(f"molecule: this node cannot run: {message}", file=sys.stderr)  # noqa: T201
         self._set(EXIT_CONFIG)
 
     def restart(self, message: str) -> None:
-        """The next life begins with what this one prepared."""
+        """Exit in order to restart with data that this process has prepared."""
         _log.warning("node_restarts", reason=message)
         self._set(EXIT_RESTART)
 
     def asked(self) -> None:
-        """The supervisor asks for the end."""
+        """Exit normally, at the supervisor's request."""
         self._set(0)
 
     def _set(self, code: int) -> None:
@@ -62,7 +62,7 @@ class _Ending:
 
 
 def _die_with_parent(supervisor: int) -> None:
-    """Without its supervisor nobody would report its end or reap its workers."""
+    """Exit with the supervisor, which alone can report this node's death and reap its workers."""
     ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0)
     if os.getppid() != supervisor:
         sys.exit(1)
@@ -73,7 +73,8 @@ async def _run(config: NodeConfig, told: Told) -> int:
     loop = asyncio.get_running_loop()
     loop.add_signal_handler(signal.SIGTERM, ending.asked)
     loop.add_signal_handler(signal.SIGINT, lambda: None)
-    # Before the folder is locked, which names this process: the signal would end one that loads.
+    # Install the handler before locking the data directory. The lock reveals this process's id, and
+    # an unhandled SIGUSR1 would kill it while it loads.
     emptying = asyncio.Event()
     loop.add_signal_handler(signal.SIGUSR1, emptying.set)
     if config.role == "worker":
@@ -98,7 +99,7 @@ async def _run(config: NodeConfig, told: Told) -> int:
         try:
             await opened.close()
         except MoleculeError as error:
-            # The journal has all of it; the next life reads it from there.
+            # Nothing is lost: the next start replays it from the journal.
             _log.error("storage_not_closed", reason=error.message)
 
 
@@ -127,14 +128,17 @@ async def _serve(runtime: Runtime | WorkerRuntime, ending: _Ending, emptying: as
 
 
 async def _empty_when_asked(runtime: Runtime | WorkerRuntime, asked: asyncio.Event) -> None:
-    """Before the end that is announced by SIGUSR1, while the gateway still answers everybody."""
+    """Drain the node on SIGUSR1, which announces a shutdown while the gateway still serves."""
     await asked.wait()
     _log.info("node_empties_itself")
     await runtime.hand_over.run()
 
 
 def main() -> int:
-    """The exit code: 78 when configuration or data are at fault and a restart would not help."""
+    """Run the node and return its exit code.
+
+    The code is 78 if the configuration or the data is invalid, so that a restart would not help.
+    """
     config = NodeConfig.model_validate_json(os.environ["MOLECULE_NODE_CONFIG"])
     _die_with_parent(int(os.environ["MOLECULE_SUPERVISOR_PID"]))
     logs.configure(node=config.id, role="node", level=config.log_level, form=config.log_format)
@@ -145,12 +149,13 @@ def main() -> int:
         control_fd=int(os.environ["MOLECULE_CONTROL_FD"]),
         wall=wall_off_by(int(os.environ.get("MOLECULE_CLOCK_OFF_BY_MS", "0"))),
     )
-    # Millions of small objects live as long as their executions: looking through all of them for
-    # cycles would stall the loop that votes.
+    # Millions of small objects live as long as their executions. Scanning them all for cycles would
+    # stall the event loop that runs Raft.
     gc.set_threshold(10_000, 5, 2_000)
     try:
         return uvloop.run(_run(config, told))
-    except (Exception, BaseExceptionGroup, BrokenInvariant) as error:  # noqa: BLE001  # told there
+    # logged by the exit policy
+    except (Exception, BaseExceptionGroup, BrokenInvariant) as error:  # noqa: BLE001
         return EXIT_CONFIG if endings.is_for_a_person(config.id, error) else 1
 
 

@@ -1,4 +1,4 @@
-"""What people do to executions, from cancel to fail: ask the policy, propose, translate."""
+"""Operator actions on one execution: cancel, release, fail and resolve."""
 
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
@@ -14,7 +14,7 @@ from molecule.wire.v1 import commands_pb2 as c
 
 
 class Actions:
-    """Used by the gateway's door."""
+    """Authorizes and proposes operator actions on executions."""
 
     def __init__(
         self, *, forwarder: Forwarder, state: Callable[[], ClusterState], limits: Limits
@@ -26,7 +26,7 @@ class Actions:
     async def cancel(
         self, actor: Actor, execution: str, fields: Mapping[str, Any], *, within_s: float
     ) -> None:
-        """End the execution CANCELLED. Raises `WrongState` when it has ended otherwise."""
+        """Cancel the execution. Raises `WrongState` if it has already finished in another state."""
         policy.check(actor, Action.CANCEL)
         command = c.CancelExecution(
             execution=execution,
@@ -39,7 +39,10 @@ class Actions:
     async def release(
         self, actor: Actor, execution: str, fields: Mapping[str, Any], *, within_s: float
     ) -> None:
-        """Let a quarantined or held execution go on, its crashes forgiven; else `WrongState`."""
+        """Resume a quarantined or held execution and reset its crash count.
+
+        Raises `WrongState` if the execution is in any other state.
+        """
         policy.check(actor, Action.RELEASE)
         command = c.ReleaseParked(
             execution=execution,
@@ -51,7 +54,7 @@ class Actions:
     async def fail(
         self, actor: Actor, execution: str, fields: Mapping[str, Any], *, within_s: float
     ) -> None:
-        """End a parked execution as FAILED. `WrongState` when it is not parked."""
+        """Fail a parked execution. Raises `WrongState` if it is not parked."""
         policy.check(actor, Action.FAIL)
         command = c.FailParked(
             execution=execution,
@@ -63,7 +66,10 @@ class Actions:
     async def resolve(
         self, actor: Actor, execution: str, fields: Mapping[str, Any], *, within_s: float
     ) -> None:
-        """Answer for effects in doubt. `Conflict` when it is too early to call one not done."""
+        """Resolve in-doubt effects.
+
+        Raises `Conflict` if it is too early to declare one not done.
+        """
         policy.check(actor, Action.RESOLVE)
         command = c.ResolveEffects(
             execution=execution,
@@ -91,7 +97,11 @@ class Actions:
     async def _say(
         self, command: c.Command, execution: str, within_s: float, *, repeat_unknown: bool = False
     ) -> None:
-        """Not again after an unknown outcome: it may then be in doubt, or parked, once more."""
+        """Propose the command and raise an error if it is rejected.
+
+        By default it is not retried after an unknown outcome, because by then the execution may be
+        in doubt or parked again for a new reason.
+        """
         result = await self._forwarder.insist(
             [command], within_s=within_s, repeat_unknown=repeat_unknown
         )

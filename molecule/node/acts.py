@@ -1,7 +1,7 @@
-"""What people change through the door: one verb each, and then a look at what it changed.
+"""Dispatch each API action to its handler, and then read back what it changed.
 
-What must stay true: whatever fails behind a verb that was carried out is told as an unknown
-outcome, never as if nothing had happened.
+Invariant: a failure after the action has been carried out is reported as an unknown outcome, never
+as a definite failure.
 """
 
 import asyncio
@@ -39,34 +39,36 @@ from molecule.wire.v1 import door_pb2 as d
 
 
 class CatchingUp:
-    """Brings this node's copy up to what a majority has, within the time of the door."""
+    """Brings this node's replica up to date with the committed log, within the request timeout."""
 
     def __init__(self, read_behind: Callable[[], Awaitable[None]], within_s: float) -> None:
         self._read_behind = read_behind
         self.within_s = within_s
 
     async def catch_up(self) -> None:
-        """Return when it has all that was committed before the call. Raises `NoLeader`."""
+        """Wait until everything committed before this call is applied. Raises `NoLeader`."""
         try:
             async with asyncio.timeout(self.within_s):
                 await self._read_behind()
         except TimeoutError:
-            raise NoLeader("no majority confirmed the read in time") from None
+            raise NoLeader("the read was not confirmed by a majority of voters in time") from None
         except MoleculeError as error:
             if error.definite:
                 raise
-            # A leader that went away cannot have changed anything by being asked how far it is.
-            raise NoLeader(f"no majority confirmed the read: {error.message}") from None
+            # Asking a leader for its commit index changes nothing, so the failure is definite.
+            raise NoLeader(
+                f"the read was not confirmed by a majority of voters: {error.message}"
+            ) from None
 
     async def catch_up_if_possible(self) -> None:
-        """The same; without a majority the copy stays as it is."""
+        """Catch up if a majority is available. Otherwise leave the replica as it is."""
         with contextlib.suppress(MoleculeError):
             await self.catch_up()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Acts:
-    """The verbs of the door, each with the part that carries it out."""
+    """Routes each action from the gateway service to the handler that carries it out."""
 
     fresh: CatchingUp
     reads: Reads
@@ -89,7 +91,7 @@ class Acts:
     levers: LeverActs
 
     async def act(self, actor: Actor, request: d.ActRequest) -> Mapping[str, Any]:
-        """Do it, and give what was changed."""
+        """Carry out the action and return a view of what it changed."""
         fields = orjson.loads(request.json) if request.json else {}
         name, within_s = request.id, self.fresh.within_s
         view: Mapping[str, Any]
@@ -104,7 +106,8 @@ class Acts:
                 await end(actor, name, fields, within_s=within_s)
                 view = await self._changed(name)
             case "resolve":
-                # `all` means the doubts that this node's copy knows.
+                # `all` refers to the in-doubt effects in this node's replica, so it must be
+                # current.
                 await self.fresh.catch_up()
                 await self.executions.resolve(actor, name, fields, within_s=within_s)
                 view = await self._changed(name)
@@ -165,7 +168,7 @@ class Acts:
     ) -> Mapping[str, Any]:
         files, settings_only = dict(request.files), bool(fields.get("settings_only"))
         if request.action == "plan_apply" or settings_only:
-            # Both are about what is active now.
+            # Both depend on what is currently active.
             await self.fresh.catch_up()
         if request.action == "plan_apply":
             return await self.apply_plan.plan(actor, request.id, files, settings_only=settings_only)
@@ -177,7 +180,8 @@ class Acts:
         self, actor: Actor, request: d.ActRequest, fields: Mapping[str, Any]
     ) -> Mapping[str, Any]:
         actions, name, within_s = self.processes, request.id, self.fresh.within_s
-        # Which environment is meant depends on where it is deployed, perhaps since a moment ago.
+        # The environment is inferred from where the process is deployed, which may have just
+        # changed.
         await self.fresh.catch_up_if_possible()
         if request.action == "settle_key":
             await actions.settle_key(actor, name, fields, within_s=within_s)
@@ -226,7 +230,7 @@ class Acts:
         self, actor: Actor, request: d.ActRequest, fields: Mapping[str, Any]
     ) -> Mapping[str, Any]:
         name, within_s = request.id, self.fresh.within_s
-        # Before anything is read: who may not change it learns nothing of it.
+        # Authorize before reading, so that an unauthorized caller learns nothing about the row.
         policy.check(actor, Action.EDIT_TABLE)
         if request.action == "table_delete":
             await self.fresh.catch_up()
@@ -239,7 +243,7 @@ class Acts:
             return await self.reads.read("row", name, {})
 
     async def _changed(self, execution: str) -> Mapping[str, Any]:
-        """The execution as this node sees it after the change, even when the leader is another."""
+        """Return the execution after the change, catching up first in case another node leads."""
         with _done():
             await self.fresh.catch_up_if_possible()
             return await self.reads.read("execution", execution, {})
@@ -247,7 +251,7 @@ class Acts:
     async def _act_on_node(
         self, what: str, actor: Actor, name: str, fields: Mapping[str, Any]
     ) -> Mapping[str, Any]:
-        # What a drain would do depends on what others hold now.
+        # The effect of a drain depends on the current load of the other nodes.
         await self.fresh.catch_up()
         if what == "plan_drain":
             return await self.nodes.plan(actor, name)
@@ -269,7 +273,7 @@ class Acts:
             case "authority":
                 return await members.authority()
             case "join":
-                # The token may have been made at another node a moment ago.
+                # The join token may have just been created on another node.
                 await self.fresh.catch_up()
                 return await members.join(fields, within_s=within_s)
             case "leave":
@@ -311,8 +315,10 @@ class Acts:
 
 @contextlib.contextmanager
 def _done() -> Iterator[None]:
-    """Around showing what was changed: it is done, so nothing that fails from here is definite."""
+    """Turn errors into `OutcomeUnknown` while reading back an action that has succeeded."""
     try:
         yield
     except MoleculeError as error:
-        raise OutcomeUnknown(f"done, but not to be shown now: {error.message}") from error
+        raise OutcomeUnknown(
+            f"the action was carried out, but its result cannot be read right now: {error.message}"
+        ) from error

@@ -1,7 +1,6 @@
-"""What people see and do of alerts: take one on, silence some for a while, try whether one arrives.
+"""List, acknowledge, silence and test alerts.
 
-What must stay true: nothing here changes the work; who does not want to hear of an alert still sees
-it in the list.
+Invariant: these actions never affect executions, and a silenced alert is still listed.
 """
 
 import secrets
@@ -26,14 +25,14 @@ VERBS: Final = frozenset({"alert_acknowledge", "alert_silence", "alert_unsilence
 
 
 class AlertReads:
-    """Used by `Reads`."""
+    """Reads alerts and silences."""
 
     def __init__(self, state: Callable[[], ClusterState]) -> None:
         self._state = state
         self.resources = {"alerts": self.alerts, "alert": self.alert}
 
     async def alerts(self, _name: str, query: Mapping[str, str]) -> View:
-        """What fires, with the silences; `all`: also what is over."""
+        """Return the firing alerts and the silences. With `all`, include resolved alerts."""
         state = self._state()
         return {
             "items": alert_views.alerts(state, also_over=query.get("all") == "true"),
@@ -42,13 +41,13 @@ class AlertReads:
         }
 
     async def alert(self, name: str, _query: Mapping[str, str]) -> View:
-        """One, by its id, or by its name when one alone is called so."""
+        """Return one alert by id, or by name if only one alert with that name is firing."""
         state = self._state()
         return alert_views.alert(state, state.alerts.fired[_one(state, name)])
 
 
 class AlertActions:
-    """Used by the gateway's door; its copy of the state should be fresh."""
+    """Authorizes and proposes actions on alerts. The caller should catch up the replica first."""
 
     def __init__(self, *, forwarder: Forwarder, state: Callable[[], ClusterState]) -> None:
         self._forwarder = forwarder
@@ -57,7 +56,10 @@ class AlertActions:
     async def act(
         self, what: str, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
     ) -> View:
-        """`name`: of an alert or silence, or its id. The alert or the silence as it is then."""
+        """Carry out an action and return the affected alert or silence.
+
+        `name` is the name or id of an alert, or the id of a silence.
+        """
         policy.check(actor, Action.HANDLE_ALERT)
         reason, by = str(fields.get("reason", "")), wire.actor_to_wire(actor)
         match what:
@@ -75,7 +77,8 @@ class AlertActions:
                     await self._say(c.Command(version=1, end_silence=over), within_s, name)
                 except NotFound:
                     if not was_there:
-                        raise  # else the answer to an earlier try was lost
+                        # If it existed, an earlier attempt ended it and that reply was lost.
+                        raise
                 return {"id": name, "silent": False}
             case _:
                 severity = str(fields.get("severity", "ticket"))
@@ -87,10 +90,12 @@ class AlertActions:
         self, name: str, fields: Mapping[str, Any], by: c.Actor, *, within_s: float
     ) -> View:
         if name not in (ALL, TEST, *ALERTS):
-            raise NotFound(f"there is no alert {name}; names are {', '.join(sorted(ALERTS))}")
+            raise NotFound(f"there is no alert {name}; valid names: {', '.join(sorted(ALERTS))}")
         for_ms = int(fields["for_ms"])
         if not 0 < for_ms <= SILENCE_MS_MAX:
-            raise InvalidInput(f"a silence may last {SILENCE_MS_MAX // 86_400_000} days at most")
+            raise InvalidInput(
+                f"a silence must last longer than 0 and at most {SILENCE_MS_MAX // 86_400_000} days"
+            )
         said = c.SilenceAlerts(
             id=_new_id(),
             name=name,
@@ -108,15 +113,15 @@ class AlertActions:
 
 
 def _one(state: ClusterState, name: str) -> str:
-    """The id of an alert that is named by it, or by its name."""
+    """Return the id of the alert with this id or name."""
     fired = state.alerts.fired
     if name in fired:
         return name
     called: Sequence[str] = [one.id for one in fired.values() if one.name == name and one.is_firing]
     if len(called) > 1:
-        raise InvalidInput(f"{len(called)} alerts {name} fire: give the id of one")
+        raise InvalidInput(f"{len(called)} alerts named {name} are firing: specify one by its id")
     if not called:
-        raise NotFound(f"no alert {name} fires, and none has this id")
+        raise NotFound(f"no alert named {name} is firing, and no alert has this id")
     return called[0]
 
 

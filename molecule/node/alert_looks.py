@@ -1,8 +1,10 @@
-"""The leader's alerts: reads metrics, lets `scheduler/alerting.py` judge, says it, tells people.
+"""Evaluate the built-in alerts on the leader, for sites without Prometheus.
 
-For sites without Prometheus. Each voter brings what it measures along with a heartbeat now and
-then. What stays true: people are told what stands in the state, and that they were told stands
-there too; so who leads next goes on, and at worst tells one notice twice.
+Each voter periodically attaches its metric readings to a heartbeat. The leader evaluates them with
+the scheduler's alert rules, commits the changes and sends notifications.
+
+Invariant: only alerts in the replicated state are notified, and the state also records which ones
+were. A new leader therefore carries on, and at worst repeats a notification.
 """
 
 import asyncio
@@ -32,7 +34,7 @@ _log = structlog.get_logger()
 
 _EVERY_S: Final = 10.0
 _SILENT_S: Final = 3 * _EVERY_S
-"""Who brought no readings for so long is not there."""
+"""A node that has sent no readings for this long is treated as absent."""
 _READINGS_MAX: Final = 2_000
 _NAMES: Final = frozenset(
     {alerting.MAINTENANCE, *(name for one in ALERTS.values() for name in metrics(one.condition))}
@@ -40,11 +42,11 @@ _NAMES: Final = frozenset(
 _GATEWAY_RESTARTS: Final = "molecule_gateway_restarts_total"
 
 Tell = Callable[[Notice], Awaitable[None]]
-"""Returns when the notice is in safe hands; what raises is told again."""
+"""A callback that returns once the notification is safely queued. If it raises, it is retried."""
 
 
 async def log_notice(notice: Notice) -> None:
-    """Where no route is set, it stands in the log."""
+    """Write the notification to the log. This is the default when no route is configured."""
     _log.warning(
         "alert",
         alert=notice.name,
@@ -56,7 +58,7 @@ async def log_notice(notice: Notice) -> None:
 
 
 class AlertLooks:
-    """One per voter."""
+    """Reads this voter's metrics and, on the leader, evaluates the alert rules."""
 
     def __init__(
         self,
@@ -76,30 +78,33 @@ class AlertLooks:
         self._registry = registry
         self._state = state
         self._now_ms = now_ms
-        """The time of the cluster."""
+        """Returns the cluster time."""
         self._epoch = epoch
         self._propose = propose
         self._now_us = now_us
         self._gateway_ends = gateway_ends
-        """By reason. Gateways tell it in their own metrics, which no node reads."""
+        """Returns gateway restarts by reason. Nodes cannot read these from the gateway's
+        metrics.
+        """
         self._alerting = Alerting()
         self._heard: dict[str, tuple[float, Sequence[Reading]]] = {}
         self._own: Sequence[Reading] = ()
         self._is_to_bring = False
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Evaluate the alerts periodically, until cancelled."""
         while True:
             await asyncio.sleep(_EVERY_S)
             try:
                 await self.look()
             except MoleculeError as error:
                 _log.info("alerts_put_off", reason=error.message)
-            except Exception:  # noqa: BLE001  # boundary: it would end each leader in turn
+            # boundary: a bug here would crash each leader in turn
+            except Exception:  # noqa: BLE001
                 _log.exception("alerts_not_looked_at")
 
     def readings(self) -> Iterable[p.Heartbeat.Reading]:
-        """For the next heartbeat to the leader: what was read since the last one."""
+        """Return the readings for the next heartbeat, or none if they have already been sent."""
         if not self._is_to_bring:
             return ()
         self._is_to_bring = False
@@ -109,7 +114,7 @@ class AlertLooks:
         ]
 
     def heard(self, node: str, beat: p.Heartbeat) -> None:
-        """What another voter brought."""
+        """Store the readings from another voter's heartbeat."""
         if node != self._node:
             told = [
                 Reading(one.metric, tuple(sorted(one.labels.items())), one.value)
@@ -118,9 +123,12 @@ class AlertLooks:
             self._heard[node] = (self._now_us() / 1_000_000, told)
 
     async def look(self) -> None:
-        """Read, and on the leader: judge, say what changed, and tell people."""
+        """Read the local metrics.
+
+        On the leader, also evaluate alerts, commit changes and notify.
+        """
         now_s, epoch, state = self._now_us() / 1_000_000, self._epoch(), self._state()
-        # Beside the loop: with hundreds of processes this takes as long as an election waits.
+        # Use a thread: with hundreds of processes this takes as long as an election timeout.
         self._own = await asyncio.to_thread(self._read)
         if epoch is None or state.rules_version < RULES:
             self._is_to_bring = epoch is None
@@ -175,7 +183,7 @@ class AlertLooks:
 
 
 def _fitting(state: ClusterState, began: Sequence[Began]) -> Iterator[Began]:
-    """Those that the state has room for; the others would be refused again at each look."""
+    """Yield the new alerts that fit in the state. The rest would be rejected every time."""
     for severity in ("page", "ticket"):
         alike = [one for one in began if one.alert.severity == severity]
         yield from alike[: alerts.room(state, severity)]
@@ -196,7 +204,7 @@ def _recorded(epoch: int, began: Iterable[Began], over: Iterable[str]) -> c.Reco
 
 
 def is_silent(state: ClusterState, notice: Notice, *, time_ms: int) -> bool:
-    """Whether a notice that was told need not be repeated."""
+    """Return whether the notification's alert is silenced, so that it need not be repeated."""
     fired = state.alerts.fired.get(notice.id.rpartition("-")[0])
     if notice.kind != "alert" or fired is None:
         return False
@@ -204,7 +212,7 @@ def is_silent(state: ClusterState, notice: Notice, *, time_ms: int) -> bool:
 
 
 def notice_of(fired: Fired) -> Notice:
-    """What people are told of an alert. Each time that it fires is a notice of its own."""
+    """Build the notification for an alert. Each firing gets its own notification id."""
     alert = ALERTS.get(fired.name)
     return Notice(
         id=f"{fired.id}-{fired.since_ms}",

@@ -1,7 +1,7 @@
-"""What an `apply` would change, told instead of done.
+"""Report what an `apply` would change, without changing anything.
 
-The files go the same way as with `apply`, up to where commands would be proposed: what is refused
-there is refused here. What must stay true: nothing is proposed.
+The files take the same path as in `apply`, up to the point where commands would be proposed, so the
+plan rejects the same input.
 """
 
 from collections.abc import Callable, Collection, Mapping
@@ -27,7 +27,7 @@ _NOTHING: Final[Told] = {
 
 
 class ApplyPlan:
-    """Used by the gateway's door; reads this node's copy, so that one should be fresh."""
+    """Plans an `apply` against this node's replica, which the caller should catch up first."""
 
     def __init__(
         self,
@@ -50,7 +50,10 @@ class ApplyPlan:
         *,
         settings_only: bool = False,
     ) -> Told:
-        """Processes, settings, and what is missing. Raises what `apply` would raise."""
+        """Return the changes to processes and settings, and any missing values or credentials.
+
+        Raises the errors that `apply` would raise.
+        """
         reply = await self._deploy.build(actor, environment, files, settings_only=settings_only)
         state = self._state()
         known = await self._sources.settings(environment)
@@ -81,7 +84,7 @@ class ApplyPlan:
     async def _process(
         self, environment: str, built: w.BuiltVersion, settings: bytes, *, is_touched: bool
     ) -> Told:
-        """Of what stays as it is under settings that stay, only that it does."""
+        """Return the plan for one process, without details if it and the settings are unchanged."""
         state = self._state()
         name = (environment, ProcessName(built.process))
         known = state.deployments.get(name)
@@ -138,7 +141,10 @@ def _change(known: Deployment | None, built: w.BuiltVersion) -> str:
 
 
 def _changed_settings(known: bytes, wanted: bytes, own: Collection[str]) -> list[dict[str, Any]]:
-    """Values and addresses that differ, and triggers of processes that are not told of alone."""
+    """Return the changed settings, except the trigger switches of the processes in `own`.
+
+    Those switches are reported with their process.
+    """
     before, after = _flat(known, own), _flat(wanted, own)
     return [
         {"name": name, "was": before.get(name), "becomes": after.get(name)}

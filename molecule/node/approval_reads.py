@@ -1,7 +1,7 @@
-"""What waits for a person to decide, over all executions, as surfaces read it.
+"""Query pending approvals across all executions.
 
-Which approvals there are stands in the state; what they show lies in the positions of their
-executions. Changes nothing.
+The replicated state records which approvals are pending. Their questions are stored in the
+executions' checkpoints.
 """
 
 import asyncio
@@ -30,7 +30,7 @@ _LINES_AT_ONCE: Final = 500
 
 @dataclass(frozen=True, slots=True)
 class Decided:
-    """What became of an approval."""
+    """The decision that was made on an approval."""
 
     choice: str
     by: str
@@ -38,7 +38,7 @@ class Decided:
 
 
 class ApprovalReads:
-    """Names are ids of approvals: `EXECUTION.DIGITS`."""
+    """Reads approvals, which are named by their id: `EXECUTION.DIGITS`."""
 
     def __init__(
         self,
@@ -54,7 +54,7 @@ class ApprovalReads:
         self._page_size_max = page_size_max
 
     async def approvals(self, _name: str, query: Mapping[str, str]) -> View:
-        """A page of those that wait, in the order in which their executions were accepted."""
+        """Return a page of pending approvals, in the order their executions were accepted."""
         limit = searches.page_size(query, default=100, maximum=self._page_size_max)
         after = _place(query.get("cursor", ""))
         found: list[tuple[tuple[int, str], Execution]] = []
@@ -72,7 +72,7 @@ class ApprovalReads:
         return {"items": items, "next": f"{serial}.{name}" if name else None}
 
     async def approval(self, name: str, _query: Mapping[str, str]) -> View:
-        """One that waits, or what became of it."""
+        """Return a pending approval, or its decision if it has been decided."""
         execution, correlation = approvals.parts_of(name)
         known = self._state().executions.get(ExecutionId(execution))
         asked = await self.asked(name)
@@ -80,12 +80,12 @@ class ApprovalReads:
             return _view(known, correlation, asked)
         decided = await self.decided(name)
         if decided is None:
-            raise NotFound(f"no approval {name} waits for a decision")
+            raise NotFound(f"there is no pending approval {name}")
         told = {"choice": decided.choice, "by": decided.by, "decided_at_ms": decided.at_ms}
         return {"id": name, "execution": execution, "decision": told}
 
     async def asked(self, name: str) -> Asked | None:
-        """What this approval asks now; None when it does not wait."""
+        """Return the approval's question, or None if the approval is not pending."""
         execution, correlation = approvals.parts_of(name)
         known = self._state().executions.get(ExecutionId(execution))
         if known is None or correlation not in correlations(known):
@@ -93,7 +93,7 @@ class ApprovalReads:
         return (await self._asked(known)).get(correlation)
 
     async def decided(self, name: str) -> Decided | None:
-        """What was decided, as far as it is still known: by the state, then by the timeline."""
+        """Return the approval's decision from the state or the timeline, if it is still known."""
         execution, correlation = approvals.parts_of(name)
         known = self._state().executions.get(ExecutionId(execution))
         signal_id = SignalId(approvals.signal_of(correlation))
@@ -116,7 +116,7 @@ class ApprovalReads:
             if execution.id not in asked:
                 asked[execution.id] = await self._asked(execution)
             one = asked[execution.id].get(correlation)
-            if one is not None:  # else it was decided while this was read
+            if one is not None:  # Otherwise it was decided while the page was being read.
                 views.append(_view(execution, correlation, one))
         return views
 
@@ -126,7 +126,7 @@ class ApprovalReads:
 
 
 def correlations(execution: Execution) -> list[str]:
-    """Of the approvals that this execution waits for now."""
+    """Return the correlation ids of the approvals that the execution is waiting for."""
     awaited = execution.progress.awaited if execution.progress is not None else ()
     return [one.correlation for one in awaited if approvals.step_of(one.name)]
 
@@ -158,5 +158,5 @@ def _place(cursor: str) -> tuple[int, str]:
         return 0, ""
     serial, _, name = cursor.partition(".")
     if not serial.isdecimal() or not name:
-        raise InvalidInput("cursor must be the `next` of the page before", field="cursor")
+        raise InvalidInput("cursor must be the `next` value of the previous page", field="cursor")
     return int(serial), name

@@ -1,7 +1,7 @@
-"""Deciding what documents wait for: ask the policy, look at the question, propose, translate.
+"""Record a user's decision on a pending approval.
 
-What must stay true: whoever is told that a decision was taken has decided; everybody else is told
-who did.
+Invariant: only the caller whose decision was accepted gets a success response. Every other caller
+gets an error that names who decided.
 """
 
 import hashlib
@@ -25,7 +25,7 @@ _AT_WORK: Final = (ExecutionState.PENDING, ExecutionState.ASSIGNED)
 
 
 class Approvals:
-    """Used by the gateway's door."""
+    """Authorizes, validates and proposes approval decisions."""
 
     def __init__(self, *, forwarder: Forwarder, reads: ApprovalReads, limits: Limits) -> None:
         self._forwarder = forwarder
@@ -35,10 +35,11 @@ class Approvals:
     async def decide(
         self, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
     ) -> dict[str, Any]:
-        """Take the decision; the same again by the same actor changes nothing.
+        """Record the decision. Repeating it as the same actor changes nothing.
 
-        `Decided` when there is another one. `Unavailable` while the execution is at work, perhaps
-        because of the decision about another document: then it may be taken a moment later.
+        Raises `Decided` if a different decision exists. Raises `Unavailable` while the execution is
+        pending or running, for example after a decision on another document; a retry may then
+        succeed.
         """
         policy.check(actor, Action.DECIDE)
         choice, comment = str(fields["choice"]), str(fields.get("comment", ""))
@@ -50,7 +51,9 @@ class Approvals:
         asked = await self._reads.asked(name)
         if asked is not None and choice not in asked.question.choices:
             known = ", ".join(asked.question.choices)
-            raise InvalidInput(f"{choice!r} cannot be chosen: choose {known}", field="choice")
+            raise InvalidInput(
+                f"{choice!r} is not a valid choice: choose one of {known}", field="choice"
+            )
         step = asked.step if asked is not None else ""
         command = _command(actor, name, step=step, choice=choice, comment=comment)
         said = [c.Command(version=1, decide_approval=command)]
@@ -79,7 +82,10 @@ class Approvals:
                 return _decided(name, known.choice, known.by, known.at_ms)
         execution, _ = approvals.parts_of(name)
         if reason == "not_asked" and facts["state"] in _AT_WORK:
-            return Unavailable(f"{execution} is at work; it may ask again in a moment")
+            return Unavailable(
+                f"execution {execution} is pending or running and cannot take a decision now; "
+                "try again shortly"
+            )
         return refusals.error_of(rejected, approval=name, execution=execution)
 
 

@@ -1,4 +1,4 @@
-"""Bulk actions through the door: plan one, begin it, stop it. `bulk_work.py` works them off."""
+"""Plan, start and stop bulk actions. The leader carries them out in `bulk_runner.py`."""
 
 from collections.abc import Callable, Mapping
 from typing import Any, Final
@@ -30,7 +30,7 @@ _ANSWERS: Final = ("done", "not_done", "fail", "ask")
 
 
 class BulkActions:
-    """Used by the gateway's door, which has caught up before."""
+    """Plans, starts and stops bulk actions. The caller must catch up the replica first."""
 
     def __init__(
         self,
@@ -50,16 +50,19 @@ class BulkActions:
     async def begin(
         self, actor: Actor, fields: Mapping[str, Any], *, within_s: float
     ) -> tuple[str, Mapping[str, Any]]:
-        """Remember what is to be done to which; its id. With `plan` only tell it, and no id.
+        """Commit a bulk action with its items, and return its id and plan.
 
-        `fields`: action, filter, plan, rate, max, reason, options, id.
+        With `plan`, commit nothing and return an empty id. `fields` may contain action, filter,
+        plan, rate, max, reason, options and id.
         """
         action, options = str(fields.get("action", "")), dict(fields.get("options") or {})
         policy.check(actor, Action.READ if fields.get("plan") else RIGHTS.get(action, Action.READ))
         filters = {name: str(value) for name, value in (fields.get("filter") or {}).items()}
         rate_count, rate_ms = bulk_finding.rate(str(fields.get("rate") or ""))
         if action == "resolve" and options.get("answer") not in _ANSWERS:
-            raise InvalidInput(f"resolve needs an answer: {', '.join(_ANSWERS)}", field="options")
+            raise InvalidInput(
+                f"resolve needs one of these answers: {', '.join(_ANSWERS)}", field="options"
+            )
         name = str(fields.get("id") or "") or f"bulk-{new_execution_id(self._now_ms())}"
         if name in self._state().steering.bulks:
             return name, {}
@@ -74,7 +77,7 @@ class BulkActions:
         if fields.get("plan"):
             return "", planned
         if not found.items:
-            raise NotFound(f"nothing is found that {action} is for")
+            raise NotFound(f"the filter matches nothing that {action} applies to")
         said = c.BeginBulk(
             bulk=name,
             action=action,
@@ -92,7 +95,7 @@ class BulkActions:
     async def stop(
         self, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
     ) -> None:
-        """Do nothing more for it; what was done stays done."""
+        """Stop a bulk action. Items that were already processed are not undone."""
         known = self._state().steering.bulks.get(name)
         policy.check(actor, RIGHTS.get(known.action if known else "", Action.CANCEL))
         said = c.StopBulk(

@@ -1,7 +1,9 @@
-"""Which executions or dead letters a bulk action is for, and what it would bring about.
+"""Select the executions or dead letters for a bulk action, and describe its consequences.
 
-Read from the same searches as lists are. What stays true: the plan and the action find the same
-items in the same order, the oldest first, so that concurrency keys keep theirs.
+The selection uses the same searches as the list endpoints.
+
+Invariant: the plan and the action select the same items in the same order, oldest first, which
+preserves the order within each concurrency key.
 """
 
 import re
@@ -28,7 +30,7 @@ _FOUND_HERE: Final = ("state", "step", "error")
 
 @dataclass(slots=True)
 class Found:
-    """What a filter finds. Numbers are of all that is found, `items` only of what is to be done."""
+    """The result of a filter. The counts cover all matches; `items` lists those to process."""
 
     matching: int = 0
     items: list[str] = field(default_factory=list)
@@ -38,37 +40,47 @@ class Found:
     begun: int = 0
     doubts: int = 0
     askable: Counter[str] = field(default_factory=Counter)
-    """Of the doubts of each process, those whose target can be asked whether it happened."""
+    """The number of in-doubt effects that can be verified with the target system, by process."""
 
 
 def rate(text: str) -> tuple[int, int]:
-    """`10/s` as a number and a span in milliseconds; (0, 0) for no rate."""
+    """Parse a rate such as `10/s` into a count and milliseconds. An empty string gives (0, 0)."""
     if not text:
         return 0, 0
     asked = _RATE.fullmatch(text)
     if asked is None:
-        raise InvalidInput(f"rate {text} is none: write it like 10/s, 100/m or 5/h", field="rate")
+        raise InvalidInput(
+            f"invalid rate {text}: use a form such as 10/s, 100/m or 5/h", field="rate"
+        )
     return int(asked[1]), _SPANS[asked[2]]
 
 
 async def find(
     read: Read, action: str, filters: Mapping[str, str], *, items_max: int, page_size: int
 ) -> Found:
-    """All that the action is for. `InvalidInput` without a filter: nobody means everything."""
+    """Return the items that the action applies to.
+
+    Raises `InvalidInput` if there is no filter, because acting on everything is almost certainly a
+    mistake.
+    """
     if action not in bulk.ACTIONS:
         raise InvalidInput(f"action must be one of {', '.join(bulk.ACTIONS)}", field="action")
     if not any(value for name, value in filters.items() if name != "state"):
-        raise InvalidInput("name what is meant: a process, an environment, a time, an error")
+        raise InvalidInput(
+            "a bulk action needs a filter, such as a process, an environment, a time or an error"
+        )
     if empty := sorted(name for name, value in filters.items() if not value):
-        # A variable that was not set would do it to more than was meant.
-        raise InvalidInput(f"the filter {empty[0]} is empty: leave it out", field="filter")
+        # An unset shell variable would otherwise widen the selection.
+        raise InvalidInput(
+            f"the filter {empty[0]} is empty: give it a value or leave it out", field="filter"
+        )
     of_letters = action in bulk.OF_LETTERS
     known = _OF_LETTERS if of_letters else _OF_EXECUTIONS
     unknown = sorted(set(filters) - {*known, *_FOUND_HERE})
     if unknown:
-        # A filter that is ignored would do it to more than was meant.
+        # Ignoring an unknown filter would widen the selection.
         there = ", ".join((*known, *_FOUND_HERE))
-        raise InvalidInput(f"there is no filter {unknown[0]}, but: {there}", field="filter")
+        raise InvalidInput(f"unknown filter {unknown[0]}; valid filters: {there}", field="filter")
     query = {name: filters[name] for name in known if filters.get(name)}
     query |= {"state": "open" if of_letters else _states(action, filters.get("state", ""))}
     query |= {"limit": str(page_size)}
@@ -83,7 +95,10 @@ async def find(
         if not page["next"]:
             break
         if looked_at >= _LOOKED_AT_MAX:
-            raise Conflict(f"more than {_LOOKED_AT_MAX} are found: name less, as by a time")
+            raise Conflict(
+                f"the search returned more than {_LOOKED_AT_MAX} items: narrow the filter, "
+                "for example by time"
+            )
         query["cursor"] = page["next"]
     found.items = found.items[::-1][:items_max]
     found.samples = found.samples[::-1]
@@ -96,7 +111,9 @@ def _states(action: str, asked: str) -> str:
     wrong = sorted(wanted - {state.value for state in allowed})
     if wrong:
         there = ", ".join(sorted(allowed))
-        raise InvalidInput(f"{action} is not for {wrong[0]}, but for: {there}", field="state")
+        raise InvalidInput(
+            f"{action} does not apply to state {wrong[0]}; valid states: {there}", field="state"
+        )
     return ",".join(sorted(wanted or bulk.BY_DEFAULT.get(action, allowed)))
 
 
@@ -117,13 +134,13 @@ def _count(found: Found, view: View) -> None:
     found.doubts += len(view.get("doubts", ()))
     if askable := sum(one["verifiable"] for one in view.get("doubts", ())):
         found.askable[str(view.get("process"))] += askable
-    # The newest come first; the last ones that are seen are the oldest.
+    # Results arrive newest first, so keeping the last ones keeps the oldest.
     sample = {name: view.get(name) for name in ("id", *names, "error", "reason", "track")}
     found.samples = [*found.samples, sample][-_SAMPLES:]
 
 
 def planned(action: str, found: Found, options: Mapping[str, Any]) -> View:
-    """What would be done to how many, for people who decide."""
+    """Return the plan that an operator reviews before starting the action."""
     names = ("process", "environment", "state", "step", "error_code")
     return {
         "action": action,
@@ -141,40 +158,58 @@ def planned(action: str, found: Found, options: Mapping[str, Any]) -> View:
 def _asking(found: Found) -> str:
     safe = ", ".join(f"{process} {count}" for process, count in found.askable.most_common())
     if not safe:
-        return "none of them has a `verify`: look into their targets yourself"
+        return "none of them has a `verify`: check their target systems manually"
     return (
-        f"{found.askable.total()} of them have a `verify` ({safe}): the answer `ask` is safe for "
-        "those, it asks their targets; look at the others yourself"
+        f"{found.askable.total()} of them have a `verify` ({safe}): the answer `ask` is "
+        "safe for those because it queries their target systems; check the others "
+        "manually"
     )
 
 
 def effects(action: str, found: Found, options: Mapping[str, Any]) -> list[str]:
-    """What it may cause or repeat outside, in words."""
+    """Describe what the action may cause or repeat in external systems."""
     match action:
         case "cancel":
             return [
-                "what they did outside stays done, but for steps that have an `undo`",
-                f"{found.running} run now: a request that is under way may still arrive",
-                f"{found.doubts} effects in doubt stay unanswered",
+                ("their effects on external systems remain, except for steps that have an `undo`"),
+                (f"{found.running} are running: a request in flight may still reach its target"),
+                f"{found.doubts} in-doubt effects remain unresolved",
             ]
         case "retry":
-            again = "which are done again under the same effect keys: a target that honours those"
-            return [f"{found.begun} had done steps, {again} does nothing twice, any other one does"]
+            again = (
+                "which will be repeated with the same effect keys: a target that honours these keys"
+            )
+            return [
+                (
+                    f"{found.begun} had completed steps, {again} ignores the duplicates, but any "
+                    "other target applies them twice"
+                )
+            ]
         case "resolve":
             answer = options.get("answer") or "(none given)"
-            again = "; they are sent again" if answer == "not_done" else ""
+            again = "; they will be sent again" if answer == "not_done" else ""
             return [
-                f"{found.doubts} effects in doubt get the answer {answer}{again}",
+                f"{found.doubts} in-doubt effects get the answer {answer}{again}",
                 _asking(found),
             ]
         case "release":
-            return ["they go on where they stopped; one that killed workers may do so again"]
+            return [
+                (
+                    "they resume where they stopped; an execution that crashed workers may do so "
+                    "again"
+                )
+            ]
         case "fail":
             return [
-                "they end as FAILED; what they did outside stays done",
-                f"{found.doubts} effects in doubt stay unanswered",
+                "they end as FAILED; their effects on external systems remain",
+                f"{found.doubts} in-doubt effects remain unresolved",
             ]
         case "redrive":
-            return ["each document goes on where it stood; what was done before that is not"]
+            return ["each document resumes where it stopped; earlier steps are not repeated"]
         case _:
-            return ["nothing comes of these documents any more; keys that they hold are free"]
+            return [
+                (
+                    "these documents will not be processed further; the keys that they hold are "
+                    "released"
+                )
+            ]

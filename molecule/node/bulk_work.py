@@ -1,8 +1,10 @@
-"""The leader works bulk actions off, a few items at a time, as fast as each of them allows.
+"""Carry out bulk actions on the leader, in small batches and within each action's rate.
 
-It finds out what to say for an item; the state carries that out and notes the outcome in one
-command. What stays true: a leader that is lost in between leaves nothing half done, and the next
-one goes on with the items that have no outcome.
+The leader builds a command for each item. The state machine applies it and records the item's
+outcome atomically.
+
+Invariant: losing the leader leaves no item half done. The next leader continues with the items that
+have no outcome.
 """
 
 import asyncio
@@ -32,19 +34,22 @@ _log = structlog.get_logger()
 
 _TOGETHER: Final = 20
 _TOGETHER_BYTES: Final = 256 * 1024
-"""Of what one command says, but for its first item."""
+"""The size limit of a batch. The first item is always included."""
 _IDLE_S: Final = 0.5
 _SUBMIT: Final = ("retry", "redrive")
-"""What a maintenance may refuse: it waits for its end."""
+"""The actions that submit executions. They wait while maintenance mode rejects submissions."""
 _TRIES: Final = 5
-"""So often what may pass by itself is tried again for one item; then it is refused. A full disk or
-a full queue is waited for: refused one after the other, later ones would overtake those."""
+"""The number of attempts before an item with a retryable error is rejected.
+
+A full disk or queue is waited for without limit. Otherwise the items would be rejected one by one,
+and later items would overtake them.
+"""
 
 Propose = Callable[[Sequence[c.Command]], Awaitable[GroupResult]]
 
 
 class BulkWork:
-    """One per node process, at work while it leads."""
+    """Processes the items of running bulk actions while this node leads."""
 
     def __init__(
         self,
@@ -66,18 +71,19 @@ class BulkWork:
         self._failures: Counter[tuple[str, str]] = Counter()
 
     async def run(self) -> None:
-        """Work until cancelled."""
+        """Process bulk actions until cancelled."""
         while True:
             try:
                 pause_s = await self.round()
             except MoleculeError as error:
-                # No leader any more, or something that passes: what has no outcome is done later.
+                # Leadership was lost or the error is temporary. Items without an outcome are
+                # retried.
                 _log.info("bulk_put_off", reason=error.message)
                 pause_s = _IDLE_S
             await asyncio.sleep(pause_s)
 
     async def round(self) -> float:
-        """Do the next items of each action whose rate allows it; how long to rest then."""
+        """Process a batch of each action that is due, and return the seconds to sleep."""
         epoch = self._epoch()
         running = bulk.running(self._state()) if epoch is not None else []
         self._not_before_s = {
@@ -95,14 +101,15 @@ class BulkWork:
                 self._not_before_s[one.id] = loop.time() + _IDLE_S
                 continue
             each_s = one.rate_ms / one.rate_count / 1_000 if one.rate_count else 0.0
-            # At a slow rate one by one: a person who stops it shall not be a batch too late.
+            # Limit a batch to one second of work, so that stopping a slow action takes effect
+            # promptly.
             count = max(1, min(_TOGETHER, int(1 / each_s))) if each_s else _TOGETHER
             try:
                 done = await self._work(epoch, one, count)
             except MoleculeError as error:
-                put_off = error  # the other actions need not wait for what this one waits for
+                put_off = error  # Do not let this action block the others.
                 continue
-            # Nothing done: the cluster has no room for it now.
+            # If no item was processed, the cluster currently has no capacity for it.
             self._not_before_s[one.id] = loop.time() + (each_s * done if done else _IDLE_S)
         if put_off is not None:
             raise put_off
@@ -110,7 +117,7 @@ class BulkWork:
         return min(max(next_s, 0.0), _IDLE_S)
 
     async def _work(self, epoch: int, known: Bulk, count: int) -> int:
-        """How many items got their outcome."""
+        """Process up to `count` items, and return how many got an outcome."""
         steps: list[c.BulkStep] = []
         size_bytes = 0
         for item in bulk.open_items(known, count):
@@ -119,9 +126,10 @@ class BulkWork:
             except MoleculeError:
                 if not steps:
                     raise
-                break  # those before it need not wait, and none behind it may come first
+                break  # Commit the earlier items, but let no later item overtake this one.
             if self._waits_for_room(step.command):
-                break  # said again and again it would fill the log, for as long as that takes
+                # Proposing it repeatedly while there is no capacity would fill the log.
+                break
             size_bytes += step.ByteSize()
             if steps and size_bytes > _TOGETHER_BYTES:
                 break
@@ -138,7 +146,7 @@ class BulkWork:
         return is_new and apply_submissions.waits_for_room(self._state(), said.submit_execution)
 
     async def _step(self, known: Bulk, item: str) -> c.BulkStep:
-        """What to say for an item; a refusal that stays one is its outcome."""
+        """Build the step for an item. A permanent error becomes the item's outcome."""
         try:
             command = await self._command(known, item)
         except MoleculeError as error:
@@ -147,7 +155,8 @@ class BulkWork:
             if isinstance(error, StorageFull) or (error.retryable and not is_given_up):
                 raise
             return c.BulkStep(item=item, refused=error.code, detail=error.message)
-        except Exception as error:  # noqa: BLE001  # boundary: it would end each leader in turn
+        # boundary: a bug here would crash each leader in turn
+        except Exception as error:  # noqa: BLE001
             _log.exception("bulk_item_failed", bulk=known.id, item=item)
             return c.BulkStep(item=item, refused="internal", detail=type(error).__name__)
         command.version = 1
@@ -158,7 +167,7 @@ class BulkWork:
         options = orjson.loads(known.options or b"{}")
         match known.action:
             case "retry":
-                # The same key again is the same execution, whoever says it.
+                # A fixed idempotency key gives the same execution, whichever leader submits it.
                 again = d.Submission(idempotency_key=f"{known.id}/{item}")
                 version = str(options.get("version") or "")
                 asked = d.SubmitRequest(retry_of=item, submissions=[again], version=version)

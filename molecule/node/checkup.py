@@ -1,4 +1,4 @@
-"""What only a node can see of itself, for `molecule doctor`: links, files, libraries, growth."""
+"""Collect local diagnostics for `molecule doctor`: links, file limit, libraries, disk growth."""
 
 import asyncio
 import importlib.util
@@ -12,17 +12,20 @@ from molecule.model import extras
 from molecule.storage import growth
 
 _LATEST: Final = 10_000
-"""Ended executions that are looked at for what fills the disk."""
+"""How many recently finished executions are sampled to find what fills the disk."""
 _TOLD: Final = 10
 _SETTINGS: Final = {
     *("cluster", "role", "join", "zone", "slots", "workers", "timing_profile", "timing", "limits"),
     *("headroom", "retention", "log_level", "rpc", "http"),
 }
-"""None of them names a secret or where one is."""
+"""The settings that are reported. None of them contains a secret or its location."""
 
 
 class Checkup:
-    """Of one node. `links`: the other members, and whether this node has a link to each."""
+    """Reports what only this node can observe about itself.
+
+    `links` returns, for each other member, whether this node is connected to it.
+    """
 
     def __init__(
         self, config: NodeConfig, state_file: Path, links: Callable[[], Mapping[str, bool]]
@@ -32,7 +35,7 @@ class Checkup:
         self._links = links
 
     async def view(self) -> Mapping[str, Any]:
-        """As the surface shows it."""
+        """Return the diagnostics as the API presents them."""
         left = await asyncio.to_thread(growth.by_process, self._state_file, latest=_LATEST)
         return {
             "node": self._config.id,
@@ -48,7 +51,7 @@ class Checkup:
 
 
 def _growth(left: Sequence[growth.Left]) -> Mapping[str, Any]:
-    """Processes, and the time in which the executions ended that were looked at."""
+    """Return the processes that use the most disk space, and the time range of the sample."""
     return {
         "ended_from_ms": min((one.first_at_ms for one in left), default=0),
         "ended_until_ms": max((one.last_at_ms for one in left), default=0),

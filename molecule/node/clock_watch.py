@@ -1,7 +1,9 @@
-"""The leader's look at the voters' clocks: who is off alarms, and a leader that is off hands over.
+"""Monitor the voters' clock offsets on the leader.
 
-How time is counted belongs to `clock.py`. What stays true: leadership goes only to a voter that is
-right itself, so two wrong clocks do not pass it to and fro.
+A skewed clock raises an alarm. If the leader's own clock is skewed, it transfers leadership.
+
+Invariant: leadership only moves to a voter whose clock is within the limit, so two voters with
+wrong clocks cannot pass it back and forth.
 """
 
 import asyncio
@@ -18,18 +20,18 @@ from molecule.telemetry.node_metrics import NodeMetrics
 _log = structlog.get_logger()
 _EVERY_S: Final = 1.0
 _LOOKS: Final = 3
-"""A heartbeat that was held up on its way looks like a clock that is behind, but not for long."""
+"""Consecutive checks before an alarm. A delayed heartbeat briefly looks like a slow clock."""
 
 
 class Transfer(Protocol):
-    """Hands the leadership to a voter."""
+    """A callback that transfers leadership to a voter."""
 
     def __call__(self, to: str | None = None) -> None:
-        """Begin to hand over; nothing happens when it cannot."""
+        """Start the leadership transfer, or do nothing if it is not possible."""
 
 
 class ClockWatch:
-    """Looks while this node leads; every other node exports nothing."""
+    """Checks clock offsets while this node leads. Other nodes export no offsets."""
 
     def __init__(
         self,
@@ -48,10 +50,10 @@ class ClockWatch:
         self._metrics = metrics
         self._offset_ms_max = limits.clock_offset_ms_max
         self._looks: dict[str, int] = {}
-        """How often in a row each voter was off."""
+        """The number of consecutive checks in which each voter's clock was skewed."""
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Check the clocks periodically, until cancelled."""
         while True:
             await asyncio.sleep(_EVERY_S)
             self.look()

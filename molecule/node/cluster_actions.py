@@ -1,7 +1,7 @@
-"""What people do to the set of members: tokens, joining, leaving, moving leadership.
+"""Membership actions: create join tokens, add and remove nodes, and transfer leadership.
 
-Ask the policy, look ahead, carry to the leader, translate. What must stay true: nobody is let in
-without a token, and a removal that would cost documents or the quorum is refused before it begins.
+Invariant: no node joins without a join token. A removal that would endanger documents or the quorum
+is rejected before it starts.
 """
 
 import asyncio
@@ -41,13 +41,15 @@ Change = Callable[[p.ChangeRequest], Awaitable[int]]
 
 _PAUSE_S = 0.2
 _PATIENT_SHARE = 0.3
-"""Of the time of a call: so long is waited for others who may only be late."""
+"""The fraction of a call's timeout spent waiting for nodes that may only be slow."""
 _BY_A_PERSON = "admitted by a person"
-"""Instead of the digest of requests for certificates."""
+"""Stored in place of the digest of the certificate signing requests. Part of the replicated
+state.
+"""
 
 
 class ClusterActions:
-    """Used by the gateway's door."""
+    """Authorizes and validates membership changes, and forwards them to the leader."""
 
     def __init__(
         self,
@@ -68,16 +70,20 @@ class ClusterActions:
         self._change = change
         self._leader = leader
 
-    # ---- coming
+    # ---- joining
 
     async def token(self, actor: Actor, fields: Mapping[str, Any], *, within_s: float) -> View:
-        """A token that lets one node in, once; it is shown here and kept nowhere."""
+        """Create a single-use join token.
+
+        It is only returned here; the cluster stores its digest.
+        """
         policy.check(actor, Action.MEMBERS)
         limits = self._config.limits
         lifetime_ms = int(fields.get("lifetime_ms") or limits.join_token_ms_default)
         if not 0 < lifetime_ms <= limits.join_token_ms_max:
             raise InvalidInput(
-                f"a token may live at most {limits.join_token_ms_max} ms (join_token_ms_max)"
+                "the lifetime of a join token must be between 1 and "
+                f"{limits.join_token_ms_max} ms (join_token_ms_max)"
             )
         role = str(fields.get("role", "voter"))
         secret = secrets.token_urlsafe(32)
@@ -95,9 +101,10 @@ class ClusterActions:
     async def admit(
         self, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
     ) -> View:
-        """Let a node in that has its certificate already, from whoever keeps the authority's key.
+        """Admit a node whose certificate was already issued by the holder of the CA key.
 
-        It is a token that is made and used here, so that the log tells the same as of any other.
+        A join token is created and consumed internally, so the log looks the same as for any other
+        join.
         """
         policy.check(actor, Action.MEMBERS)
         role = str(fields.get("role", "voter"))
@@ -114,22 +121,23 @@ class ClusterActions:
         return {"node": name, "role": role, "admitted": True}
 
     async def authority(self) -> View:
-        """The authority's certificate: public, and checked by whoever holds a token."""
+        """Return the public CA certificate, which a joining node checks against its join token."""
         ca = await asyncio.to_thread(Path(self._config.tls.ca).read_bytes)
         return {"cluster": self._config.cluster, "ca": ca.decode()}
 
     async def join(self, fields: Mapping[str, Any], *, within_s: float) -> View:
-        """Certificates for a newcomer that brings a token, and whom it is to ask next."""
+        """Redeem a join token: return the joining node's certificates and the peers to contact."""
         config = self._config
         if fields["cluster"] != config.cluster:
             raise InvalidInput(
-                f"the token is of cluster {fields['cluster']!r}, this one is {config.cluster!r}"
+                f"the join token belongs to cluster {fields['cluster']!r}, but this is "
+                f"cluster {config.cluster!r}"
             )
         if config.ca_key is None:
             raise Conflict(self._who_signs(), node=config.id)
         digest = _digest(str(fields["secret"]))
         if digest not in self._state().join_tokens:
-            # Said before anything is signed or proposed: anybody may call this.
+            # This call is unauthenticated, so check the token before signing or proposing anything.
             raise refusals.error_of(Rejected("unknown_token"))
         authority = await asyncio.to_thread(
             signing.read_authority, Path(config.tls.ca), Path(config.ca_key)
@@ -176,17 +184,17 @@ class ClusterActions:
             for node in state.nodes.values()
             if node.signs and node.is_up
         ]
-        told = f"{self._config.id} does not have the key of the authority (`ca_key`); "
+        told = f"node {self._config.id} does not have the CA key (`ca_key`); "
         if signers:
-            return told + f"ask {', '.join(signers)}"
-        return told + "no node that runs has it: set `ca_key` on one and start it again"
+            return told + f"join through {', '.join(signers)}"
+        return told + "no running node has it: set `ca_key` on one node and restart it"
 
-    # ---- going
+    # ---- leaving
 
     async def leave(
         self, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
     ) -> View:
-        """Take a drained node, or a lost one (`dead`), out of the cluster for good."""
+        """Permanently remove a drained node, or a lost one if the field `dead` is set."""
         policy.check(actor, Action.MEMBERS)
         is_member = name in (*self._addresses.voters, *self._addresses.learners)
         self._check_may_leave(name, is_member=is_member, is_dead=bool(fields.get("dead")))
@@ -194,8 +202,9 @@ class ClusterActions:
             _, endangered = await self._holders.endangered_without(name, within_s=within_s)
             if endangered:
                 raise Conflict(
-                    f"{endangered} documents would be held by less than a majority of voters "
-                    f"without {name}; wait until the others have them",
+                    f"without {name}, {endangered} documents would be stored on less than "
+                    "a majority of voters; wait until they have been replicated to the "
+                    "other voters",
                     documents=endangered,
                 )
         if is_member:
@@ -204,17 +213,20 @@ class ClusterActions:
         try:
             await self._forget(command, within_s)
         except NotFound:
-            # A member that never came far enough to register: nothing else is known of it.
+            # The member never registered, so the state has nothing to remove.
             if not is_member:
                 raise
         except (Unavailable, WrongState) as error:
             if not is_member:
                 raise
-            raise OutcomeUnknown(f"{name} is no member any more, but not forgotten yet") from error
+            raise OutcomeUnknown(
+                f"node {name} is no longer a member, but has not been removed from the "
+                "cluster state yet"
+            ) from error
         return {"node": name, "left": True}
 
     async def _forget(self, command: c.ForgetNode, within_s: float) -> None:
-        """Also while the last word is awaited of something that has ended on that node."""
+        """Remove the node from the state, retrying while a final acknowledgement is outstanding."""
         clock = asyncio.get_running_loop().time
         until_s = clock() + within_s * _PATIENT_SHARE
         while True:
@@ -232,44 +244,50 @@ class ClusterActions:
         state = self._state()
         node = state.nodes.get(NodeId(name))
         if node is None:
-            # One that was let in and has not come yet may be told to stay away.
+            # A node that was admitted but has not registered yet can still be removed.
             if not is_member and NodeId(name) not in state.admissions:
                 raise NotFound(f"there is no node {name}")
             return
         if is_dead and node.is_up:
-            raise WrongState(f"{name} is up: let it leave without saying that it is dead")
-        # Told that it is out, a voter ends at once: perhaps before the answer, or a second try.
+            raise WrongState(f"node {name} is up: remove it without declaring it dead")
+        # A voter exits as soon as it learns of its removal, possibly before the response or a
+        # retry.
         is_out = node.voter and not is_member
         if not is_dead and not node.is_up and not is_out:
-            raise WrongState(f"{name} is lost ({node.lost_reason}): say that it is dead")
+            raise WrongState(
+                f"node {name} is lost ({node.lost_reason}): declare it dead to remove it"
+            )
         if node.is_up and not node.is_draining:
-            # It could be given work while it leaves.
-            raise WrongState(f"{name} takes work: drain it first")
+            # It could otherwise be assigned work while it is being removed.
+            raise WrongState(f"node {name} still accepts work: drain it first")
         if node.held:
-            raise WrongState(f"{name} still holds {len(node.held)} executions: drain it first")
+            raise WrongState(f"node {name} still owns {len(node.held)} executions: drain it first")
 
     async def transfer(self, actor: Actor, name: str, *, within_s: float) -> View:
-        """Let another voter lead; without a name the one that is furthest."""
+        """Transfer leadership to the named voter, or by default to the most up-to-date one."""
         policy.check(actor, Action.MEMBERS)
         if name and name not in self._addresses.voters:
-            raise NotFound(f"{name} is no voter; voters are {', '.join(self._addresses.voters)}")
+            raise NotFound(
+                f"{name} is not a voter; the voters are {', '.join(self._addresses.voters)}"
+            )
         if name and name == self._leader():
             return {"asked": False, "to": name, "leads_already": True}
         await self._insist(p.ChangeRequest(transfer=name), within_s)
         return {"asked": True, "to": name, "leads_already": False}
 
-    # ---- saying it
+    # ---- proposing
 
     async def _insist(self, request: p.ChangeRequest, within_s: float) -> int:
-        """Again while the leader moves or another change is under way, for a bounded time.
+        """Request a membership change, retrying during an election or another change.
 
-        For a part of it also while a voter is silent that would be needed: it may only be busy.
-        Raises what the last try raised; `OutcomeUnknown` when any may have been carried out.
+        For part of `within_s`, also retry while a required voter is unresponsive, since it may only
+        be busy. Raises the last attempt's error, or `OutcomeUnknown` if any attempt may have taken
+        effect.
         """
         clock = asyncio.get_running_loop().time
         silent_until_s = clock() + within_s * _PATIENT_SHARE
         unknown = False
-        refused: MoleculeError = Unavailable("no node led in time")
+        refused: MoleculeError = Unavailable("no leader was available in time")
         try:
             async with asyncio.timeout(within_s):
                 while True:
@@ -277,7 +295,7 @@ class ClusterActions:
                     try:
                         return await self._change(request)
                     except Unavailable as error:
-                        # Removing twice and transferring twice are like once.
+                        # Removal and transfer are idempotent, so retrying is safe.
                         unknown, refused = was_unknown or not error.definite, error
                     except QuorumAtRisk:
                         if clock() > silent_until_s:
@@ -286,7 +304,10 @@ class ClusterActions:
                     await asyncio.sleep(_PAUSE_S)
         except TimeoutError:
             if unknown and refused.definite:
-                told = f"it may have been carried out; the last refusal: {refused.message}"
+                told = (
+                    "the change may have taken effect; the last attempt failed with: "
+                    f"{refused.message}"
+                )
                 raise OutcomeUnknown(told) from None
             raise refused from None
 

@@ -1,6 +1,7 @@
-"""The leader's look at the whole state, for the metrics that only it tells.
+"""Scan the replicated state for the cluster-wide metrics that only the leader exports.
 
-Executions are counted in slices, and seldom when there are many, so that nothing is held up.
+Executions are counted in slices, and less often when there are many, so that the scan does not
+block the event loop.
 """
 
 import asyncio
@@ -26,39 +27,39 @@ from molecule.wire.v1 import peer_pb2 as p
 _EVERY_S: Final = 1.0
 _LETTERS_EVERY_S: Final = 15.0
 _REST: Final = 30
-"""So many times as long as a look took is the pause after it, at least."""
+"""The pause after a scan is at least this many times as long as the scan."""
 _SLICE: Final = 2_000
 _REASONS: Final = frozenset(WaitReason)
 
 
 class Group(Protocol):
-    """What consensus knows of the members."""
+    """The Raft driver's view of the cluster members."""
 
     @property
     def configuration(self) -> Configuration:
-        """Who belongs to the cluster."""
+        """The current cluster membership."""
         ...
 
     def voters_alive(self) -> tuple[str, ...]:
-        """Those that were heard a moment ago, this one included."""
+        """Return the voters that responded recently, including this node."""
         ...
 
     def lags(self) -> Mapping[str, int]:
-        """How many entries each other member lacks."""
+        """Return how many log entries each other member is behind."""
         ...
 
 
 class Letters(Protocol):
-    """The rows of dead letters."""
+    """The store of dead letters."""
 
     async def open_letters(self, settled: Iterable[str]) -> list[tuple[Any, ...]]:
-        """Process, error class, number and first instant."""
+        """Return open dead letters, grouped as (process, error class, count, earliest time)."""
         ...
 
 
 @dataclass(slots=True)
 class _Counts:
-    """Of executions, as far as they were looked at."""
+    """Counts and ages of the executions scanned so far."""
 
     now_ms: int
     waiting: Counter[Labels] = field(default_factory=Counter)
@@ -69,7 +70,7 @@ class _Counts:
     in_doubt_oldest_s: dict[Labels, float] = field(default_factory=lambda: defaultdict(float))
 
     def add(self, execution: Execution) -> None:
-        """One more."""
+        """Count one execution."""
         name = (execution.process,)
         match execution.state:
             case ExecutionState.PENDING:
@@ -89,7 +90,10 @@ class _Counts:
 
 
 class ClusterMeasures:
-    """On every voter; shows nothing while another one leads."""
+    """Updates the cluster-wide metrics.
+
+    It runs on every voter, but only the leader exports values.
+    """
 
     def __init__(
         self,
@@ -104,7 +108,7 @@ class ClusterMeasures:
     ) -> None:
         self._state = state
         self._now_ms = now_ms
-        """The time of the cluster; that of the state stands still while nothing is committed."""
+        """Returns the cluster time. The state's own time only advances when an entry commits."""
         self._metrics = metrics
         self._leads = leads
         self._group = group
@@ -113,21 +117,21 @@ class ClusterMeasures:
         self._open: Sequence[tuple[Any, ...]] = ()
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Update the metrics periodically, until cancelled."""
         async with asyncio.TaskGroup() as group:
             group.create_task(_again_and_again(self.look, _EVERY_S))
             group.create_task(_again_and_again(self.count_letters, _LETTERS_EVERY_S))
 
     async def count_letters(self) -> None:
-        """Read how many dead letters are open; they are rows on disk."""
+        """Count the open dead letters, which are stored on disk."""
         settled = list(self._state().settled_letters)
-        # It may need a file to sort in. A disk that is full, or has none for it now, must not end
-        # the node for a figure.
+        # The query may need a temporary file for sorting. A full or failing disk must not stop the
+        # node for the sake of a metric.
         with contextlib.suppress(StorageFull, DiskFailed):
             self._open = await self._letters.open_letters(settled) if self._leads() else ()
 
     async def look(self) -> None:
-        """Show the cluster as it is now."""
+        """Update the metrics from the current state."""
         metrics, state = self._metrics, self._state()
         if not self._leads():
             metrics.cluster.show(Standing())
@@ -141,7 +145,7 @@ class ClusterMeasures:
             )
             standing = await self._standing(state)
         except MoleculeError:
-            return  # it leads no more; the next look shows it
+            return  # Leadership was lost. The next update clears the metrics.
         metrics.cluster.show(standing if self._leads() else Standing())
 
     async def _standing(self, state: ClusterState) -> Standing:
@@ -170,7 +174,7 @@ class ClusterMeasures:
 
 
 def _queues(state: ClusterState, now_ms: int) -> tuple[Counter[Labels], dict[Labels, float]]:
-    """Items, and the age of the oldest. The lists of a step are one: each key has its own."""
+    """Return each queue's depth and oldest age. A step's per-key lists count as one queue."""
     depths: Counter[Labels] = Counter()
     oldest_s: dict[Labels, float] = defaultdict(float)
     for name, queue in state.item_queues.items():

@@ -1,4 +1,4 @@
-"""What people do to connections: hold back their calls, let them go, test them."""
+"""Operator actions on connections: set overrides, and test connections and notification routes."""
 
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -19,7 +19,7 @@ from molecule.wire.v1 import worker_pb2 as w
 
 
 class ConnectionActions:
-    """Used by the gateway's door."""
+    """Authorizes and carries out operator actions on connections."""
 
     def __init__(
         self,
@@ -39,7 +39,7 @@ class ConnectionActions:
     async def steer(
         self, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
     ) -> None:
-        """Move a lever of `ENVIRONMENT/NAME`. Doing it twice is like once."""
+        """Set an override on the connection `ENVIRONMENT/NAME`. This is idempotent."""
         policy.check(actor, Action.STEER)
         environment, _, connection = name.partition("/")
         said = c.SteerConnection(
@@ -56,19 +56,21 @@ class ConnectionActions:
         refusals.applied(result, connection=connection)
 
     async def test(self, actor: Actor, name: str) -> Mapping[str, Any]:
-        """What each node sees of the target of `ENVIRONMENT/NAME`, nodes that are away included."""
+        """Test the connection `ENVIRONMENT/NAME` from every node, listing unreachable nodes too."""
         policy.check(actor, Action.STEER)
         environment, _, connection = name.partition("/")
         state = self._state()
         reply = await self._test(_order(state, environment, connection))
         told = {one.node: _shown(one.node, one.told) for one in reply.nodes}
-        away = w.ConnectionTested(code="unavailable", error="the leader does not hear this node")
+        away = w.ConnectionTested(
+            code="unavailable", error="the leader has no contact with this node"
+        )
         for node in state.nodes:
             told.setdefault(node, _shown(node, away))
         return {"items": [told[node] for node in sorted(told)], "next": None}
 
     async def test_route(self, actor: Actor, name: str) -> Mapping[str, Any]:
-        """Tell people by `ENVIRONMENT/ROUTE` that this is a test; what each node that tried saw."""
+        """Send a test notification through `ENVIRONMENT/ROUTE`, and return the results."""
         policy.check(actor, Action.STEER)
         route = await self._routes.named(name)
         at_ms = wall_ms()
@@ -79,7 +81,7 @@ class ConnectionActions:
             severity="info",
             state="firing",
             title=f"This is a test of the route {route.name}",
-            text=f"{actor.name} wants to see whether it arrives. Nothing is wrong.",
+            text=f"{actor.name} sent this notification to test delivery. No action is needed.",
             labels={"by": actor.name},
             environment=route.environment,
             runbook="",
@@ -93,9 +95,14 @@ class ConnectionActions:
 
 
 def _order(state: ClusterState, environment: str, connection: str) -> w.TestConnection:
-    """By a version that is active there; all have the same settings of the environment."""
+    """Build the test request from any active version that uses the connection.
+
+    All versions in an environment share its settings, so the choice does not matter.
+    """
     if connection.startswith("guard:"):
-        raise InvalidInput("a guard has no target of its own: test the connections inside")
+        raise InvalidInput(
+            "a guard has no target system of its own: test the connections used inside it"
+        )
     for (place, process), deployment in sorted(state.deployments.items()):
         version = state.versions[process, deployment.version]
         if place == environment and any(one.connection == connection for one in version.gates):
@@ -107,7 +114,7 @@ def _order(state: ClusterState, environment: str, connection: str) -> w.TestConn
                 connection=connection,
                 credentials_version=state.credentials_version,
             )
-    raise NotFound(f"no deployed process uses a connection {connection} there")
+    raise NotFound(f"no process deployed in this environment uses the connection {connection}")
 
 
 def _shown(node: str, told: w.ConnectionTested) -> dict[str, Any]:

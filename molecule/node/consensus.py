@@ -1,4 +1,4 @@
-"""The Raft driver of a node, with its links to other voters."""
+"""Construct a node's Raft driver and its links to the other voters."""
 
 from collections.abc import Callable
 
@@ -26,7 +26,7 @@ def consensus(
     on_refused: Callable[[str], None],
     on_restart: Callable[[str], None],
 ) -> tuple[RaftDriver, RaftLinks]:
-    """Both as they stand before the node starts; nothing runs and nothing listens yet."""
+    """Return the Raft driver and its links. Neither is started yet."""
     mark = opened.store.mark
     addresses = {peer.id: peer.rpc for peer in config.peers}
     links = RaftLinks(

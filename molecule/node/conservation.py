@@ -1,7 +1,9 @@
-"""Looks whether everything accepted is accounted for: totals against a recount of the table.
+"""Check that every accepted execution is accounted for, by comparing totals with a recount.
 
-Each voter looks at its own copy. What stays true: a difference raises an alarm once for each size
-that it has, and nothing is ever put right in silence.
+Each voter checks its own replica.
+
+Invariant: a discrepancy raises an alarm each time its size changes, and is never silently
+corrected.
 """
 
 import asyncio
@@ -18,7 +20,7 @@ _EVERY_S: Final = 5.0
 
 
 class Conservation:
-    """Built by the runtime."""
+    """Compares the running totals with a recount of the execution table."""
 
     def __init__(self, *, replica: Replica, metrics: NodeMetrics) -> None:
         self._replica = replica
@@ -26,13 +28,13 @@ class Conservation:
         self._gap = 0
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Check periodically, until cancelled."""
         while True:
             self.look()
             await asyncio.sleep(_EVERY_S)
 
     def look(self) -> None:
-        """Recount once, between two entries."""
+        """Recount once. No log entry can be applied during the recount."""
         sides = views.conservation(self._replica.state)
         gap = views.conservation_gap(sides)
         self._metrics.conservation_gap.set(gap)

@@ -1,7 +1,9 @@
-"""What people do to credentials: set, delete, seal them with another master key.
+"""Set and delete credentials, and rewrap them with a new master key.
 
-A value is sealed here, before anything is proposed. What must stay true: it is in no command,
-answer or message, and no value is opened in this process.
+A value is encrypted here, before anything is proposed.
+
+Invariant: a plaintext value never appears in a command, response or message, and this process never
+decrypts one.
 """
 
 from collections.abc import Callable, Mapping
@@ -25,7 +27,7 @@ View = Mapping[str, Any]
 
 
 class CredentialActions:
-    """Used by the gateway's door; its copy of the state should be fresh."""
+    """Encrypts and proposes credential changes. The caller should catch up the replica first."""
 
     def __init__(
         self,
@@ -43,10 +45,14 @@ class CredentialActions:
     async def act(
         self, what: str, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
     ) -> View:
-        """`name`: `ENVIRONMENT/NAME`; of `credential_wrap`: an environment, or all when empty."""
+        """Carry out a credential action.
+
+        `name` is `ENVIRONMENT/NAME`. For `credential_wrap` it is an environment, or empty for all
+        environments.
+        """
         policy.check(actor, Action.SET_CREDENTIAL)
         if self._state().rules_version < apply_credentials.RULES:
-            # A node of the earlier version would stop at the command.
+            # A node running the previous version would halt on this command.
             raise refusals.error_of(Rejected("older_rules"))
         match what:
             case "credential_set":
@@ -100,9 +106,10 @@ class CredentialActions:
         return credential_views.credential(name, known)
 
     async def _wrap(self, actor: Actor, environment: str, *, within_s: float) -> View:
-        """Seal every data key with the first master key of this node; values stay closed.
+        """Rewrap every data key with this node's first master key, without decrypting any value.
 
-        What fails on the way leaves the rest as it was: said again, it goes on there.
+        After a failure the remaining keys are unchanged, and repeating the action continues with
+        them.
         """
         master_key, wrapped = self._vault.sealing_key, 0
         for name, known in sorted(self._state().credentials.items()):
@@ -123,14 +130,14 @@ class CredentialActions:
                 actor=wire.actor_to_wire(actor),
             )
             outcome = await self._say(c.Command(version=1, wrap_credential=said), within_s=within_s)
-            # Who set or deleted it meanwhile did so with the key that seals now, or will be asked.
+            # A credential that was deleted in the meantime needs no rewrapping.
             if isinstance(outcome, Rejected) and outcome.reason != "unknown_credential":
                 raise self._refused(outcome, name)
             wrapped += 1
         return {"master_key": master_key, "wrapped": wrapped}
 
     async def _say(self, command: c.Command, *, within_s: float) -> Outcome:
-        # A second time it could take back what somebody set behind the first.
+        # A retry after an unknown outcome could overwrite a change that was made in between.
         result = await self._forwarder.insist([command], within_s=within_s, repeat_unknown=False)
         return result.outcomes[0]
 
@@ -138,7 +145,10 @@ class CredentialActions:
         if rejected.reason == "limit":
             limit = str(rejected.facts["limit"])
             allowed = getattr(self._limits, limit)
-            message = f"{name.name} finds no room: {limit} of {allowed} is reached"
+            message = (
+                f"cannot store credential {name.name}: the limit {limit} ({allowed}) has been "
+                "reached"
+            )
             return Conflict(message, limit=limit)
         return refusals.error_of(rejected, environment=name.environment, credential=name.name)
 
@@ -147,8 +157,9 @@ def _named(text: str) -> CredentialName:
     environment, _, name = text.partition("/")
     if not credentials.is_name(name):
         raise InvalidInput(
-            f"a credential is called like crm-token: small letters, digits, - _ and ., at most "
-            f"{credentials.NAME_LENGTH_MAX} characters",
+            "a credential name may contain only lowercase letters, digits, '-', '_' and "
+            f"'.', and at most {credentials.NAME_LENGTH_MAX} characters (for example "
+            "crm-token)",
             field="credential",
         )
     return CredentialName(environment, name)
@@ -157,6 +168,11 @@ def _named(text: str) -> CredentialName:
 def _check_there(name: CredentialName, fields: Mapping[str, Any], *, is_there: bool) -> None:
     condition = fields.get("if", "always")
     if condition == "present" and not is_there:
-        raise NotFound(f"{name.environment} has no credential {name.name}: set it first")
+        raise NotFound(
+            f"environment {name.environment} has no credential {name.name}: set it first"
+        )
     if condition == "absent" and is_there:
-        raise Conflict(f"{name.environment} has a credential {name.name}: rotate it")
+        raise Conflict(
+            f"environment {name.environment} already has a credential {name.name}: rotate it "
+            "instead"
+        )

@@ -1,8 +1,11 @@
-"""A short-lived child of the supervisor: tells the cluster that a life of this node has ended.
+"""Report to the cluster that an incarnation of this node has died.
 
-It speaks with the node's own certificate, tries every voter in turn, and gives up after a bounded
-time: then the lease runs out instead. It imports little, because work waits for it; the settings
-were checked by the supervisor.
+The supervisor runs this module as a short-lived child process. It authenticates with the node's
+certificate and tries each voter in turn. If it times out, failover waits for the lease to expire
+instead.
+
+Failover waits for this report, so the module imports as little as possible and relies on the
+supervisor's validation of the settings.
 """
 
 import asyncio
@@ -23,13 +26,13 @@ _PAUSE_S = 0.1
 
 
 async def report(settings: Mapping[str, Any], life: str, evidence: str, *, within_s: float) -> bool:
-    """True when a majority has it, False when nobody could be told in time."""
+    """Report the death. Return True once it is committed, or False on timeout."""
     tls = settings["tls"]
     calls = DeathCalls(
         cluster=settings["cluster"], ca=tls["ca"], certificate=tls["certificate"], key=tls["key"]
     )
     node, peers = settings["id"], members(settings)
-    # The other voters first: this node's own next life is only just starting.
+    # Try the other voters first, because this node is only just restarting.
     order = sorted(peers, key=lambda voter: (voter == node, voter))
     call_s = settings["limits"]["death_report_call_ms_max"] / 1000
     said = c.ReportNodeDeath(node=node, life=life, evidence=evidence)
@@ -50,7 +53,7 @@ async def report(settings: Mapping[str, Any], life: str, evidence: str, *, withi
 
 
 def members(settings: Mapping[str, Any]) -> dict[str, str]:
-    """Where the voters of today are, as the node wrote it down; else as its configuration says."""
+    """Return the voters' addresses from the members file, or else from the configuration."""
     told = {peer["id"]: peer["rpc"] for peer in settings["peers"]} or {
         settings["id"]: settings["rpc"]
     }
@@ -62,7 +65,7 @@ def members(settings: Mapping[str, Any]) -> dict[str, str]:
 
 
 def main() -> int:
-    """Exit code 0 when the cluster was told."""
+    """Send the report, and return exit code 0 if the cluster received it."""
     settings = json.loads(os.environ["MOLECULE_NODE_CONFIG"])
     life, evidence = os.environ["MOLECULE_LIFE"], os.environ["MOLECULE_EVIDENCE"]
     within_s = float(os.environ["MOLECULE_REPORT_WITHIN_S"])

@@ -1,6 +1,7 @@
-"""The door by which processes enter: a worker checks and packs files, one entry activates them.
+"""Deploy processes: a worker validates and packages the files, and one log entry activates them.
 
-All or nothing: a fault in any file changes nothing, and all faults are told at once.
+Deployment is all or nothing. A validation error in any file changes nothing, and all errors are
+reported together.
 """
 
 import hashlib
@@ -36,7 +37,7 @@ from molecule.wire.v1 import worker_pb2 as w
 
 
 class DeployDoor:
-    """Used by the gateway's door."""
+    """Builds, validates and activates the processes and settings of an environment."""
 
     def __init__(
         self,
@@ -64,9 +65,10 @@ class DeployDoor:
         within_s: float,
         settings_only: bool = False,
     ) -> Mapping[str, Any]:
-        """Make the files of a user's repository what `environment` runs.
+        """Deploy the files of a user's repository to `environment`.
 
-        Raises `InvalidProcess` with every fault; what was active stays active then.
+        Raises `InvalidProcess` with all validation errors, in which case the active versions do not
+        change.
         """
         reply = await self.build(actor, environment, files, settings_only=settings_only)
         commands = await self._commands(actor, environment, reply, settings_only=settings_only)
@@ -74,11 +76,12 @@ class DeployDoor:
         for outcome in result.outcomes:
             if isinstance(outcome, Rejected) and outcome.reason == "overtaken":
                 raise OutcomeUnknown(
-                    "the settings were set, but not every trigger was switched: other versions "
-                    "became active meanwhile; apply the settings again"
+                    "the settings were applied, but some triggers were not switched "
+                    "because other versions became active in the meantime; apply the "
+                    "settings again"
                 )
             if isinstance(outcome, Rejected):
-                # A path may be taken: another apply was faster than this one's look at them.
+                # A concurrent apply may have taken a listener path since it was checked.
                 raise refusals.error_of(outcome, environment=environment)
         return {
             "environment": environment,
@@ -103,13 +106,14 @@ class DeployDoor:
         *,
         settings_only: bool = False,
     ) -> w.WorkerReply:
-        """What a worker makes of the files, and could become active. Nothing was proposed yet.
+        """Have a worker build and validate the files, without proposing anything.
 
-        With `settings_only` the versions are those that are active now.
+        With `settings_only`, the reply contains the currently active versions instead of the new
+        ones.
         """
         policy.check(actor, Action.APPLY)
         if not environment:
-            raise InvalidInput("name the environment to apply to", field="environment")
+            raise InvalidInput("specify the environment to apply to", field="environment")
         size = sum(map(len, files.values()))
         if size > self._limits.package_bytes_max:
             raise LimitExceeded(
@@ -131,7 +135,7 @@ class DeployDoor:
         return reply
 
     async def _kept(self, environment: str, reply: w.WorkerReply) -> w.WorkerReply:
-        """The settings with the active versions in place of those that the files give."""
+        """Combine the new settings with the active versions instead of the newly built ones."""
         settings, state = reply.environment_settings, self._state()
         triggers = orjson.loads(settings)["triggers"]
         kept: list[w.BuiltVersion] = []
@@ -162,11 +166,11 @@ class DeployDoor:
         return w.WorkerReply(versions=kept, environment_settings=settings)
 
     def warnings(self, environment: str, reply: w.WorkerReply) -> list[str]:
-        """What refuses nothing and may still hurt."""
+        """Return the problems that do not block the deployment but may cause failures later."""
         return [*map(str, _findings(reply.warnings)), *self._cut_off(environment, reply)]
 
     def _check_paths(self, environment: str, versions: Sequence[w.BuiltVersion]) -> None:
-        """No two processes may listen at the same path; nothing was proposed yet."""
+        """Reject the deployment if two processes would listen on the same method and path."""
         own = {built.process for built in versions}
         taken = {
             listening.claim(found.method, found.path): deployment.process
@@ -185,17 +189,23 @@ class DeployDoor:
                 raise refusals.error_of(Rejected("path_taken", {"path": path, "process": holder}))
 
     def _check_rates(self, versions: Sequence[w.BuiltVersion]) -> None:
-        """Nodes of an older release would not see a rate, and a version is never put twice."""
+        """Reject listener rates until the upgrade that introduced them is finalized.
+
+        Older nodes would drop the rate, and a version is never stored a second time.
+        """
         if self._state().rules_version >= since.FIELDS["Listener.rate_per_ms"]:
             return
         for built in versions:
             if built.options.listener.rate_per_ms:
-                told = f"{built.process}: the rate of its listener came with the new version"
+                told = (
+                    f"{built.process}: the `rate` of a listener is not available until the "
+                    "upgrade is finalized"
+                )
                 hint = f"upgrade all nodes and run `{COMMAND}` first, or leave `rate` out"
                 raise NeedsFinalize(f"{told}: {hint}", command=COMMAND, field="rate")
 
     def _cut_off(self, environment: str, reply: w.WorkerReply) -> list[str]:
-        """What stays active although these files do not bring it, and lost an address to them."""
+        """Warn about other active processes whose connections the new settings omit."""
         state = self._state()
         own = {built.process for built in reply.versions}
         addressed = orjson.loads(reply.environment_settings)["connections"]
@@ -207,16 +217,19 @@ class DeployDoor:
             if gate.connection not in addressed
         ]
         return [
-            f"process {process} is not in this folder and stays active, but environments/"
-            f"{environment}.yaml no longer says where its connection {connection} is: it will fail "
-            "(add the connection there; the newest apply sets the whole environment)"
+            (
+                f"process {process} is not in this folder and stays active, but "
+                f"environments/{environment}.yaml no longer defines its connection "
+                f"{connection}, so it will fail (add the connection to that file; each apply "
+                "replaces the settings of the whole environment)"
+            )
             for process, connection in sorted(lost)
         ]
 
     def _ordered(
         self, environment: str, versions: Sequence[w.BuiltVersion]
     ) -> list[w.BuiltVersion]:
-        """Who gives a path up comes before who takes it, where that is possible at all."""
+        """Order the versions so that, where possible, a path is released before it is claimed."""
         taken = {
             (deployment.process, listening.claim(found.method, found.path))
             for deployment, found in listening.active(self._state())
@@ -259,7 +272,7 @@ class DeployDoor:
                 actor=who,
                 replaces=built.version if settings_only else "",
             )
-            # What is there never changes and is never taken away, so it needs no second word.
+            # Stored versions are immutable and never deleted, so they need not be stored again.
             if (name, VersionId(built.version)) not in state.versions:
                 version = c.PutVersion(
                     process=built.process,

@@ -1,4 +1,4 @@
-"""The parts of a voter that are about documents, put together. No decision is made here."""
+"""Construct a voter's components for document storage, replication and backups."""
 
 import asyncio
 
@@ -27,7 +27,7 @@ from molecule.telemetry.node_metrics import NodeMetrics
 
 
 class DocumentParts:
-    """One per voter."""
+    """The document storage, replication and backup components of one voter."""
 
     def __init__(
         self,
@@ -71,7 +71,7 @@ class DocumentParts:
         )
 
     def make_backups(self, store: StateStore, forwarder: Forwarder, metrics: NodeMetrics) -> None:
-        """The backups of this voter; they run with the other parts."""
+        """Construct this voter's backups and log archive, which `run` then starts."""
         archive = LogArchive(
             self._config,
             replica=self._replica,
@@ -93,7 +93,7 @@ class DocumentParts:
         self._driver.on_configuration(self.backups.members_changed)
 
     def register(self, server: PeerServer) -> None:
-        """Answer other nodes that bring a document, want one, or ask what is missing here."""
+        """Serve other nodes' requests to store documents, fetch them and list missing ones."""
         service = DocumentsService(
             self._store,
             may_write=lambda _, execution, token: self._replica.check_writer(execution, token),
@@ -105,14 +105,17 @@ class DocumentParts:
         service.register(server)
 
     def _full(self) -> None:
-        self._replica.on_full()  # who keeps the reserve is known later
+        # Looked up late: the disk monitor sets this callback after construction.
+        self._replica.on_full()
 
     def _check_here(self, who: Identity) -> None:
         if is_gone(self._replica.state, NodeId(who.name)):
-            raise Forbidden(f"{who.name} was removed from the cluster, and with it from documents")
+            raise Forbidden(
+                f"{who.name} was removed from the cluster and can no longer access its documents"
+            )
 
     async def run(self, keeping: Keeping) -> None:
-        """Fetch what the state refers to and let go of what it does not, until cancelled."""
+        """Repair missing documents, delete unreferenced ones and run backups, until cancelled."""
         collecting = self.payloads.collect(
             self._live.is_referenced, is_scarce=lambda: keeping.room.is_scarce
         )

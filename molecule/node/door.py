@@ -1,4 +1,7 @@
-"""The service behind the gateway. Thin: it identifies the actor, calls one verb, and translates."""
+"""The gRPC service that the gateway calls for submissions, reads and actions.
+
+The service is thin: it authenticates the caller, calls one handler and translates the result.
+"""
 
 import asyncio
 import contextlib
@@ -36,22 +39,22 @@ from molecule.wire.v1 import door_pb2 as d
 from molecule.wire.v1 import door_pb2_grpc
 
 _ANSWER_MS = 250
-"""Kept of a call's time for its answer to travel."""
+"""The part of a call's deadline that is reserved for sending the response."""
 
 _NOT_KNOWN_HERE = (NotFound, InMaintenance, StorageFull)
-"""What a submission is refused with only when this node's copy does not know it already."""
+"""Errors that a lagging replica may raise wrongly, because it lacks a deployment or a key."""
 
 SubmitVolatile = Callable[[d.SubmitRequest, int], Awaitable[d.SubmitReply | None]]
-"""Runs them within so many milliseconds; None: the process is durable."""
+"""A callback that runs volatile submissions within a wait in ms, or returns None if durable."""
 
 Metrics = Callable[[Form], bytes]
-"""Writes all metrics of this process, in a thread."""
+"""A callback that renders all metrics of this process. It is called in a thread."""
 
 Health = Callable[[], Mapping[str, Any]]
 
 
 class DoorService(door_pb2_grpc.DoorServicer):
-    """One per node process, on its unix socket."""
+    """Serves the gateway's requests on the node's unix socket."""
 
     def __init__(
         self,
@@ -83,7 +86,7 @@ class DoorService(door_pb2_grpc.DoorServicer):
         self.notifying, self._until_applied = notifying, until_applied
 
     async def run(self) -> None:
-        """While this node leads: work off what is to be done to many, and tell people."""
+        """Run the bulk runner and the notifier, which are active while this node leads."""
         work = self._acts.levers.work
         async with asyncio.TaskGroup() as group:
             if work is not None:
@@ -92,12 +95,12 @@ class DoorService(door_pb2_grpc.DoorServicer):
                 group.create_task(self.notifying.run())
 
     async def submit(self, request: d.SubmitRequest, left_s: float) -> d.SubmitReply:
-        """Accept, and wait for the end when asked."""
+        """Accept the submissions and, if requested, wait for them to finish."""
         loop = asyncio.get_running_loop()
         deadline_s = loop.time() + left_s
         if request.retry_of:
             policy.check(self._identifier.actor(request.credentials.bearer), Action.SUBMIT)
-            # It may have ended on another node a moment ago.
+            # The original execution may have just finished on another node.
             await self._fresh.catch_up()
             keys = self._replica.state.keys
             is_known = all(one.idempotency_key in keys for one in request.submissions)
@@ -111,8 +114,8 @@ class DoorService(door_pb2_grpc.DoorServicer):
         results = [_result(answer) for answer in answers]
         try:
             if request.wait_ms:
-                # This node may be a step behind the leader; its copy would know nothing of them.
-                # One that stays behind tells at least that they are accepted.
+                # This replica may not have applied the submissions yet. If it stays behind, the
+                # caller at least learns that they were accepted.
                 left_ms = _cut(request.wait_ms, deadline_s - loop.time())
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(left_ms / 1000):
@@ -120,26 +123,29 @@ class DoorService(door_pb2_grpc.DoorServicer):
             left_ms = _cut(request.wait_ms, deadline_s - loop.time())
             await self._ends.wait(results, left_ms, accepted=True, listens=bool(request.listener))
         except MoleculeError as error:
-            # They are accepted, so nothing that fails from here on is definite.
-            raise OutcomeUnknown(f"the end cannot be told now: {error.message}") from error
+            # The submissions are accepted, so no later failure is definite.
+            raise OutcomeUnknown(
+                "the submission was accepted, but its result cannot be read right now: "
+                f"{error.message}"
+            ) from error
         return d.SubmitReply(results=results)
 
     async def _begun_or_known(
         self, request: d.SubmitRequest, volatile_ms: int
     ) -> d.SubmitReply | tuple[list[Accepted], int]:
-        """As `_begun`; what this copy does not know is refused behind everything committed."""
+        """Submit, and retry after catching up if a lagging replica may have caused a rejection."""
         try:
             found = await self._begun(request, volatile_ms)
         except _NOT_KNOWN_HERE:
-            # Nothing was proposed. What was deployed, or accepted under the same key, through
-            # another node may not be here yet.
+            # Nothing was proposed. A deployment, or a submission with the same key, may have gone
+            # through another node and not be applied here yet.
             await self._fresh.catch_up()
             return await self._begun(request, volatile_ms)
         if isinstance(found, d.SubmitReply) or not any(
             isinstance(one.refusal, (InMaintenance, StorageFull)) for one in found[0]
         ):
             return found
-        # Some keys are known here, so the others may be known a moment later.
+        # Some keys are already known here, so the others may be known after catching up.
         try:
             await self._fresh.catch_up()
         except MoleculeError:
@@ -148,13 +154,13 @@ class DoorService(door_pb2_grpc.DoorServicer):
             return await self._begun(request, volatile_ms)
         except MoleculeError as error:
             if not error.definite:
-                raise  # There may be room by now, so they may be accepted.
+                raise  # The second attempt may have been accepted.
             return found
 
     async def _begun(
         self, request: d.SubmitRequest, volatile_ms: int
     ) -> d.SubmitReply | tuple[list[Accepted], int]:
-        """The ends of volatile ones, or what was accepted and by which entry."""
+        """Return the results of volatile submissions, or the accepted ones and their log index."""
         if self._volatile is not None:
             ended = await self._volatile(request, volatile_ms)
             if ended is not None:
@@ -163,10 +169,10 @@ class DoorService(door_pb2_grpc.DoorServicer):
         return await self._submit.submit(actor, request, within_s=self._fresh.within_s)
 
     async def Await(self, request: d.AwaitRequest, context: Any) -> d.AwaitReply:  # noqa: N802
-        """Executions as they stand at the end of the wait."""
+        """Wait for executions to finish, and return their status when the wait ends."""
         policy.check(self._identifier.actor(request.credentials.bearer), Action.READ)
         if any(not self._is_known(execution) for execution in request.executions):
-            # Accepted through another node a moment ago, or a name that nobody ever had.
+            # It was either just accepted through another node, or never existed.
             await self._fresh.catch_up()
         results = [d.SubmitResult(execution=execution) for execution in request.executions]
         left_s = context.time_remaining()
@@ -175,7 +181,7 @@ class DoorService(door_pb2_grpc.DoorServicer):
         return d.AwaitReply(results=results)
 
     async def Read(self, request: d.ReadRequest, _context: Any) -> d.ReadReply:  # noqa: N802
-        """A resource as JSON."""
+        """Return a resource as JSON."""
         match request.resource:
             case "health":
                 return d.ReadReply(json=orjson.dumps(self._health()))
@@ -183,7 +189,8 @@ class DoorService(door_pb2_grpc.DoorServicer):
                 text = await self._scrapes.text(Form(request.query["form"] or "text"))
                 return d.ReadReply(json=orjson.dumps({"text": text.decode()}))
             case "listeners":
-                # For the gateway itself, before it knows whose rules hold for its caller.
+                # Unauthenticated: the gateway needs the listeners to decide how to authenticate a
+                # caller.
                 if request.fresh:
                     await self._fresh.catch_up()
                 found = listening.views(self._replica.state)
@@ -191,7 +198,7 @@ class DoorService(door_pb2_grpc.DoorServicer):
         policy.check(self._identifier.actor(request.credentials.bearer), Action.READ)
         if request.fresh:
             await self._fresh.catch_up()
-        # Taken before: what is applied meanwhile makes the answer younger than it says.
+        # Take the age before the read, so that it is an upper bound.
         age_ms = 0 if request.fresh else self._age_ms()
         if request.resource == "retention":
             view = await self._acts.retention.show()
@@ -202,27 +209,28 @@ class DoorService(door_pb2_grpc.DoorServicer):
         except NotFound:
             if request.fresh:
                 raise
-            # Another node may have answered for it a moment ago; to callers there is one cluster.
+            # Another node may have just created it, and callers should see one consistent cluster.
             await self._fresh.catch_up()
             age_ms = 0
             view = await self._reads.read(request.resource, request.id, query)
         if query.get("key") and not view.get("items", True) and not request.fresh:
-            # So people look whether a submission was accepted that they have lost the answer to.
+            # Callers search by key to learn whether a submission whose response was lost was
+            # accepted.
             await self._fresh.catch_up_if_possible()
             view = await self._reads.read(request.resource, request.id, query)
         return d.ReadReply(json=orjson.dumps(view), age_ms=age_ms)
 
     def _age_ms(self) -> int:
-        """How old this node's copy may be; by its newest entry while no leader was heard."""
+        """Return the replica's maximum age. Without leader contact, use its newest entry's time."""
         age_s = self._age_s()
         if age_s is not None:
             return int(age_s * 1000)
         return max(0, wall_ms() - self._replica.state.time_ms)
 
     async def Act(self, request: d.ActRequest, _context: Any) -> d.ReadReply:  # noqa: N802
-        """Change something; the answer is what was changed."""
+        """Carry out an action and return what it changed."""
         if request.action == "admit":
-            # For the gateway itself, before anything is done with what a caller sent.
+            # The gateway's own admission check, made before it processes a caller's request body.
             await self._admit(request)
             return d.ReadReply()
         actor = self._identifier.actor(request.credentials.bearer)
@@ -232,7 +240,7 @@ class DoorService(door_pb2_grpc.DoorServicer):
         try:
             await self._submit.admit(request)
         except NotFound:
-            # What was deployed through another node may not be here yet.
+            # A deployment made through another node may not be applied here yet.
             await self._fresh.catch_up()
             await self._submit.admit(request)
 
@@ -243,7 +251,7 @@ class DoorService(door_pb2_grpc.DoorServicer):
 
 
 def _cut(wait_ms: int, left_s: float) -> int:
-    """The wait, cut to what the call's own deadline leaves for an answer."""
+    """Shorten the wait so that the response still fits within the call's deadline."""
     return min(wait_ms, max(0, int(left_s * 1000) - _ANSWER_MS))
 
 

@@ -1,4 +1,4 @@
-"""What stands behind the gateway's door, put together. No decision is made here."""
+"""Construct the gateway service with all its query and action handlers."""
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
@@ -67,7 +67,7 @@ from molecule.wire.v1.worker_pb2_grpc import add_WorkerHostServicer_to_server
 
 @dataclass(frozen=True, slots=True)
 class Behind:
-    """The parts of a node process that its door uses."""
+    """The node components that the gateway service depends on."""
 
     config: NodeConfig
     replica: Replica
@@ -96,12 +96,12 @@ class Behind:
     test: TestEverywhere
 
     def state(self) -> ClusterState:
-        """The replicated state as it is on this node."""
+        """Return this node's replica of the cluster state."""
         return self.replica.state
 
 
 def gateway_door(behind: Behind) -> DoorService:
-    """The door of this node."""
+    """Construct this node's gateway service."""
     identifier = Identifier.from_file(Path(behind.config.admin_token_file))
     sources = _sources(behind)
     routes = Routes(state=behind.state, settings=sources.settings)
@@ -300,7 +300,7 @@ def _members(behind: Behind) -> ClusterActions:
 def local_server(
     told: Told, door: DoorService, *, workers: WorkerLinks, limits: Limits
 ) -> LocalServer:
-    """The server on the node's unix socket, for its gateway and its workers."""
+    """Construct the server on the node's unix socket, for its gateway and its workers."""
     local = LocalServer(told.socket_path, secret=told.secret, limits=limits)
     local.register(add_DoorServicer_to_server, door)
     carried = SubmissionsService(door.submit, limits)

@@ -1,7 +1,8 @@
-"""Dry runs that people ask for: a version on real systems, its effects listed instead of sent.
+"""Run dry runs: execute a version against real systems, but list effects instead of sending them.
 
-They run in a worker of this node and in no other: when it dies, whoever asked asks again. What must
-stay true: nothing of them enters the log but a record for the history, after their end.
+A dry run only runs on a worker of this node. If that worker dies, the caller has to retry.
+
+Invariant: a dry run writes nothing to the log except one history record after it finishes.
 """
 
 import time
@@ -32,7 +33,7 @@ _ASKED_WRONG = (InvalidInput.code, LimitExceeded.code)
 
 
 class DryRuns:
-    """Used by the gateway's door."""
+    """Handles the dry-run requests that the gateway service receives."""
 
     def __init__(
         self,
@@ -52,7 +53,7 @@ class DryRuns:
     async def run(
         self, actor: Actor, process: str, fields: Mapping[str, Any], *, wait_ms: int
     ) -> Mapping[str, Any]:
-        """What it would have done, as `rehearsal/dry_run.py` tells it, with where it ran."""
+        """Run a dry run and return its report, including the node on which it ran."""
         policy.check(actor, Action.SUBMIT)
         asked = d.SubmitRequest(
             process=process,
@@ -75,7 +76,7 @@ class DryRuns:
         began_ns = time.monotonic_ns()
         reply = await self._host.dry_run(order, within_ms=wait_ms)
         if reply.code in _NOT_HERE:
-            raise Unavailable(f"it cannot run here now: {reply.message}")
+            raise Unavailable(f"the dry run cannot start on this node right now: {reply.message}")
         if reply.code in _ASKED_WRONG:
             raise InvalidInput(reply.message)
         if reply.code:

@@ -1,8 +1,8 @@
-"""How a life of a node process that broke off ends: with words for a person, or to be begun anew.
+"""Decide whether a failed node process should be restarted or needs an operator.
 
-What a person must mend is wrong at every start, too. A disk that failed may be well again: the next
-life looks at all that is there, and refuses to begin when it is not. So may a machine that lacks an
-address or memory while it starts.
+Invalid configuration and damaged data fail again on every start, so they need an operator. A disk
+failure may be temporary: the restarted process checks all data and refuses to start if it is
+damaged. A missing network address or a lack of memory during startup may also be temporary.
 """
 
 import sys
@@ -23,12 +23,12 @@ from molecule.model.errors import (
 _log = structlog.get_logger()
 
 FOR_A_PERSON: Final = (InvalidConfig, DamagedData)
-"""What starting again does not mend."""
+"""The errors that a restart does not fix."""
 _OF_DISKS: Final = (DiskFailed, StorageFull)
 
 
 def is_for_a_person(node: str, error: BaseException) -> bool:
-    """True when starting again would end the same way; what happened is told."""
+    """Report the error, and return whether a restart would fail in the same way."""
     leaves = list(_leaves(error))
     if all(isinstance(each, FOR_A_PERSON) and not _may_pass(each) for each in leaves):
         for each in leaves:
@@ -39,7 +39,7 @@ def is_for_a_person(node: str, error: BaseException) -> bool:
 
 
 def log(error: BaseException) -> None:
-    """One line for an end that a new life may mend: of a machine the words alone, no traceback."""
+    """Log an error that a restart may fix. Disk and resource errors get no traceback."""
     leaves = list(_leaves(error))
     if all(map(_may_pass, leaves)):
         is_disk = all(isinstance(each, _OF_DISKS) for each in leaves)
@@ -50,7 +50,7 @@ def log(error: BaseException) -> None:
 
 
 def say(node: str, error: BaseException) -> None:
-    """Tell a person what to mend, where the node's output goes."""
+    """Print the error for the operator on standard error."""
     print(f"molecule: node {node} cannot run: {error}", file=sys.stderr)  # noqa: T201
 
 
@@ -61,7 +61,7 @@ def _may_pass(error: BaseException) -> bool:
 
 
 def _leaves(error: BaseException) -> Iterator[BaseException]:
-    """The errors of a group, however deep."""
+    """Yield the individual errors of an exception group, at any depth."""
     if isinstance(error, BaseExceptionGroup):
         for inner in error.exceptions:
             yield from _leaves(inner)

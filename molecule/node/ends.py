@@ -1,7 +1,9 @@
-"""Callers who wait until executions have ended, and what they are told of how each stands.
+"""Let callers wait for executions to finish, and report the status of each.
 
-An end that comes while somebody waits is told from the entry that brought it; only what had ended
-before is read. What must stay true: nobody is told an end that is not committed.
+If an execution finishes during the wait, its result comes from the applied log entry. Only
+executions that finished earlier are read from the store.
+
+Invariant: a completion is never reported before it is committed.
 """
 
 import asyncio
@@ -25,7 +27,7 @@ _Waiters = dict[str, asyncio.Future[Settled]]
 
 
 class Ends:
-    """One per node process, used by its door."""
+    """Waits for executions to finish on behalf of the gateway service."""
 
     def __init__(
         self,
@@ -50,9 +52,10 @@ class Ends:
         accepted: bool,
         listens: bool = False,
     ) -> None:
-        """Fill in how each stands once all are terminal or parked, or the wait is over.
+        """Wait until the executions finish or park, or time runs out, and fill in `results`.
 
-        `listens`: for callers of a listener, who may be answered before the end.
+        Set `listens` for callers of a listener, who may get their response before the execution
+        finishes.
         """
         within_s = min(wait_ms, self._limits.wait_ms_max) / 1000
         waiters: _Waiters = {}
@@ -68,7 +71,7 @@ class Ends:
                 except Overloaded:
                     if not accepted:
                         raise
-                    # The caller learns what was accepted and may wait for it again.
+                    # The caller still learns what was accepted, and can wait for it again.
                 pending = [
                     waiter
                     for execution, waiter in waiters.items()
@@ -99,12 +102,12 @@ class Ends:
                 raise
             ended = self._replica.state.ended.get(ExecutionId(result.execution))
             if ended is None:
-                # The leader accepted it a moment ago; this node's copy is behind.
+                # The leader has just accepted it, and this node's replica is lagging.
                 result.state = ExecutionState.PENDING.value
                 return
-            # Its key counts for longer than its history was kept.
+            # The idempotency key has outlived the execution's history.
             result.state = ended.state.value
-            result.error_code, result.error = Purged.code, "its history was purged"
+            result.error_code, result.error = Purged.code, "the execution's history was purged"
             return
         row = None
         if view["state"] == ExecutionState.COMPLETED:
@@ -121,7 +124,8 @@ class Ends:
         if known is not None:
             is_answered = known.progress is not None and known.progress.answered
             return known.state not in ACTIVE or (listens and is_answered)
-        # Not here: ended, or accepted by the leader and not applied on this node yet.
+        # The execution has either finished, or been accepted by the leader but not applied here
+        # yet.
         return ExecutionId(execution) in self._replica.state.ended or (
             await self._store.history_one(execution) is not None
         )
@@ -135,17 +139,24 @@ class Ends:
         bytes_max: int,
     ) -> None:
         result.state = view["state"]
-        if view["state"] not in ACTIVE:  # Why it waits is no error of it.
+        # The reason why an active execution waits is not an error.
+        if view["state"] not in ACTIVE:
             result.error_code = view.get("error_code", "")
             result.error = view.get("error", "") or (
                 view.get("reason", "") if view["state"] != ExecutionState.COMPLETED else ""
             )
         if view["state"] == ExecutionState.COMPLETED:
             if volatile_views.is_id(view["id"]):
-                result.error_code, result.error = Purged.code, "its documents were never kept"
+                result.error_code, result.error = (
+                    Purged.code,
+                    "the documents of a volatile execution are not stored",
+                )
                 return
             if self._reads.are_documents_purged(view):
-                result.error_code, result.error = Purged.code, "its documents were purged"
+                result.error_code, result.error = (
+                    Purged.code,
+                    "the execution's documents were purged",
+                )
                 return
             if row is not None and row.size_bytes > bytes_max:
                 leave_out(result)
@@ -154,9 +165,11 @@ class Ends:
 
 
 def leave_out(result: d.SubmitResult) -> None:
-    """Its documents are too many beside those before it: in one message they would end the stream.
+    """Replace a result's documents with an error because the reply is already too large.
 
-    One execution alone has never more than fit.
+    An oversized message would close the stream. The documents of a single execution always fit.
     """
     result.result, result.error_code = b"", LimitExceeded.code
-    result.error = "its documents are too large for this answer: read its result by itself"
+    result.error = (
+        "the execution's documents are too large for this response: read its result separately"
+    )

@@ -1,6 +1,7 @@
-"""Reads what `why` needs of this voter and hands it to the pure part.
+"""Gather the data for `why` and for failover reports, and pass it to the pure explainers.
 
-Nothing is kept for it: the state, timelines and history that every voter has are all it reads.
+Nothing is stored for this purpose. It only reads the state, timelines and history that every voter
+has.
 """
 
 from collections.abc import Awaitable, Callable, Mapping
@@ -21,7 +22,10 @@ View = Mapping[str, Any]
 
 
 class Explaining:
-    """Built by `Reads`; `execution` gives an execution as surfaces show it, or `NotFound`."""
+    """Answers `why` and `postmortem` queries.
+
+    `execution` returns the API view of an execution or raises `NotFound`.
+    """
 
     def __init__(
         self,
@@ -33,7 +37,7 @@ class Explaining:
         leader: Callable[[], str | None],
     ) -> None:
         self.slow_start: SlowStart | None = None
-        """What this voter keeps of nodes that lose their leases; None: it does not."""
+        """This voter's record of nodes that keep losing their leases, or None if it has none."""
         self._leader = leader
         self._state = state
         self._store = store
@@ -41,12 +45,12 @@ class Explaining:
         self._limits = limits
 
     async def why(self, name: str, _query: Mapping[str, str]) -> View:
-        """All answers for one execution."""
+        """Return the full explanation of an execution's state."""
         view = await self._execution(name, {})
         if volatile_views.is_id(name):
             row = await self._store.history_one(name)
             return volatile_views.why(view, index=row.log_index if row is not None else 0)
-        # The lines are read behind the view, so that they hold every decision it came from.
+        # Read the timeline after the view, so that it includes every decision that led to the view.
         lines = await self._lines(name)
         blockers: dict[str, standing.Decided] = {
             holder: await self._decision_of(holder)
@@ -63,21 +67,21 @@ class Explaining:
         )
 
     async def postmortems(self, _name: str, _query: Mapping[str, str]) -> View:
-        """Lost nodes, the newest first."""
+        """Return the failover reports, newest first."""
         return {"items": views.postmortems(self._state()), "next": None}
 
     async def postmortem(self, name: str, _query: Mapping[str, str]) -> View:
-        """What one loss was known by and what it cost."""
+        """Return one failover report: how the node loss was detected and what it affected."""
         loss = self._state().losses.get(name)
         if loss is None:
             raise NotFound(
-                f"there is no post-mortem {name}; ids are NODE.INCARNATION, and the newest "
-                f"{losses.LOSSES_MAX} are kept"
+                f"there is no post-mortem {name}; ids have the form NODE.INCARNATION, and "
+                f"only the newest {losses.LOSSES_MAX} are kept"
             )
         return views.postmortem(loss)
 
     async def _lines(self, name: str) -> list[View]:
-        """The whole timeline: it is bounded for each execution."""
+        """Return the whole timeline, whose length is limited per execution."""
         lines: list[View] = []
         after = (0, -1)
         size = self._limits.page_size_max
@@ -89,7 +93,10 @@ class Explaining:
             after = (rows[-1].log_index, rows[-1].position)
 
     async def _decision_of(self, holder: str) -> standing.Decided:
-        """Where the log says that `holder` has what others wait for: its end, or its acceptance."""
+        """Return the log index and time at which `holder` finished, or else was accepted.
+
+        That entry is the reason why `holder` has what other executions are waiting for.
+        """
         ended = await self._store.history_one(holder)
         if ended is not None:
             return ended.log_index, ended.ended_at_ms
@@ -98,7 +105,7 @@ class Explaining:
 
 
 def line(row: TimelineRow) -> View:
-    """A line of a timeline as surfaces show it."""
+    """Return the API view of a timeline row."""
     return {
         "index": row.log_index,
         "number": row.position,

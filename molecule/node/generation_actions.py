@@ -1,4 +1,4 @@
-"""What people do about backups and after a restore: make one, look at what is held, let it go."""
+"""Start backups, and list and release the processes that are on hold after a restore."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import asdict
@@ -22,13 +22,13 @@ from molecule.wire.v1 import commands_pb2 as c
 
 _ANSWERS_WITHIN_S: Final = 5.0
 _MISSED_MAX: Final = 100
-"""Times of one schedule that are named."""
+"""The maximum number of missed firing times listed per schedule."""
 
 View = Mapping[str, Any]
 
 
 class GenerationActions:
-    """Used by the gateway's door."""
+    """Authorizes and carries out backup and post-restore actions."""
 
     def __init__(
         self,
@@ -44,7 +44,7 @@ class GenerationActions:
     async def act(
         self, what: str, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
     ) -> View:
-        """One of these by its verb."""
+        """Carry out the action named by `verb`."""
         match what:
             case "backup":
                 return await self.backup(actor)
@@ -58,13 +58,13 @@ class GenerationActions:
                 raise InvalidInput(f"there is no action {what}")
 
     async def backup(self, actor: Actor) -> View:
-        """Begin a backup at this node; small ones are complete with the answer."""
+        """Start a backup on this node. A small backup is complete by the time this returns."""
         policy.check(actor, Action.BACKUP)
         await self._backups.begin(within_s=_ANSWERS_WITHIN_S)
         return self._last()
 
     def last_backup(self, actor: Actor) -> View:
-        """The last one that is complete."""
+        """Return the last completed backup."""
         policy.check(actor, Action.READ)
         return self._last()
 
@@ -76,7 +76,7 @@ class GenerationActions:
         }
 
     def held(self, actor: Actor) -> View:
-        """What a restore holds, with the times of schedules that fell into the gap."""
+        """Return the processes on hold after a restore, with the scheduled times they missed."""
         policy.check(actor, Action.READ)
         state = self._state()
         generation = state.generation
@@ -95,7 +95,10 @@ class GenerationActions:
     async def release(
         self, actor: Actor, process: str, fields: Mapping[str, Any], *, within_s: float
     ) -> View:
-        """Let a process go on, as `assume` says of its `once` effects. Twice is like once."""
+        """Release a process from hold. This is idempotent.
+
+        The field `assume` says how to treat its `once` effects from the data-loss window.
+        """
         policy.check(actor, Action.RELEASE)
         environment = deployed(
             self._state(), ProcessName(process), str(fields.get("environment", ""))
@@ -120,7 +123,7 @@ class GenerationActions:
 
 
 def missed(state: ClusterState, environment: str, process: str) -> list[int]:
-    """When its schedule would have fired in the time that is forgotten; the first ones."""
+    """Return the first times at which the schedule would have fired in the data-loss window."""
     group = next(
         (
             one
@@ -138,7 +141,7 @@ def missed(state: ClusterState, environment: str, process: str) -> list[int]:
 
 
 def _times(name: str) -> NominalTimes | None:
-    """The calendar behind the name that a schedule gives its record; None: another kind."""
+    """Parse the schedule encoded in a trigger group's name, or return None for other kinds."""
     kind, _, rest = name.partition(" ")
     try:
         if kind == "every":

@@ -1,4 +1,4 @@
-"""The reason that a person gives for a change."""
+"""Read the reason that an operator gives for a change."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -8,7 +8,10 @@ from molecule.model.errors import LimitExceeded
 
 
 def read(fields: Mapping[str, Any], limits: Limits) -> str:
-    """The field `reason`, empty when none was given. `LimitExceeded` over `reason_length_max`."""
+    """Return the `reason` field, or an empty string if there is none.
+
+    Raises `LimitExceeded` if it is longer than `reason_length_max`.
+    """
     reason = str(fields.get("reason", ""))
     limit = limits.reason_length_max
     if len(reason) > limit:

@@ -1,7 +1,9 @@
-"""The leader's look at who is alive and gets nowhere: hands over, or empties a node, and says why.
+"""Detect gray failures on the leader: nodes that are alive but make no progress.
 
-`scheduler/watchdog.py` decides. What stays true: the evidence is in the log before anything is done
-(`cluster changes`), and a person lets an emptied node work again (`node undrain`).
+The scheduler's watchdog decides whether to transfer leadership or to drain a node.
+
+Invariant: the evidence is committed to the log before the action is taken (see `cluster changes`).
+Only an operator returns a drained node to service (`node undrain`).
 """
 
 import asyncio
@@ -26,19 +28,19 @@ _EVERY_S = 1.0
 
 
 class Group(Protocol):
-    """The part of the Raft driver that is needed here."""
+    """The part of the Raft driver that this module needs."""
 
     def voters_alive(self) -> tuple[str, ...]:
-        """As leader: those that were heard a moment ago."""
+        """Return the voters that responded to this leader recently."""
         ...
 
     def transfer(self, to: str | None = None) -> None:
-        """Begin to hand over."""
+        """Start a leadership transfer."""
         ...
 
 
 class GrayWatch:
-    """On every voter; looks only while it leads."""
+    """Runs the gray-failure watchdog. It exists on every voter but only checks on the leader."""
 
     def __init__(
         self,
@@ -63,13 +65,13 @@ class GrayWatch:
         self._watchdog: Watchdog | None = None
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Check periodically, until cancelled."""
         while True:
             await asyncio.sleep(_EVERY_S)
             await self.look(now_ms=time.monotonic_ns() // 1_000_000)
 
     async def look(self, *, now_ms: int) -> None:
-        """Once. A new leadership remembers nothing of the one before."""
+        """Check once. The watchdog's history is reset whenever this node stops leading."""
         if not self._leads():
             self._watchdog = None
             return
@@ -90,9 +92,9 @@ class GrayWatch:
         commands: list[c.Command] = []
         match measure:
             case HandOver(to, evidence):
-                node, done = self._me, f"hands the leadership over to {to}"
+                node, done = self._me, f"transfers leadership to {to}"
             case Empty(node, evidence):
-                done = "is emptied until `molecule node undrain`"
+                done = "is drained until `molecule node undrain`"
                 drain = c.DrainNode(
                     node=node,
                     timeout_ms=self._limits.stop_drain_ms_max,

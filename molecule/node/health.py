@@ -1,4 +1,4 @@
-"""Whether a node may be sent work, and in words why not. Pure."""
+"""Decide whether a node is ready for work, and explain why not. This module does no I/O."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -17,28 +17,33 @@ def health(
     closed: str = "",
     certificates: str = "",
 ) -> Mapping[str, Any]:
-    """The answer to `/readyz`: ready only while somebody leads and knows this life of the node.
+    """Return the `/readyz` response.
 
-    `certificates`: that some have expired. Links that are open live on, so it is told where it may
-    be the reason, and alone makes no node unready.
+    A node is only ready while there is a leader and this incarnation of the node is registered.
+
+    `certificates` is a message about expired certificates. Open connections survive expiry, so it
+    does not make a node unready. It is only listed as a possible cause of the other reasons.
     """
     reasons = []
     if role == "newcomer":
-        reasons.append(f"this node waits to be let in: {waits_because or 'no member answered yet'}")
+        reasons.append(
+            "this node is waiting to join the cluster: "
+            f"{waits_because or 'no member has responded yet'}"
+        )
     elif not is_formed:
-        reasons.append("the voters have not all been seen yet: a new cluster needs all of them")
+        reasons.append("not all voters have connected yet: a new cluster needs all of them to form")
     elif leader is None:
-        reasons.append("no node leads at the moment")
+        reasons.append("the cluster currently has no leader")
     if not is_registered:
         reasons.append("this node has not registered yet")
     if closed:
-        # Who sends callers by this answer spares them the refusal.
+        # A load balancer that uses this response then sends no callers who would be rejected.
         reasons.append(closed)
     if certificates and reasons:
         reasons.insert(0, certificates)
     is_only_draining = is_draining and not reasons
     if is_draining:
-        reasons.append("this node is draining: it takes no work until it is undrained")
+        reasons.append("this node is draining: it accepts no work until it is undrained")
     return {
         "ready": not reasons,
         "started": True,

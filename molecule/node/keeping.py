@@ -1,7 +1,6 @@
-"""What of a node keeps data and lets it go, put together: room, purges, sweeper, and their door.
+"""Construct a voter's retention components: disk monitor, purger, sweeper and their API.
 
-No decision is made here; the parts tell theirs. What stays true: each of them runs on every voter,
-and purges decide only where this node leads.
+All of them run on every voter, but only the leader decides what to purge.
 """
 
 import asyncio
@@ -27,7 +26,7 @@ from molecule.wire.v1 import commands_pb2 as c
 
 
 class Keeping:
-    """One per node process; built by the runtime."""
+    """The disk space and retention components of one voter."""
 
     def __init__(
         self,
@@ -82,7 +81,7 @@ class Keeping:
         return (await self._forwarder.insist(commands, within_s=within_s)).outcomes
 
     def door(self, disks: Callable[[], Mapping[NodeId, DiskReport]]) -> RetentionDoor:
-        """What people are told, and the purge they ask for."""
+        """Construct the handler for retention status and purge requests."""
         return RetentionDoor(
             state=self._state,
             store=self._store,
@@ -93,7 +92,7 @@ class Keeping:
         )
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Run the retention components and update their metrics, until cancelled."""
         async with asyncio.TaskGroup() as group:
             group.create_task(self.room.run())
             group.create_task(self.sweeper.run())

@@ -1,8 +1,10 @@
-"""What people do to dead letters: discard one, or re-drive its document, perhaps edited.
+"""Discard a dead letter, or redrive its document, optionally with edits.
 
-Whether a letter is open is decided when the command commits; which document, step and version are
-meant is found out here. What stays true: a letter that is re-driven twice gives one execution, and
-its effects have the keys of the first time.
+This module determines the document, step and version. The state machine checks that the dead letter
+is still open when the command commits.
+
+Invariant: redriving a dead letter twice creates one execution, and its effects have the same keys
+as in the original execution.
 """
 
 import hashlib
@@ -41,12 +43,12 @@ from molecule.wire.v1 import door_pb2 as d
 from molecule.wire.v1 import worker_pb2 as w
 
 BEGINNING: Final = "/"
-"""In place of a step: the first one."""
+"""The step name that means "start from the first step"."""
 _OF_TRIGGERS: Final = "bad_record"
 
 
 class LetterActions:
-    """Used by the gateway's door, which has caught up before."""
+    """Discards and redrives dead letters. The caller must catch up the replica first."""
 
     def __init__(
         self,
@@ -70,7 +72,7 @@ class LetterActions:
     async def discard(
         self, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
     ) -> None:
-        """Let nothing come of a letter any more. Doing it twice is like once."""
+        """Discard a dead letter so that it is never processed. This is idempotent."""
         said = await self.discarding(actor, name, fields)
         command = c.Command(version=1, discard_letter=said)
         result = await self._forwarder.insist([command], within_s=within_s)
@@ -79,7 +81,7 @@ class LetterActions:
     async def discarding(
         self, actor: Actor, name: str, fields: Mapping[str, Any]
     ) -> c.DiscardLetter:
-        """What is to be said for that."""
+        """Build the command that discards a dead letter."""
         policy.check(actor, Action.SETTLE)
         reason = given_reasons.read(fields, self._limits)
         return c.DiscardLetter(
@@ -91,11 +93,11 @@ class LetterActions:
     async def redrive(
         self, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
     ) -> None:
-        """Accept an execution that begins with the letter's document where that stood.
+        """Submit an execution that resumes the dead letter's document where it stopped.
 
-        `fields`: `document` is its new value, `from` another step, `version` another version than
-        the active one, `repeat` agrees that effects `once` happen again. Asked again it is the same
-        execution; asked for something else, `Conflict`.
+        In `fields`, `document` is an edited value, `from` is another starting step, `version`
+        overrides the active version, and `repeat` allows `once` effects to run again. Repeating the
+        request gives the same execution; a different request raises `Conflict`.
         """
         said = await self.redriving(actor, name, fields)
         outcome = apply_letters.first_answer(self._state(), said)
@@ -109,7 +111,10 @@ class LetterActions:
     async def redriving(
         self, actor: Actor, name: str, fields: Mapping[str, Any]
     ) -> c.SubmitExecution:
-        """What is to be said for that; not filled when the letter is settled already."""
+        """Build the redrive command.
+
+        Its details are omitted if the dead letter is already resolved.
+        """
         policy.check(actor, Action.SETTLE)
         reason = given_reasons.read(fields, self._limits)
         row = await self._reads.letters.row(name)
@@ -129,7 +134,7 @@ class LetterActions:
         return said
 
     async def plan(self, actor: Actor, name: str, fields: Mapping[str, Any]) -> Mapping[str, Any]:
-        """Where its document would go on, or why it would not; nothing is changed."""
+        """Return where a redrive would resume, or why it would be rejected. Changes nothing."""
         policy.check(actor, Action.READ)
         row = await self._reads.letters.row(name)
         said = c.SubmitExecution(redrive=c.Redrive(letter=self._ref(name, row)))
@@ -146,11 +151,15 @@ class LetterActions:
         return {"refused": "", "version": said.version, "begins_at": said.begins_at or BEGINNING}
 
     async def _content(self, name: str, row: DeadLetterRow, fields: Mapping[str, Any]) -> bytes:
-        """The document as it failed, or with its new value: id and properties stay."""
+        """Return the failed document, with its value replaced if edited.
+
+        Id and properties are kept.
+        """
         if row.error_code == _OF_TRIGGERS:
             raise WrongState(
-                f"{name} is a record that a trigger could not read, so no process ever had it: "
-                "mend it at its source, then discard the letter"
+                f"dead letter {name} is a record that a trigger could not read, so it "
+                "never reached a process and cannot be redriven: fix the record at its "
+                "source, then discard the dead letter"
             )
         kept = await self._payloads.kept(row)
         if "document" not in fields:
@@ -162,13 +171,14 @@ class LetterActions:
     async def _fill(
         self, said: c.SubmitExecution, name: str, row: DeadLetterRow, fields: Mapping[str, Any]
     ) -> None:
-        """Where it runs and begins; its keys are those of the execution that left the letter."""
+        """Fill in the version and starting step, and copy the keys of the original execution."""
         try:
             former = await self._reads.read("execution", row.execution, {})
         except NotFound as error:
             raise Purged(
-                f"nobody knows the keys of {row.execution} any more, which left {name}: submit its "
-                "document anew, then discard the letter"
+                f"dead letter {name} cannot be redriven because its execution "
+                f"{row.execution} was purged, along with its keys: submit the document as "
+                "a new execution, then discard the dead letter"
             ) from error
         asked = d.SubmitRequest(
             process=row.process,
@@ -178,8 +188,9 @@ class LetterActions:
         deployment, version = self._submit.deployment(asked)
         if version.durability != "durable":
             raise Conflict(
-                f"{row.process} is {version.durability} now, so nothing of it is kept: name the "
-                "version that it ran on (version)"
+                f"process {row.process} is now {version.durability}, and a redrive needs "
+                "a durable version: specify the version that it originally ran on "
+                "(version)"
             )
         said.environment, said.process = deployment.environment, version.process
         said.version, said.priority = version.id, former["priority"]
@@ -189,7 +200,10 @@ class LetterActions:
         stood_at, failed_at = came(row.step)
         begins_at = str(fields.get("from") or stood_at)
         if not begins_at:
-            raise InvalidInput(f"nobody knows at which step the document of {name} stood: name it")
+            raise InvalidInput(
+                f"the step at which the document of dead letter {name} stopped is unknown: "
+                "specify the step to start from"
+            )
         said.begins_at = "" if begins_at == BEGINNING else begins_at
         beginning = w.Beginning(
             begins_at=said.begins_at,
@@ -198,13 +212,13 @@ class LetterActions:
             error_class=row.error_class,
             error_code=row.error_code,
             may_repeat=bool(fields.get("repeat")),
-            # Who names a step has looked at what was done before it.
+            # An operator who names a step is assumed to have checked what ran before it.
             ended_as="" if fields.get("from") else former["state"],
         )
         await self._check(said, beginning)
 
     async def _check(self, said: c.SubmitExecution, beginning: w.Beginning) -> None:
-        """A worker looks into the process: never this loop."""
+        """Have a worker validate the starting step. The node never loads process definitions."""
         door = w.EvaluateDoor(
             version=said.version,
             process=said.process,
@@ -233,6 +247,6 @@ _REFUSED: Final = {InvalidInput.code: InvalidInput, Conflict.code: Conflict}
 
 
 def _digest(content: bytes, fields: Mapping[str, Any]) -> str:
-    """Names what was asked for: the same letter with another digest is a conflict."""
+    """Return a digest of the request, so that a different redrive is detected as a conflict."""
     asked = [str(fields.get(name) or "") for name in ("from", "version")]
     return hashlib.sha256("\0".join([*asked, ""]).encode() + content).hexdigest()

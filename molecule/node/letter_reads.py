@@ -1,7 +1,9 @@
-"""Dead letters as people look for them: their rows, with what the state knows of how they ended.
+"""Query dead letters, combining their stored rows with their resolution from the state.
 
-State and key are no part of the rows: filters by them look at one after the other, at so many for
-each page. What stays true: a page that ends early says where the next one begins.
+The rows contain neither the resolution state nor the key, so these filters are applied row by row,
+up to a limit per page.
+
+Invariant: a page that ends early still returns the cursor of the next page.
 """
 
 from collections.abc import Awaitable, Callable, Mapping
@@ -24,13 +26,13 @@ View = Mapping[str, Any]
 
 STATES: Final = ("open", "redriven", "discarded")
 _LOOKED_AT_MAX: Final = 1_000
-"""Rows that one page looks at."""
+"""The maximum number of rows scanned for one page."""
 _DEFAULT_LIMIT: Final = 100
 _NAME_LENGTH_MAX: Final = 30
 
 
 class LetterReads:
-    """Used by `Reads` and by whoever settles letters."""
+    """Reads dead letters for the API and for redrive and discard actions."""
 
     def __init__(
         self,
@@ -48,7 +50,7 @@ class LetterReads:
         self._page_size_max = page_size_max
 
     async def page(self, _name: str, query: Mapping[str, str]) -> View:
-        """Heads of letters, newest first."""
+        """Return a page of dead letter summaries, newest first."""
         limit = searches.page_size(query, default=_DEFAULT_LIMIT, maximum=self._page_size_max)
         wanted, key = query.get("state", ""), query.get("key", "")
         if wanted and wanted not in STATES:
@@ -58,7 +60,8 @@ class LetterReads:
         of_key: dict[str, bool] = {}
         cursor, left = query.get("cursor", ""), _LOOKED_AT_MAX
         while True:
-            # No more than there is room for: so the page ends where the store's last one did.
+            # Fetch only as many rows as still fit, so that the store's cursor is also this page's
+            # cursor.
             page = await self._store.dead_letters(asked, cursor=cursor, limit=limit - len(found))
             for row in page.rows:
                 head = self._head(row)
@@ -70,7 +73,7 @@ class LetterReads:
                 return {"items": found, "next": cursor or None}
 
     async def row(self, name: str) -> DeadLetterRow:
-        """The row of a letter; `NotFound` when there is none, or none any more."""
+        """Return a dead letter's row. Raises `NotFound` if it does not exist or was purged."""
         index, _, number = name.partition(".")
         found = None
         if index.isdecimal() and number.isdecimal() and len(name) <= _NAME_LENGTH_MAX:
@@ -80,7 +83,7 @@ class LetterReads:
         return found
 
     async def one(self, name: str, _query: Mapping[str, str]) -> View:
-        """A letter with its document, and with the one that it was re-driven with."""
+        """Return a dead letter with its documents, and any edited ones it was redriven with."""
         row = await self.row(name)
         view = {**self._head(row), "documents": await self.documents(row)}
         edit = await self._store.payload(letters.owner(LetterId(name)), letters.EDIT)
@@ -89,7 +92,7 @@ class LetterReads:
         return view
 
     async def documents(self, row: DeadLetterRow) -> list[Any]:
-        """The documents of a letter, encoded as JSON."""
+        """Return a dead letter's documents in their JSON form."""
         has_content = row.inline is not None or row.digest
         content = await self._payloads.kept(row) if has_content else b""
         found: list[Any] = orjson.loads(content) if content else []
@@ -114,7 +117,7 @@ class LetterReads:
         }
 
     async def _has_key(self, execution: str, key: str, known: dict[str, bool]) -> bool:
-        """True when it is the concurrency key, or a business key, of the letter's execution."""
+        """Return whether `key` is the execution's concurrency key or one of its business keys."""
         if execution not in known:
             try:
                 view = await self._execution(execution, {})

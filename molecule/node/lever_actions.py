@@ -1,7 +1,7 @@
-"""What people do to triggers, queues and the whole cluster: pause, fire, go back, purge, maintain.
+"""Operator controls: pause, fire or rewind triggers, pause or purge queues, set maintenance mode.
 
-Levers of connections are in `connection_actions.py`. What stays true: what cannot be done
-is refused with what to do instead.
+Overrides on connections are in `connections.py`. When an action is not possible, the error says
+what to do instead.
 """
 
 from collections.abc import Callable, Mapping
@@ -26,7 +26,10 @@ _PURGED_AT_ONCE: Final = 500
 
 
 class LeverActions:
-    """Used by the gateway's door, which has caught up before."""
+    """Controls triggers, queues and maintenance mode.
+
+    The caller must catch up the replica first.
+    """
 
     def __init__(
         self,
@@ -46,7 +49,7 @@ class LeverActions:
     async def pause_trigger(
         self, actor: Actor, name: str, fields: Fields, *, paused: bool, within_s: float
     ) -> None:
-        """Let the trigger `ENVIRONMENT/PROCESS` run nowhere, or again."""
+        """Pause or resume the trigger `ENVIRONMENT/PROCESS`."""
         policy.check(actor, Action.STEER_TRIGGER)
         environment, _, process = name.partition("/")
         said = c.PauseTrigger(
@@ -59,7 +62,7 @@ class LeverActions:
         await self._say(c.Command(version=1, pause_trigger=said), within_s, process=process)
 
     def has_trigger(self, name: str) -> bool:
-        """Whether what is active there has one, or a listener; there may be none any more."""
+        """Return whether the process's active version, if any, has a trigger or a listener."""
         environment, _, process = name.partition("/")
         state = self._state()
         deployment = state.deployments.get((environment, ProcessName(process)))
@@ -69,19 +72,19 @@ class LeverActions:
         return version.has_trigger or version.listener is not None
 
     async def fire(self, actor: Actor, name: str, fields: Fields, *, within_s: float) -> None:
-        """Have a schedule fire once now. Its calendar stays as it is."""
+        """Fire a schedule once now, without changing its regular times."""
         policy.check(actor, Action.STEER_TRIGGER)
         environment, _, process = name.partition("/")
         kind = await self._type(environment, process)
         trigger_places.check_fires(process, kind)
         said = self._order(actor, name, kind, fields)
         said.fire = True
-        # Said again after an unknown outcome it could fire a second time.
+        # A retry after an unknown outcome could fire it twice.
         command = c.Command(version=1, order_trigger=said)
         await self._say(command, within_s, repeat_unknown=False, process=process)
 
     async def rewind(self, actor: Actor, name: str, fields: Fields, *, within_s: float) -> None:
-        """Have a trigger go back to an earlier place. `Conflict` for one that cannot."""
+        """Move a trigger back to an earlier position. Raises `Conflict` if it cannot rewind."""
         policy.check(actor, Action.STEER_TRIGGER)
         environment, _, process = name.partition("/")
         kind = await self._type(environment, process)
@@ -101,7 +104,7 @@ class LeverActions:
     async def pause_queue(
         self, actor: Actor, name: str, fields: Fields, *, paused: bool, within_s: float
     ) -> None:
-        """Hand nothing out of the queue `ENVIRONMENT/NAME`, or again."""
+        """Pause or resume delivery from the queue `ENVIRONMENT/NAME`."""
         policy.check(actor, Action.STEER_QUEUE)
         environment, _, queue = name.partition("/")
         said = c.PauseQueue(
@@ -116,9 +119,9 @@ class LeverActions:
     async def purge_queue(
         self, actor: Actor, name: str, fields: Fields, *, within_s: float
     ) -> Mapping[str, Any]:
-        """Remove what nobody has taken of what is in a queue now; how many items that were.
+        """Remove the unclaimed items that are in a queue now, and return how many were removed.
 
-        No error is definite once a part of them is removed.
+        Once some items have been removed, any error is raised as `OutcomeUnknown`.
         """
         policy.check(actor, Action.STEER_QUEUE)
         environment, _, queue = name.partition("/")
@@ -138,14 +141,17 @@ class LeverActions:
             except MoleculeError as error:
                 if not removed:
                     raise
-                told = f"{removed} items are removed; then: {error.message}"
+                told = f"the purge failed after removing {removed} items: {error.message}"
                 raise OutcomeUnknown(told) from error
             removed += outcome.value
             if not outcome.facts.get("left"):
                 return {"environment": environment, "queue": queue, "removed": removed}
 
     async def maintain(self, actor: Actor, fields: Fields, *, within_s: float) -> None:
-        """Start nothing anywhere, perhaps accept nothing either; or end that (`mode` off)."""
+        """Enter maintenance mode, or leave it if `mode` is `off`.
+
+        In maintenance no execution starts. Depending on `mode`, submissions are rejected too.
+        """
         policy.check(actor, Action.MAINTAIN)
         mode = str(fields.get("mode", ""))
         said = c.SetMaintenance(
@@ -167,7 +173,7 @@ class LeverActions:
         )
 
     async def _type(self, environment: str, process: str) -> str:
-        """The type of a deployed trigger; a worker reads it in the package."""
+        """Return the type of a deployed trigger, which a worker reads from the package."""
         state, name = self._state(), ProcessName(process)
         deployment = state.deployments.get((environment, name))
         if deployment is None:

@@ -1,4 +1,4 @@
-"""Levers and bulk actions as verbs of the door: do it, then look at what it changed."""
+"""Dispatch the actions for operator controls and bulk actions to their handlers."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -22,18 +22,22 @@ VERBS: Final = frozenset(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LeverActs:
-    """Used by `Acts`, which has caught up before."""
+    """Routes operator controls and bulk actions. The caller must catch up the replica first."""
 
     levers: LeverActions
     bulks: BulkActions
     reads: Reads
     work: BulkWork | None = None
-    """What works bulk actions off while this node leads."""
+    """The runner that carries out bulk actions while this node leads."""
 
     async def act(
         self, verb: str, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
     ) -> tuple[str, str, Mapping[str, Any]]:
-        """Do it. What to show then: a resource with its name, or an answer that is known."""
+        """Carry out the action and return `(resource, name, view)`.
+
+        If `resource` is not empty, the caller reads it back as the response. Otherwise `view` is
+        the response.
+        """
         levers = self.levers
         match verb:
             case "pause_trigger" | "resume_trigger":

@@ -1,4 +1,4 @@
-"""Triggers, bulk actions and `cluster changes` as surfaces read them."""
+"""Query triggers, bulk actions and the change history (`cluster changes`)."""
 
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any
@@ -13,7 +13,10 @@ Read = Callable[[str, Mapping[str, str]], Awaitable[View]]
 
 
 class LeverReads:
-    """Triggers are named `ENVIRONMENT/PROCESS`; `processes` is how deployments are read."""
+    """Reads triggers, bulk actions and the change history.
+
+    Triggers are named `ENVIRONMENT/PROCESS`. `processes` reads the deployments.
+    """
 
     def __init__(
         self, *, state: Callable[[], ClusterState], processes: Read, page_size_max: int
@@ -24,7 +27,7 @@ class LeverReads:
 
     @property
     def resources(self) -> Mapping[str, Read]:
-        """By the name under which the door reads them."""
+        """The readers that the gateway service can use, by resource name."""
         return {
             "triggers": self._triggers,
             "trigger": self._trigger,
@@ -52,7 +55,7 @@ class LeverReads:
     async def _bulk(self, name: str, _query: Mapping[str, str]) -> View:
         known = self._state().steering.bulks.get(name)
         if known is None:
-            raise NotFound(f"there is no bulk action {name}, or it is forgotten")
+            raise NotFound(f"bulk action {name} does not exist or is no longer retained")
         return lever_views.bulk(known)
 
     async def _items(self, name: str, query: Mapping[str, str]) -> View:
@@ -68,8 +71,10 @@ class LeverReads:
         limit = searches.page_size(query, default=100, maximum=self._page_size_max)
         index, _, number = (query.get("cursor") or "0.0").partition(".")
         if not index.isdecimal() or not number.isdecimal():
-            # As no cursor at all it would give the first page again, and again.
-            raise InvalidInput("cursor must be the `next` of the page before", field="cursor")
+            # Ignoring an invalid cursor would return the first page forever.
+            raise InvalidInput(
+                "cursor must be the `next` value of the previous page", field="cursor"
+            )
         found = lever_views.changes(state, wanted=query, limit=limit + 1)
         page = found[:limit]
         return {

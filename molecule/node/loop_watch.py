@@ -1,8 +1,10 @@
-"""Ends a node process whose loop stands still, and says where it stood.
+"""Terminate the node process if its event loop stalls, and log where it is stuck.
 
-Without heartbeats its work moves after a lease, but nobody would ever start this process again,
-because it lives. A thread looks; `Standstill` decides, and is pure. What stays true: time in which
-this process had no processor, or was frozen, does not count.
+A stalled node sends no heartbeats, so its work fails over after one lease. However, the process is
+still alive, so the supervisor would never restart it. A watchdog thread polls the loop, and the
+pure `StallDetector` decides.
+
+Invariant: time during which the whole process was frozen or got no CPU does not count as a stall.
 """
 
 import asyncio
@@ -18,14 +20,14 @@ import structlog
 
 _log = structlog.get_logger()
 EXIT_STALLED: Final = 70
-"""The supervisor, which imports nothing of ours, has the same number and puts it into words."""
+"""The supervisor cannot import this constant, so it defines the same exit code itself."""
 _EVERY_S: Final = 1.0
 _LATE: Final = 2
-"""A look that comes so many times too late was held up itself."""
+"""A check that comes more than this many intervals after the last one was itself delayed."""
 
 
 class Standstill:
-    """Counts looks, not time, between two signs of life."""
+    """Detects a stall by counting checks, not elapsed time, since the loop last made progress."""
 
     def __init__(self, *, limit_ms: int, every_ms: int) -> None:
         self._looks_max = max(2, limit_ms // every_ms)
@@ -35,7 +37,10 @@ class Standstill:
         self._looked_ms: int | None = None
 
     def look(self, beats: int, *, now_ms: int) -> bool:
-        """`beats`: how often the loop turned. True when it has stood still for too long."""
+        """Return True if the loop has stalled for too long.
+
+        `beats` is the loop's progress counter.
+        """
         before_ms, self._looked_ms = self._looked_ms, now_ms
         if beats != self._beats:
             self._beats, self._looks = beats, 0
@@ -45,7 +50,7 @@ class Standstill:
 
 
 class LoopWatch:
-    """One per life of the node process."""
+    """Watches the event loop from a thread and exits the process if the loop stalls."""
 
     def __init__(self, *, limit_ms: int, end: Callable[[int], None] = os._exit) -> None:
         self._standstill = Standstill(limit_ms=limit_ms, every_ms=round(_EVERY_S * 1000))
@@ -55,7 +60,7 @@ class LoopWatch:
         self._loop_thread = 0
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Start the watchdog thread and signal progress to it, until cancelled."""
         self._loop_thread = threading.get_ident()
         threading.Thread(target=self._watch, name="loop-watch", daemon=True).start()
         try:
@@ -68,7 +73,8 @@ class LoopWatch:
     def _watch(self) -> None:
         while not self._is_over.wait(_EVERY_S):
             if self._standstill.look(self._beats, now_ms=time.monotonic_ns() // 1_000_000):
-                # Perhaps it stands in the log itself, because nobody reads that any more.
+                # Log from another thread: the loop may be blocked in logging itself, if the log's
+                # reader has stopped.
                 words = threading.Thread(target=self._tell, daemon=True)
                 words.start()
                 words.join(_EVERY_S)
@@ -79,6 +85,7 @@ class LoopWatch:
         _log.critical("loop_stands_still", where=self.where())
 
     def where(self) -> str:
-        """What the thread of the loop does now, the innermost call last."""
-        frame = sys._current_frames().get(self._loop_thread)  # noqa: SLF001  # there is no other way
+        """Return the stack of the event loop's thread, innermost call last."""
+        # There is no public API for this.
+        frame = sys._current_frames().get(self._loop_thread)  # noqa: SLF001
         return "".join(traceback.format_stack(frame)[-5:]) if frame is not None else ""

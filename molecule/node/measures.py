@@ -1,6 +1,6 @@
-"""From what happens on a node to its metrics. Reads, counts, decides nothing.
+"""Update a node's metrics from applied log entries and periodic samples.
 
-The leader's look at the whole state is in `cluster_measures.py`.
+This module only observes. The leader's scan of the whole state is in `cluster_metrics.py`.
 """
 
 import asyncio
@@ -26,15 +26,15 @@ from molecule.wire.v1 import worker_pb2 as w
 
 _EVERY_S = 1.0
 _LAG_EVERY_S = 0.025
-"""Half of what a stall may last, so that every longer one is seen."""
+"""Half of the longest acceptable stall, so that every longer stall is detected."""
 _LAG_IDLE_S = 0.1
-"""As long as nothing is applied: then there is nothing that a stall would hold up."""
+"""The interval while no entries are applied, when a stall would delay nothing."""
 _LOST: Final = "lost"
 
 
 @dataclass(frozen=True, slots=True)
 class Seen:
-    """What the parts of a node say of themselves now."""
+    """The current values reported by a node's components."""
 
     held: int = 0
     missing_documents: int = 0
@@ -44,7 +44,7 @@ class Seen:
 
 
 class Measures:
-    """State of the cluster is counted by the leader only; the rest by every node."""
+    """Updates this node's metrics. Only the leader counts cluster-wide events."""
 
     def __init__(
         self,
@@ -64,21 +64,29 @@ class Measures:
         self._seen = seen
         self._throttled = throttled
         self._tell_worker = tell_worker
-        """A node process sends no spans: a worker of its node does."""
+        """The node process exports no trace spans itself. It sends them through one of its
+        workers.
+        """
         self._late_words = replica.state.totals["late_words"]
         self._trigger_nodes: dict[DeploymentName, NodeId] = {
             name: trigger.node for name, trigger in replica.state.triggers.items()
         }
-        """Where each trigger ran last; every voter knows it, since it may lead next."""
+        """The node on which each trigger last ran. Every voter tracks this because it may lead
+        next.
+        """
         self._recovered: dict[ExecutionId, str] = {}
-        """The loss behind which an execution was assigned again. It may be so several times before
-        it tells a step, as when it comes to a closed gate; that is no failover any more."""
+        """The node loss after which each execution was reassigned.
+
+        An execution may be assigned several times before it reports a step, for example at a closed
+        connection gate. Only the first of these assignments counts as a failover.
+        """
         for name, known in replica.state.connections.items():
-            # Of the time before this process; a leader that begins with it would count it anew.
+            # This wait time predates the process. Set it as the baseline, or a new leader would
+            # count it again.
             metrics.gates.throttled((*name, "executions"), known.waited_ms / 1_000, counts=False)
         replica.listen(self._entry_applied)
         replica.on_snapshot = metrics.raft.snapshot_written
-        # A node begins with its snapshot, and may write none for long.
+        # A node starts from its snapshot and may not write another for a long time.
         metrics.raft.snapshot_index.set(replica.state.index)
 
     def _entry_applied(self, result: EntryResult) -> None:
@@ -153,13 +161,13 @@ class Measures:
             cluster.recovered((state.time_ms - loss.at_ms + loss.silent_for_ms) / 1000)
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Sample the metrics and measure event loop lag, until cancelled."""
         async with asyncio.TaskGroup() as group:
             group.create_task(self._sample())
             group.create_task(self._watch_loop())
 
     async def _watch_loop(self) -> None:
-        """See how late the loop comes to what is due, and how much of it the machine caused."""
+        """Measure event loop lag, both in total and excluding time spent waiting for a CPU."""
         lag, stall = self._metrics.loop_lag.observe, self._metrics.loop_stall.observe
         wait = ProcessorWait()
         waited_us = wait.us()
@@ -193,11 +201,11 @@ class Measures:
             self.look()
 
     def look(self) -> None:
-        """Note how this node stands now."""
+        """Update the gauges from this node's current status."""
         metrics, state, seen = self._metrics, self._replica.state, self._seen()
         metrics.raft.applied_index.set(state.index)
         metrics.raft.journal_bytes.set(seen.journal_bytes)
-        # No change of role tells that a leader died whom no majority can replace.
+        # If the leader dies and no majority can elect another, no role change reports it.
         metrics.raft.has_leader.set(seen.hears_leader)
         metrics.raft.lease_margin.set((seen.lease_until_us - boottime_us()) / 1_000_000)
         metrics.slots.labels("used").set(seen.held)

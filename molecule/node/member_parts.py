@@ -1,4 +1,4 @@
-"""The parts of a node process that are about members, put together. No decision is made here."""
+"""Construct a voter's components for joining the cluster and changing its membership."""
 
 from collections.abc import Awaitable, Callable
 
@@ -16,7 +16,7 @@ from molecule.rpc.documents import MissingDocuments
 
 
 class MemberParts:
-    """One per voter."""
+    """The membership components of one voter."""
 
     def __init__(
         self,
@@ -58,18 +58,18 @@ class MemberParts:
         )
 
     def changed(self, configuration: Configuration) -> None:
-        """These are the members now."""
+        """Update the member addresses and the cluster clock for a new configuration."""
         self._addresses.follow(configuration)
         self._clock.follow(self._addresses.voters)
 
     async def run(self) -> None:
-        """Get this node in, and promote learners while it leads, for ever."""
+        """Join the cluster if necessary, and promote learners while leading, until cancelled."""
         await self.membership.run(self.joining)
 
     def is_gone(self, node: str) -> bool:
-        """True for a node that left."""
+        """Return whether the node has been removed from the cluster."""
         return is_gone(self._state(), NodeId(node))
 
     def role(self) -> str:
-        """What this node is now: voter, learner or newcomer."""
+        """Return this node's current role: `voter`, `learner` or `newcomer` (still joining)."""
         return self.membership.role(wants_in=self._config.join, birth=self.joining.birth)

@@ -1,4 +1,4 @@
-"""What a version lacks in an environment, in words, for whoever is about to run it there."""
+"""Describe the credentials that a version needs but an environment does not provide."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -11,9 +11,9 @@ from molecule.model.credentials import is_name
 def credentials(
     state: ClusterState, environment: str, fit: Mapping[str, Any], *, node: str
 ) -> list[str]:
-    """Credentials that nobody has set, and secrets that this node's machine does not have.
+    """Return a message for each unset credential and each secret missing on this node's host.
 
-    `fit`: as `Sources.describe` tells it.
+    `fit` is the `fit` entry of the version's description.
     """
     named = [reference for reference in fit["credentials"] if is_name(reference)]
     return [

@@ -1,4 +1,4 @@
-"""What people do to nodes, drain and undrain: ask the policy, look ahead, propose, translate."""
+"""Plan a drain, drain a node, and undrain it."""
 
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -21,7 +21,7 @@ View = Mapping[str, Any]
 
 
 class NodeActions:
-    """Used by the gateway's door."""
+    """Authorizes, validates and proposes node drains."""
 
     def __init__(
         self,
@@ -37,7 +37,7 @@ class NodeActions:
         self._limits = limits
 
     async def plan(self, actor: Actor, name: str) -> View:
-        """What draining the node would bring about; changes nothing."""
+        """Return what draining the node would do, without changing anything."""
         policy.check(actor, Action.READ)
         node = self._node(name)
         planned = drain.plan_drain(self._state(), node)
@@ -47,7 +47,10 @@ class NodeActions:
     async def drain(
         self, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
     ) -> None:
-        """Begin to empty the node. Refused where it would endanger documents or lead nowhere."""
+        """Start draining the node.
+
+        The drain is rejected if it would endanger documents or if the work has nowhere to go.
+        """
         policy.check(actor, Action.DRAIN)
         timeout_ms = self._timeout_ms(fields)
         node = self._node(name)
@@ -66,7 +69,7 @@ class NodeActions:
     async def undrain(
         self, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
     ) -> None:
-        """Let the node take work again."""
+        """Let the node accept work again."""
         policy.check(actor, Action.DRAIN)
         command = c.UndrainNode(
             node=name,
@@ -128,9 +131,9 @@ class NodeActions:
         notes = []
         state = self._state()
         if state.leader == node.id:
-            notes.append(f"{node.id} leads and goes on leading until it is stopped")
+            notes.append(f"{node.id} is the leader and will remain the leader until it is stopped")
         if holdings.silent and holdings.referenced:
-            notes.append(f"{', '.join(holdings.silent)} did not say which documents they have")
+            notes.append(f"{', '.join(holdings.silent)} did not report which documents they store")
         voters = holdings.voters
         up = sum(other.is_up and other.id in voters for other in state.nodes.values())
         needed = len(holdings.voters) // 2 + 1
@@ -156,8 +159,8 @@ def _move(move: Move) -> dict[str, Any]:
 
 def _few_holders(name: str, endangered: int, holdings: Holdings) -> str:
     told = (
-        f"{endangered} documents would be held by less than a majority of voters without {name}; "
-        "wait until the metric of missing documents is 0 on the other voters"
+        f"without {name}, {endangered} documents would be stored on less than a majority "
+        "of voters; wait until the missing-documents metric is 0 on the other voters"
     )
     if holdings.silent:
         told += f", and start {', '.join(voter for voter in holdings.silent)}"

@@ -1,7 +1,9 @@
-"""When a message to people is tried again, and how many notices go into it.
+"""Decide when a notification message is retried and how many notifications it may contain.
 
-Pure, but for the clock that is handed in. What must stay true: a notice that its receiver refuses,
-or that makes a message too large for it, holds no other one up.
+This module does no I/O; the clock is passed in.
+
+Invariant: a notification that the receiver rejects, or that makes a message too large, does not
+block other notifications.
 """
 
 from collections.abc import Callable, Collection, Mapping
@@ -13,40 +15,40 @@ _RETRY_S: Final = 5.0
 _RETRY_S_MAX: Final = 300.0
 _REFUSED_S: Final = 60.0
 _REFUSED_S_MAX: Final = 3_600.0
-"""Longer, since more than time has to change, and each try holds others up for a moment."""
+"""Longer than other retries: waiting alone will not fix it, and each attempt delays others."""
 _REFUSALS: Final = frozenset({"http_400", "http_413", "http_422"})
-"""Codes by which a receiver says that it is about the message, and not about who sends it."""
+"""Error codes with which a receiver rejects the message itself rather than its sender."""
 
 _Times = tuple[int, float]
-"""How often in a row it failed, and when it is tried again."""
+"""The number of consecutive failures, and the time of the next attempt."""
 
 
 class Tries:
-    """Of one leadership. A part is what `Message` calls so."""
+    """The retry state of one leader. A "part" is the group of notifications in `Message.part`."""
 
     def __init__(self, now_s: Callable[[], float]) -> None:
         self._now_s = now_s
         self._parts: dict[str, _Times] = {}
         self._refused: dict[tuple[str, str], _Times] = {}
-        """By route and notice."""
+        """The backoff of each rejected notification, by route key and notification id."""
         self._most: dict[str, int] = {}
 
     @property
     def most(self) -> Mapping[str, int]:
-        """By part: so many notices at most go into its next message."""
+        """The maximum number of notifications in the next message of each part."""
         return self._most
 
     def resting(self) -> Collection[tuple[str, str]]:
-        """Routes and ids of notices that were refused, each by itself, and wait for another try."""
+        """Return the route key and id of each individually rejected notification in backoff."""
         now_s = self._now_s()
         return {name for name, (_, not_before_s) in self._refused.items() if now_s < not_before_s}
 
     def is_due(self, part: str) -> bool:
-        """False while it waits after a failure."""
+        """Return False while the part is backing off after a failure."""
         return self._now_s() >= self._parts.get(part, (0, 0.0))[1]
 
     def arrived(self, message: Message) -> None:
-        """The next one may be larger again."""
+        """Record a successful delivery: clear the backoff and double the batch size."""
         self._parts.pop(message.part, None)
         for notice in message.notices:
             self._refused.pop((message.route.key, notice.id), None)
@@ -55,13 +57,13 @@ class Tries:
             self._most[message.part] = most
 
     def failed(self, message: Message, codes: Collection[str] = ()) -> None:
-        """`codes`: of the errors by which each node that tried it was told why."""
+        """Record a failed delivery. `codes` holds the error code from each node that tried it."""
         count = len(message.notices)
         if not _REFUSALS & set(codes):
             before = self._parts.get(message.part)
             self._parts[message.part] = self._later(before, _RETRY_S, _RETRY_S_MAX)
             return
-        # Not longer for each refusal: others wait behind it.
+        # Use a fixed delay instead of backing off, because other notifications are waiting.
         self._parts[message.part] = 1, self._now_s() + _RETRY_S
         self._most[message.part] = max(1, count // 2)
         if count == 1:
@@ -70,12 +72,15 @@ class Tries:
             self._refused[name] = self._later(before, _REFUSED_S, _REFUSED_S_MAX)
 
     def keep(self, *, parts: Collection[str], notices: Collection[str]) -> None:
-        """Forget all others: they were told, or are over."""
+        """Drop the backoff of all other parts and notifications, which are finished."""
         self._parts = {part: told for part, told in self._parts.items() if part in parts}
         self._refused = {name: told for name, told in self._refused.items() if name[1] in notices}
 
     def forget(self) -> None:
-        """Another node leads, and tries everything at once."""
+        """Reset all state after leadership is lost.
+
+        The new leader retries everything immediately.
+        """
         self._parts.clear()
         self._refused.clear()
         self._most.clear()

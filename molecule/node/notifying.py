@@ -1,8 +1,10 @@
-"""The leader tells people what stands in the state, by the routes of the environments.
+"""Deliver the notifications in the replicated state through each environment's routes.
 
-Who hears what is decided by `scheduler/notifying.py`; a worker sends it, on any node that can. What
-must stay true: a notice counts as told only when its receiver has taken it, and that stands in the
-log; so whoever leads next sends at worst the same message once more, under the same key.
+The leader runs this module. The scheduler decides which route gets which notification, and a worker
+on any available node sends the message.
+
+Invariant: a notification only counts as delivered once the receiver has accepted it and the log has
+recorded that. At worst, a new leader sends the same message again with the same key.
 """
 
 import asyncio
@@ -41,7 +43,7 @@ Propose = Callable[[Sequence[c.Command]], Awaitable[Any]]
 
 
 class Notifying:
-    """One per node process, at work while it leads."""
+    """Delivers notifications and route heartbeats while this node leads."""
 
     def __init__(
         self,
@@ -57,35 +59,38 @@ class Notifying:
         metrics: NoticeMetrics,
         now_s: Callable[[], float] = time.monotonic,
     ) -> None:
-        """`confirm` returns when a majority follows this leader."""
+        """Create the notifier. `confirm` must return once a majority has confirmed this leader."""
         self._cluster = cluster
         self._epoch, self._state, self._routes = epoch, state, routes
         self._propose, self._send, self._confirm = propose, send, confirm
         self._now_ms, self._now_s = now_ms, now_s
         self._metrics = metrics
         self._stamped = (0, 0.0)
-        """The newest instant of the state, and when it was seen first."""
+        """The latest time in the state, and the local time at which it was first seen."""
         self._under_way: set[str] = set()
-        """Parts, and routes of heartbeats."""
+        """The message parts and route heartbeats that are being sent."""
         self._tries = Tries(now_s)
         self._sent: dict[str, deque[float]] = {}
-        """By route: when messages left, as far as its rate looks back."""
+        """The send times within each route's rate-limit window, by route key."""
         self._beat_s: dict[str, float] = {}
         self._unheard: set[str] = set()
-        """Ids of notices that no route took when it was looked last."""
+        """The ids of notifications that matched no route in the last tick."""
         self._unread: list[str] = []
-        """Environments whose routes could not be read then, and why."""
+        """The environments whose routes could not be read in the last tick, with the reasons."""
 
     async def tell(self, notice: Notice) -> None:
-        """Have the leader's notice told; returns when the log has it. Raises `MoleculeError`."""
+        """Queue a notification from the leader, and return once it is committed.
+
+        Raises `MoleculeError` if it cannot be committed.
+        """
         said = c.TellNotices(epoch=self._epoch() or 0, notices=[notice_messages.message(notice)])
         result = await self._propose([c.Command(version=VERSION, tell_notices=said)])
         if isinstance(result.outcomes[0], Rejected):
-            raise NoLeader("another node leads by now, and tells it")
+            raise NoLeader("leadership has moved to another node, which will send the notification")
         await alert_looks.log_notice(notice)
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Deliver notifications until cancelled."""
         async with asyncio.TaskGroup() as group:
             while True:
                 try:
@@ -93,12 +98,13 @@ class Notifying:
                         group.create_task(sending)
                 except MoleculeError as error:
                     _log.info("notices_put_off", reason=error.message)
-                except Exception:  # noqa: BLE001  # boundary: it would end each leader in turn
+                # boundary: a bug here would crash each leader in turn
+                except Exception:  # noqa: BLE001
                     _log.exception("notices_not_looked_at")
                 await asyncio.sleep(_EVERY_S)
 
     async def round(self) -> list[Any]:
-        """Say what is over, and give the messages that are to go out now, each as a coroutine."""
+        """Commit finished notifications, and return one coroutine per message that is due now."""
         epoch, state = self._epoch(), self._state()
         if epoch is None or state.rules_version < RULES or _is_held(state):
             self._tries.forget()
@@ -115,7 +121,7 @@ class Notifying:
         for route in routes:
             self._metrics.known(route.key)
         time_ms = self._time_ms(state)
-        # What arrives from here on is still planned as if it had not.
+        # Copy the set now: a delivery that completes from here on is not reflected in the plan.
         busy = set(self._under_way)
         planned = notifying.plan(
             kept,
@@ -126,7 +132,8 @@ class Notifying:
             resting=self._tries.resting(),
             most=self._tries.most,
         )
-        if unread:  # somebody may still have to hear what all others have heard
+        # An unreadable route may still need notifications that all other routes have received.
+        if unread:
             planned = replace(planned, done=[], unheard=[])
         await self._say(epoch, planned, over=notifying.ended(state))
         asked = {one.part for one in planned.messages} | busy
@@ -141,9 +148,9 @@ class Notifying:
         ]
 
     def _time_ms(self, state: ClusterState) -> int:
-        """The time of the cluster, in which it is kept when somebody was told.
+        """Estimate the current cluster time, in which delivery times are recorded.
 
-        Our wall clock may be hours ahead of it, and would have everything repeated at once.
+        The local wall clock may be hours ahead, which would make every reminder due at once.
         """
         if state.time_ms != self._stamped[0]:
             self._stamped = state.time_ms, self._now_s()
@@ -165,7 +172,7 @@ class Notifying:
         await self._propose([c.Command(version=VERSION, record_notices=said)])
 
     def _may_go(self, part: str) -> bool:
-        """Marks it as under way."""
+        """Mark the part as in flight if it may be sent now, and return whether it was marked."""
         if part in self._under_way or not self._tries.is_due(part):
             return False
         self._under_way.add(part)
@@ -191,7 +198,8 @@ class Notifying:
             else:
                 self._tries.failed(message, why)
         except MoleculeError as error:
-            # It may have arrived: while the log takes nothing, people are not told each second.
+            # The message may have been delivered. Back off so that recipients do not get it every
+            # second while the log is unavailable.
             self._tries.failed(message)
             _log.info("notices_put_off", route=route.key, reason=error.message)
         finally:
@@ -200,8 +208,11 @@ class Notifying:
     async def _send_by(
         self, route: Route, notices: Sequence[Notice], *, key: str, part: str
     ) -> Collection[str] | None:
-        """None when it arrived; else the codes of what was in the way, by those that tried."""
-        # Clusters may share a receiver; the end of an incident in one is none in the other.
+        """Send a message.
+
+        Return None on success, or else the error codes from the nodes that tried.
+        """
+        # Clusters may share a receiver, and one must not resolve another's incident.
         part = f"{self._cluster}/{part}"
         reply = await self._send(
             order(self._state(), route, notices, key=key, part=part, at_ms=self._now_ms())
@@ -225,7 +236,11 @@ class Notifying:
         return True
 
     async def _beat(self, route: Route) -> None:
-        """Its absence is the alarm, so it is sent only while a majority follows, and never late."""
+        """Send a heartbeat for a dead man's switch.
+
+        A missing heartbeat is the alarm, so it is only sent while a majority follows this leader,
+        and is never retried.
+        """
         at_ms = self._now_ms()
         notice = Notice(
             id=f"heartbeat:{route.key}:{at_ms}",
@@ -258,7 +273,7 @@ def order(
     part: str,
     at_ms: int,
 ) -> w.TestConnection:
-    """What a worker is asked to send."""
+    """Build the request that asks a worker to send the notifications."""
     return w.TestConnection(
         environment=route.environment,
         environment_digest=state.environments[route.environment].digest,
@@ -275,7 +290,10 @@ def order(
 
 
 def _is_held(state: ClusterState) -> bool:
-    """After a restore, until something is let go: this may be a sandbox beside the real cluster."""
+    """Return whether the cluster was restored and all its deployments are still on hold.
+
+    Such a cluster may be a sandbox copy of the real one, so it must not send notifications.
+    """
     held = [one.held for one in state.deployments.values()]
     is_restored = state.generation.number > 0 and bool(held)
     return is_restored and all(one is not None and not one.trigger_only for one in held)

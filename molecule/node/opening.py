@@ -1,7 +1,7 @@
-"""What a life of a node process begins with: what it was told, its agent, its data folder, loaded.
+"""Start a node process: take its launch parameters, and open and load its data directory.
 
-What must stay true: a folder that cannot be trusted stops the node with a message; it never
-starts empty.
+Invariant: if the data directory cannot be trusted, the node stops with an error. It never starts
+empty instead.
 """
 
 import asyncio
@@ -31,19 +31,19 @@ from molecule.wire.v1 import commands_pb2 as c
 
 @dataclass(frozen=True, slots=True)
 class Told:
-    """What the supervisor told this life of the node process."""
+    """The parameters that the supervisor passed to this incarnation of the node process."""
 
     life: str
     socket_path: Path
     secret: str
     control_fd: int
     wall: Callable[[], int] = clock.wall_ms
-    """The wall clock that this node goes by."""
+    """The wall clock that this node uses."""
 
 
 @dataclass(frozen=True, slots=True)
 class Opened:
-    """The data folder and what was read from it."""
+    """The open data directory, with its stores and the state loaded from them."""
 
     folder: DataFolder
     store: StateStore
@@ -51,18 +51,18 @@ class Opened:
     machine: StateMachine
 
     async def failed(self) -> NoReturn:
-        """Raise what broke the document store, once something did: only a new life mends it."""
+        """Wait until the document store fails, then raise its error. Only a restart recovers."""
         raise await self.documents.failed()
 
     async def close(self) -> None:
-        """Give everything back; the folder last, so that nobody else opens it too early."""
+        """Close the stores, then unlock the data directory so that it is not reopened too early."""
         await self.store.close()
         await self.documents.close()
         self.folder.close()
 
 
 def registration(config: NodeConfig, told: Told) -> c.RegisterNode:
-    """How this life of the node presents itself to the cluster."""
+    """Build the command that registers this incarnation of the node with the cluster."""
     return c.RegisterNode(
         node=config.id,
         life=told.life,
@@ -78,7 +78,7 @@ def registration(config: NodeConfig, told: Told) -> c.RegisterNode:
 
 
 def agent_rounds(config: NodeConfig, told: Told) -> AgentRounds:
-    """What decides for the agent of this life, as large as this machine is."""
+    """Construct the agent's decision logic, sized for this machine."""
     lease_us = config.effective_timing.lease_ms * 1000
     return AgentRounds(
         node=config.id,
@@ -95,9 +95,10 @@ def agent_rounds(config: NodeConfig, told: Told) -> AgentRounds:
 
 
 async def open_data(config: NodeConfig, *, bounds: Bounds | None = None) -> Opened:
-    """Lock, check and load. Raises `DamagedData` with what is wrong and what to do.
+    """Lock, check and load the data directory.
 
-    `bounds`: of a new journal.
+    `bounds` sets the size limits of a new journal. Raises `DamagedData`, which explains the problem
+    and its fix.
     """
     folder = await asyncio.to_thread(
         open_data_folder,
@@ -109,7 +110,7 @@ async def open_data(config: NodeConfig, *, bounds: Bounds | None = None) -> Open
         bounds=bounds,
     )
     try:
-        # On a full disk even opening needs a little room; it comes out of the reserve.
+        # Even opening needs some space. On a full disk it is taken from the reserve.
         with contextlib.suppress(OSError):
             await asyncio.to_thread(Reserve(Path(config.data), config.headroom).keep)
         return await _loaded(config, folder)
@@ -132,14 +133,14 @@ async def _loaded(config: NodeConfig, folder: DataFolder) -> Opened:
             clock_ms=lambda: clock.boottime_us() // 1000,
         )
     except BaseException:
-        # Its thread would keep the process alive after the message of what is wrong.
+        # The store's thread would otherwise keep the process alive after the error is printed.
         await store.close()
         raise
     return Opened(folder, store, documents, machine)
 
 
 async def restored(store: StateStore) -> StateMachine:
-    """The replica that this store was written by."""
+    """Restore the state machine from the store's snapshot."""
     mark = store.mark
     if mark == EMPTY_MARK:
         return StateMachine()
@@ -147,7 +148,8 @@ async def restored(store: StateStore) -> StateMachine:
 
 
 def _restore(store: StateStore, mark: Mark) -> StateMachine:
-    # Closed here also where a row cannot be read: SQLite lets no other thread do it.
+    # Close the cursor here even if a row is unreadable: SQLite forbids closing it from another
+    # thread.
     with contextlib.closing(store.snapshot_rows()) as found:
         rows = ((row.table, row.key.decode(), row.value) for row in found)
         return StateMachine.restore(rows, index=mark.index, term=mark.term, rolling_hash=mark.hash)

@@ -1,6 +1,9 @@
-"""The service between nodes and its client. Thin: it identifies the peer, hands on and translates.
+"""The gRPC service between nodes, and its client.
 
-A node speaks only for itself: what names a node in a message must be the node of the certificate.
+The service is thin: it authenticates the peer, calls one handler and translates the result.
+
+Invariant: a node only acts for itself. The node named in a message must be the node in its
+certificate.
 """
 
 import asyncio
@@ -34,12 +37,14 @@ from molecule.wire.v1 import worker_pb2 as w
 
 SayMore = Callable[[w.VolatileSaid], None]
 RunVolatile = Callable[[p.VolatileRequest, SayMore], Awaitable[w.VolatileSaid]]
-"""Runs one here; what is said before its end is told beside."""
+"""A callback that runs a volatile execution here, passing early responses to its second
+argument.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class Answers:
-    """What nodes without a copy of the state may ask of this one."""
+    """The handlers for requests from other nodes, mostly from those that have no replica."""
 
     members: Callable[[], p.MembersReply]
     package: Callable[[str, str], Awaitable[bytes]]
@@ -50,7 +55,7 @@ class Answers:
 
 
 class PeerService(peer_pb2_grpc.PeerServicer):
-    """What other nodes may ask of this one."""
+    """Serves the requests of other nodes."""
 
     def __init__(
         self,
@@ -72,26 +77,27 @@ class PeerService(peer_pb2_grpc.PeerServicer):
         self._barrier = barrier
 
     def _caller(self) -> str:
-        """The node that calls; `Forbidden` for one that left the cluster."""
+        """Return the calling node. Raises `Forbidden` if it was removed from the cluster."""
         node = identity.caller().name
         if self._is_gone(node):
-            raise Forbidden(f"{node} was removed from the cluster; it may join again with a token")
+            raise Forbidden(f"{node} was removed from the cluster; it can rejoin with a join token")
         return node
 
-    async def Proposals(  # type: ignore[override]  # noqa: N802  # as for a session
+    async def Proposals(  # type: ignore[override]  # noqa: N802  # see `Session`
         self, request_iterator: AsyncIterator[p.ProposeCallBatch], context: Any
     ) -> None:
-        """What another node's forwarder says, for as long as it speaks to this one."""
+        """Serve the stream of proposals from another node's forwarder."""
 
         async def write(answers: Sequence[p.ProposeAnswer]) -> None:
             await context.write(p.ProposeAnswerBatch(answers=answers))
 
-        # Each proposal is judged by itself: one that left hears so in answer to its registration.
+        # Authorize each proposal separately, so that a removed node learns of its removal from the
+        # reply to its registration.
         peer = identity.caller().name
         await proposals.serve(request_iterator, write, self.propose, peer=peer, limits=self._limits)
 
     async def propose(self, request: p.ProposeRequest, _left_s: float = 0.0) -> p.ProposeReply:
-        """Groups from another node's forwarder, together into the next entry."""
+        """Commit command groups from another node's forwarder together in the next entry."""
         node = identity.caller().name
         commands = [command for group in request.groups for command in group.commands]
         for command in commands:
@@ -103,10 +109,11 @@ class PeerService(peer_pb2_grpc.PeerServicer):
         results = await self._proposer.propose_all([list(g.commands) for g in request.groups])
         return p.ProposeReply(groups=[wire.result_to_wire(result) for result in results])
 
-    async def Session(  # type: ignore[override]  # noqa: N802  # the library takes a coroutine that writes, too
+    # gRPC also accepts a coroutine that writes to the context.
+    async def Session(  # type: ignore[override]  # noqa: N802
         self, request_iterator: AsyncIterator[p.FromAgent], context: Any
     ) -> None:
-        """An agent's session with the leader; refused elsewhere."""
+        """Serve an agent's session. Only the leader accepts it."""
 
         async def write(messages: Sequence[p.ToAgent]) -> None:
             await context.write(p.ToAgentBatch(messages=messages))
@@ -114,12 +121,15 @@ class PeerService(peer_pb2_grpc.PeerServicer):
         await self._leader.serve(self._caller(), request_iterator, write)
 
     async def ReportDeath(self, request: c.ReportNodeDeath, _context: Any) -> p.ReportDeathReply:  # noqa: N802
-        """A node's supervisor tells the end of a life of that same node. `NoLeader` elsewhere.
+        """Commit a supervisor's report that an incarnation of its own node has died.
 
-        It is not forwarded: the leader must see by the certificate that the node speaks of itself.
+        Raises `NoLeader` on any node but the leader. The report is not forwarded, because the
+        leader must verify from the certificate that the node reports on itself.
         """
         if request.node != identity.caller().name:
-            raise Forbidden(f"{identity.caller().name} cannot report the end of {request.node}")
+            raise Forbidden(
+                f"{identity.caller().name} cannot report the death of another node, {request.node}"
+            )
         command = c.Command(version=1, report_node_death=request)
         result = await self._proposer.propose([command])
         return p.ReportDeathReply(applied=wire.outcome_to_wire(result.outcomes[0]).applied)
@@ -127,59 +137,59 @@ class PeerService(peer_pb2_grpc.PeerServicer):
     async def Members(  # noqa: N802
         self, _request: p.MembersRequest, _context: Any
     ) -> p.MembersReply:
-        """Who leads and who votes, as far as this node knows."""
+        """Return the leader and the voters, as known to this node."""
         self._caller()
         return self._answers.members()
 
     async def Package(self, request: p.PackageRequest, _context: Any) -> p.PackageReply:  # noqa: N802
-        """A package of a version, or the settings of an environment."""
+        """Return a version's package or an environment's settings."""
         self._caller()
         return p.PackageReply(content=await self._answers.package(request.owner, request.slot))
 
     async def Group(self, request: p.GroupRequest, _context: Any) -> p.GroupReply:  # noqa: N802
-        """How far a group is, behind everything committed before the call."""
+        """Return a trigger group's progress, including everything committed before the call."""
         self._caller()
         return p.GroupReply(group=await self._answers.group(request.group, request.token))
 
     async def Gate(self, request: w.GateAsk, _context: Any) -> p.GateReply:  # noqa: N802
-        """Whether a connection takes a call of what runs at the caller."""
+        """Return whether a connection gate admits a call from an execution on the calling node."""
         self._caller()
         return await self._answers.gate(request)
 
     async def Dispatch(self, request: w.DispatchAsk, _context: Any) -> w.WordOutcome:  # noqa: N802
-        """An execution that runs at the caller starts another one."""
+        """Start an execution on behalf of one that runs on the calling node."""
         self._caller()
         return await self._answers.dispatch(request)
 
     async def Triggers(  # noqa: N802
         self, _request: p.TriggersRequest, _context: Any
     ) -> p.TriggersReply:
-        """How triggers fare, as their nodes told this leader."""
+        """Return the health of the triggers, as their nodes reported it to this leader."""
         self._caller()
         return self._leader.triggers()
 
     async def Tests(self, request: w.TestConnection, _context: Any) -> p.TestReply:  # noqa: N802
-        """What every node that this leader hears sees of a target."""
+        """Test a connection from every node that is in contact with this leader."""
         self._membership.check_door(self._caller())
         return await self._leader.test_connection(request)
 
     async def Join(self, request: p.JoinRequest, _context: Any) -> p.ChangeReply:  # noqa: N802
-        """A newcomer wants to receive the log."""
+        """Add the calling node as a learner, so that it receives the log."""
         node = self._caller()
         index = await self._membership.admit(node, birth=request.birth, address=request.address)
         return p.ChangeReply(index=index)
 
     async def Change(self, request: p.ChangeRequest, _context: Any) -> p.ChangeReply:  # noqa: N802
-        """What a person asked the caller for."""
+        """Carry out a membership change that an operator requested on the calling node."""
         node = self._caller()
         if request.remove != node:
             self._membership.check_door(node)
         return p.ChangeReply(index=await change_members(self._membership, request))
 
-    async def Volatile(  # type: ignore[override]  # noqa: N802  # as for `Session`
+    async def Volatile(  # type: ignore[override]  # noqa: N802  # see `Session`
         self, request: p.VolatileRequest, context: Any
     ) -> None:
-        """A volatile execution of the caller's, run here and now."""
+        """Run a volatile execution for the calling node, and stream its responses."""
         self._caller()
         said: asyncio.Queue[w.VolatileSaid | MoleculeError | None] = asyncio.Queue()
 
@@ -202,23 +212,25 @@ class PeerService(peer_pb2_grpc.PeerServicer):
             raise refused
 
     async def ReadIndex(self, _request: p.ReadIndexRequest, _context: Any) -> p.ReadIndexReply:  # noqa: N802
-        """An index that includes everything committed before the call."""
+        """Return a log index that includes everything committed before the call."""
         return p.ReadIndexReply(index=await self._barrier())
 
 
 async def change_members(membership: Membership, request: p.ChangeRequest) -> int:
-    """Carry out a change on the leader; the index of the configuration then."""
+    """Carry out a membership change on the leader, and return the configuration's log index."""
     match request.WhichOneof("kind"):
         case "remove":
             return await membership.remove(request.remove)
         case "transfer":
             return membership.transfer(request.transfer)
         case _:
-            raise InvalidInput("a change of members of a kind that this version does not know")
+            raise InvalidInput(
+                "this version does not support the requested kind of membership change"
+            )
 
 
 class PeerClients:
-    """Calls to other nodes by id."""
+    """The client for calls to other nodes, which are addressed by node id."""
 
     def __init__(self, addresses: Addresses, channels: PeerChannels, limits: Limits) -> None:
         self._addresses = addresses
@@ -229,21 +241,21 @@ class PeerClients:
     def _stub(self, node: str) -> Any:
         address = self._addresses.of(node)
         if address is None:
-            raise NoLeader(f"no address of node {node} is known")
+            raise NoLeader(f"the address of node {node} is unknown")
         return peer_pb2_grpc.PeerStub(self._channels.to(node, address))
 
     async def run(self) -> None:
-        """Carry proposals until cancelled."""
+        """Run the proposal streams until cancelled."""
         await self._proposals.run()
 
     async def propose(self, node: str, groups: Sequence[Commands]) -> list[GroupResult]:
-        """Commit groups at the leader `node`."""
+        """Commit command groups through the leader `node`."""
         request = p.ProposeRequest(groups=[p.CommandGroup(commands=group) for group in groups])
         reply = await self._proposals.propose(node, request)
         return [wire.result_from_wire(group) for group in reply.groups]
 
     async def members(self, node: str) -> p.MembersReply:
-        """Who leads and who votes, as `node` knows it."""
+        """Return the leader and the voters, as known to `node`."""
         within_s = self._limits.read_index_ms_max / 1000
         with errors.translated():
             found: p.MembersReply = await self._stub(node).Members(
@@ -252,7 +264,7 @@ class PeerClients:
         return found
 
     async def package(self, node: str, owner: str, slot: str) -> bytes:
-        """A package or settings from a voter's store."""
+        """Fetch a package or settings from a voter's store."""
         request = p.PackageRequest(owner=owner, slot=slot)
         within_s = self._limits.document_get_ms_max / 1000
         with errors.translated():
@@ -260,7 +272,7 @@ class PeerClients:
         return bytes(reply.content)
 
     async def package_of_any(self, voters: Iterable[str], owner: str, slot: str) -> bytes:
-        """The same from the first of these that gives it; raises what the last one said."""
+        """Fetch a package or settings from the first voter that has it, or raise the last error."""
         refused: MoleculeError = NoLeader("no other voter is known")
         for voter in voters:
             try:
@@ -270,7 +282,7 @@ class PeerClients:
         raise refused
 
     async def group(self, node: str, name: str, token: int) -> w.GroupState:
-        """How far a group is, as the voter `node` sees it behind everything committed."""
+        """Return a trigger group's committed progress from the voter `node`."""
         within_s = self._limits.read_index_ms_max / 1000
         with errors.translated():
             asked = p.GroupRequest(group=name, token=token)
@@ -279,28 +291,28 @@ class PeerClients:
         return found
 
     async def gate(self, node: str, asked: w.GateAsk) -> p.GateReply:
-        """Whether a connection takes a call now, as the voter `node` knows it."""
+        """Ask the voter `node` whether a connection gate admits a call now."""
         within_s = self._limits.gate_wait_ms_max / 1000
         with errors.translated():
             found: p.GateReply = await self._stub(node).Gate(asked, timeout=within_s)
         return found
 
     async def dispatch(self, node: str, asked: w.DispatchAsk) -> w.WordOutcome:
-        """Start an execution for one that runs here, through the voter `node`."""
+        """Start an execution through the voter `node`, on behalf of one that runs here."""
         within_s = self._limits.worker_word_ms_max / 1000
         with errors.translated():
             found: w.WordOutcome = await self._stub(node).Dispatch(asked, timeout=within_s)
         return found
 
     async def test_connection(self, node: str, order: w.TestConnection) -> p.TestReply:
-        """Have the leader `node` ask every node."""
+        """Ask the leader `node` to test a connection from every node."""
         with errors.translated():
             within_s = self._limits.door_wait_for_leader_ms / 1000
             found: p.TestReply = await self._stub(node).Tests(order, timeout=within_s)
         return found
 
     async def triggers(self, node: str) -> p.TriggersReply:
-        """How triggers fare, as the leader `node` was told."""
+        """Return the health of the triggers from the leader `node`."""
         within_s = self._limits.read_index_ms_max / 1000
         with errors.translated():
             found: p.TriggersReply = await self._stub(node).Triggers(
@@ -311,7 +323,7 @@ class PeerClients:
     async def volatile(
         self, node: str, request: p.VolatileRequest, say_more: SayMore, *, within_s: float
     ) -> w.VolatileSaid:
-        """Have `node` run it. A definite error: it did not begin."""
+        """Run a volatile execution on `node`. A definite error means that it did not start."""
         last: w.VolatileSaid | None = None
         with errors.translated():
             async for said in self._stub(node).Volatile(request, timeout=within_s):
@@ -320,11 +332,13 @@ class PeerClients:
                 else:
                     last = said
         if last is None:
-            raise OutcomeUnknown(f"{node} ended the call before it said what came of it")
+            raise OutcomeUnknown(
+                f"node {node} closed the call without reporting the execution's result"
+            )
         return last
 
     async def join(self, node: str, *, birth: str, address: str) -> int:
-        """Ask the leader `node` to let this newcomer receive the log."""
+        """Ask the leader `node` to add this joining node as a learner."""
         request = p.JoinRequest(birth=birth, address=address)
         within_s = self._limits.change_members_ms_max / 1000
         with errors.translated():
@@ -332,45 +346,46 @@ class PeerClients:
         return int(reply.index)
 
     async def change(self, node: str, request: p.ChangeRequest) -> int:
-        """Ask the leader `node` for a change of members."""
+        """Ask the leader `node` for a membership change."""
         within_s = self._limits.change_members_ms_max / 1000
         with errors.translated():
             reply = await self._stub(node).Change(request, timeout=within_s)
         return int(reply.index)
 
     async def read_index(self, node: str) -> int:
-        """The leader's confirmed commit index."""
-        # A majority round takes milliseconds; one that takes longer has no leader behind it.
+        """Return the leader's commit index, confirmed by a majority."""
+        # A quorum round trip takes milliseconds. If it takes longer, `node` is not an effective
+        # leader.
         within_s = self._limits.read_index_ms_max / 1000
         with errors.translated():
             reply = await self._stub(node).ReadIndex(p.ReadIndexRequest(), timeout=within_s)
         return int(reply.index)
 
     def session(self, node: str) -> "RemoteSession":
-        """A session with the leader `node`, opened by its first message."""
+        """Return a session with the leader `node`, which opens with its first message."""
         return RemoteSession(self._stub(node).Session())
 
 
 class RemoteSession:
-    """The agent's end of a session over the network."""
+    """The agent's end of a session with a remote leader."""
 
     def __init__(self, call: Any) -> None:
         self._call = call
         self._one_by_one = asyncio.Lock()
-        """The library breaks a stream on which a few more write at the same time."""
+        """Serializes writes, because concurrent writes break a gRPC stream."""
 
     async def send(self, message: p.FromAgent) -> None:
-        """Raises an error of the tree when the session is broken."""
+        """Send a message. Raises a `MoleculeError` if the session is broken."""
         with errors.translated():
             try:
                 async with self._one_by_one:
                     await self._call.write(message)
             except asyncio.InvalidStateError as ended:
-                # The stream ended between two heartbeats; only reading tells how.
+                # The stream closed between two heartbeats. Only a read reveals why.
                 raise Unavailable("the session has ended") from ended
 
     async def incoming(self) -> AsyncIterator[p.ToAgent]:
-        """What the leader says, until the session breaks."""
+        """Yield the leader's messages until the session breaks."""
         with errors.translated():
             async for batch in self._call:
                 for message in batch.messages:
@@ -378,9 +393,9 @@ class RemoteSession:
         raise Unavailable("the leader ended the session")
 
     async def carry(self) -> None:
-        """The library carries the stream by itself; reading tells its end."""
+        """Wait forever: gRPC drives the stream itself, and `incoming` reports its end."""
         await asyncio.Event().wait()
 
     def close(self) -> None:
-        """End the stream."""
+        """Close the stream."""
         self._call.cancel()

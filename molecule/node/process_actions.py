@@ -1,4 +1,4 @@
-"""What people do to processes: pause, resume, and let a key go that is held for dead letters."""
+"""Operator actions on processes: pause, resume, set the log level, release a concurrency key."""
 
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -19,7 +19,7 @@ from molecule.wire.v1 import commands_pb2 as c
 
 
 class ProcessActions:
-    """Used by the gateway's door."""
+    """Authorizes and proposes operator actions on processes."""
 
     def __init__(
         self,
@@ -45,15 +45,16 @@ class ProcessActions:
         how: str,
         within_s: float,
     ) -> None:
-        """Let nothing of it start, or let it start again (`resume`). Doing it twice is like once.
+        """Stop or resume starting the process's executions. This is idempotent.
 
-        `how`: after `pause` what runs goes on, `freeze` has it stop before its next step, and
-        `stop` at once; with the field `cancel` that ends it.
+        `how` decides what happens to running executions: `pause` lets them continue, `freeze` stops
+        them before their next step, and `stop` stops them immediately, cancelling them if the field
+        `cancel` is set. `resume` lifts all three.
         """
         policy.check(actor, Action.PAUSE)
         mode = how if how in ("freeze", "stop") else ""
         if mode and self._state().rules_version < RULES:
-            # Its fields would count for nobody, and what runs would go on.
+            # Under older rules the mode would be ignored, and running executions would continue.
             old = since.old_nodes(self._state(), rules=RULES)
             raise newer_commands.refusal(how, old)
         said = c.PauseProcess(
@@ -70,7 +71,7 @@ class ProcessActions:
     async def log_level(
         self, actor: Actor, process: str, fields: Mapping[str, Any], *, within_s: float
     ) -> None:
-        """Have workers write more or less of a process for a while."""
+        """Temporarily change the log level that workers use for a process."""
         policy.check(actor, Action.PAUSE)
         level = str(fields.get("level", ""))
         said = c.SetLogLevel(
@@ -86,7 +87,7 @@ class ProcessActions:
     async def settle_key(
         self, actor: Actor, process: str, fields: Mapping[str, Any], *, within_s: float
     ) -> None:
-        """Let the executions of a key go on whose dead letters are settled."""
+        """Release a concurrency key that dead letters block, so that its executions run."""
         policy.check(actor, Action.SETTLE)
         said = c.SettleKey(
             environment=self._environment(process, fields),
@@ -101,7 +102,8 @@ class ProcessActions:
         return deployed(self._state(), ProcessName(process), environment).environment
 
     async def _say(self, command: c.Command, process: str, within_s: float) -> None:
-        # Settled again after an unknown outcome, a key would be free of letters that came since.
+        # Retrying `settle_key` after an unknown outcome could release the key from dead letters
+        # that were created in between.
         result = await self._forwarder.insist(
             [command], within_s=within_s, repeat_unknown=not command.HasField("settle_key")
         )

@@ -1,7 +1,9 @@
-"""A node that only shows what its disk knows: `molecule serve --recovery`.
+"""Recovery mode (`molecule serve --recovery`): serve a voter's stored data read-only.
 
-No consensus, no port for other nodes, no workers, no certificate. What must stay true: nothing that
-this life does can be seen by the cluster, so the node can go back to its place afterwards.
+The node runs without consensus, a peer port, workers or a node certificate.
+
+Invariant: nothing that this process does is visible to the cluster, so the node can rejoin it
+afterwards.
 """
 
 import asyncio
@@ -39,21 +41,25 @@ from molecule.wire.v1.submissions_pb2_grpc import add_SubmissionsServicer_to_ser
 _log = structlog.get_logger()
 
 _REFUSED: Final = (
-    "this node only shows what its disk knows (`serve --recovery`), so nothing was done; "
-    "ask another node, or start this one without --recovery"
+    "this node is in read-only recovery mode (`serve --recovery`), so nothing was "
+    "changed; use another node, or restart this one without --recovery"
 )
 
 
 def check(config: NodeConfig) -> None:
-    """`InvalidConfig` where there is nothing to show: else an empty folder would be prepared."""
+    """Raise `InvalidConfig` if there is no data to serve, before an empty directory is set up."""
     if config.role == "worker":
-        raise InvalidConfig("a worker node keeps nothing, so there is nothing to show of it")
+        raise InvalidConfig(
+            "recovery mode is not available on a worker node, because it stores no data"
+        )
     if not (Path(config.data) / CURRENT).exists():
-        raise InvalidConfig(f"{config.data} holds no data of a voter; name the folder of one")
+        raise InvalidConfig(
+            f"{config.data} contains no voter data; specify the data directory of a voter"
+        )
 
 
 class Recovery:
-    """One life of such a node process; `run` until cancelled."""
+    """The runtime of a node process in recovery mode."""
 
     def __init__(self, config: NodeConfig, told: Told, opened: Opened) -> None:
         self._index = opened.machine.state.index
@@ -64,17 +70,19 @@ class Recovery:
         self._local.register(add_SubmissionsServicer_to_server, carried)
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Serve the gateway until cancelled."""
         try:
             await self._local.start()
-            _log.warning("recovery_started", index=self._index, reason="read-only: no vote")
+            _log.warning(
+                "recovery_started", index=self._index, reason="read-only: this node does not vote"
+            )
             await asyncio.Event().wait()
         finally:
             await self._local.stop()
 
 
 class RecoveryDoor(door_pb2_grpc.DoorServicer):
-    """The gateway's door with everything shut that changes something."""
+    """A read-only gateway service that rejects all submissions and actions."""
 
     def __init__(self, config: NodeConfig, opened: Opened) -> None:
         self._config = config
@@ -109,22 +117,22 @@ class RecoveryDoor(door_pb2_grpc.DoorServicer):
         )
 
     async def submit(self, _request: d.SubmitRequest, _left_s: float) -> d.SubmitReply:
-        """Refused."""
+        """Reject the submission with `ReadOnly`."""
         raise ReadOnly(_REFUSED)
 
     async def Act(self, _request: d.ActRequest, _context: Any) -> d.ReadReply:  # noqa: N802
-        """Refused, whatever it is."""
+        """Reject the action with `ReadOnly`."""
         raise ReadOnly(_REFUSED)
 
     async def Await(self, request: d.AwaitRequest, _context: Any) -> d.AwaitReply:  # noqa: N802
-        """How executions stand; nothing goes on here, so nobody waits."""
+        """Return the executions' status immediately, since they make no progress here."""
         policy.check(self._identifier.actor(request.credentials.bearer), Action.READ)
         results = [d.SubmitResult(execution=execution) for execution in request.executions]
         await self._ends.wait(results, 0, accepted=False)
         return d.AwaitReply(results=results)
 
     async def Read(self, request: d.ReadRequest, _context: Any) -> d.ReadReply:  # noqa: N802
-        """A resource as this disk has it, with its age."""
+        """Return a resource from this node's stored data, with the age of that data."""
         open_to_all: Mapping[str, Mapping[str, Any]] = {
             "health": self._health(),
             "metrics": {"text": self._metrics.render().decode()},
@@ -134,7 +142,10 @@ class RecoveryDoor(door_pb2_grpc.DoorServicer):
             return d.ReadReply(json=orjson.dumps(open_to_all[request.resource]))
         policy.check(self._identifier.actor(request.credentials.bearer), Action.READ)
         if request.fresh:
-            raise Conflict("a fresh answer needs a leader; leave `fresh` out to see what is here")
+            raise Conflict(
+                "a fresh read needs a leader, which recovery mode does not have; omit "
+                "`fresh` to read this node's stored data"
+            )
         view = await self._reads.read(request.resource, request.id, dict(request.query))
         age_ms = max(0, wall_ms() - self._state.time_ms)
         return d.ReadReply(json=orjson.dumps(view), age_ms=age_ms)
@@ -145,14 +156,19 @@ class RecoveryDoor(door_pb2_grpc.DoorServicer):
             "started": True,
             "draining": False,
             "role": "recovery",
-            "reasons": [f"read-only since its start: entry {self._state.index} is the last here"],
+            "reasons": [
+                (
+                    "this node is in read-only recovery mode; its data ends at log entry "
+                    f"{self._state.index}"
+                )
+            ],
             "node": self._config.id,
             "leader": "",
         }
 
 
 async def _nowhere(voter: str, _content: bytes, _execution: str, _token: int) -> None:
-    raise NoLeader(f"{voter} is not asked in recovery")
+    raise NoLeader(f"node {voter} cannot be contacted in recovery mode")
 
 
 async def _from_nobody(_voter: str, _digest: Digest) -> bytes | None:
@@ -160,4 +176,4 @@ async def _from_nobody(_voter: str, _digest: Digest) -> bytes | None:
 
 
 async def _of_nobody(leader: str) -> p.TriggersReply:
-    raise NoLeader(f"{leader} is not asked in recovery")
+    raise NoLeader(f"node {leader} cannot be contacted in recovery mode")

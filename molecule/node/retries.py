@@ -1,8 +1,8 @@
-"""What a retry submits: the input of an execution that has ended, under the same effect keys.
+"""Build the submission for a retry: a finished execution's input, with the same effect keys.
 
-Accepting it belongs to `submit.py`. What stays true: the new execution names the first of its line
-as origin, so a target that honours effect keys sees each effect of them once. What was undone would
-be missing then, so an execution that took something back is not repeated.
+Invariant: a retry names the first execution of its chain as its origin, so a target system that
+honours effect keys applies each effect once. Such a target would not repeat an effect that has been
+compensated, so an execution that ran a compensation cannot be retried.
 """
 
 from collections.abc import Iterable
@@ -18,11 +18,15 @@ from molecule.storage.state_store import StateStore
 from molecule.wire.v1 import door_pb2 as d
 
 LONG_AGO_MS: Final = 1
-"""Since when that is there which came again after a restore: whoever tries it anew asks as well."""
+"""An arrival time that precedes any restore.
+
+It is set when retrying or redriving an execution that may have run in a restore's data-loss window,
+so that the new execution is treated with the same caution.
+"""
 
 
 class Retries:
-    """Used by the gateway's door."""
+    """Builds retry requests from finished executions."""
 
     def __init__(self, *, reads: Reads, store: StateStore, payloads: Payloads) -> None:
         self._reads = reads
@@ -30,38 +34,43 @@ class Retries:
         self._payloads = payloads
 
     async def filled(self, request: d.SubmitRequest, *, is_known: bool = False) -> d.SubmitRequest:
-        """The request with all that it takes from the execution it repeats.
+        """Return the request, completed with the input and settings of the execution it retries.
 
-        It runs on the active version unless another is named. `WrongState` while the first one has
-        not ended, `NotFound` when it or its input is not kept any more. `is_known`: its key was
-        accepted before, so it only asks for the first answer, whatever that retry took back itself.
+        The retry runs on the active version unless the request names another. Raises `WrongState`
+        if the original has not finished, and `NotFound` if it or its input was purged.
+
+        `is_known` means that the idempotency key was already accepted. The request then only
+        fetches the first response, so compensations do not block it.
         """
         whole = part_ids.whole_of(request.retry_of)
         if whole is not None:
-            raise InvalidInput(f"{request.retry_of} is a part: try {whole} again, with all parts")
+            raise InvalidInput(
+                f"{request.retry_of} is a child execution: retry its parent {whole}, which "
+                "retries all its children"
+            )
         former = await self._reads.read("execution", request.retry_of, {})
         if former["state"] not in {state.value for state in TERMINAL}:
             raise WrongState(
-                f"execution {request.retry_of} is {former['state']}: only one that has ended can "
-                "be tried again; release, resolve or cancel it",
+                f"execution {request.retry_of} is {former['state']}, and only a finished "
+                "execution can be retried; release, resolve or cancel it",
                 state=former["state"],
             )
-        # Another try of the first one may have taken back what this one would not do again.
+        # Another retry of the same origin may have compensated effects that this one would skip.
         line = dict.fromkeys((request.retry_of, former["origin"]))
         undone = ", ".join(
             dict.fromkeys([step for one in line for step in await self._undone(one)])
         )
         if undone and not is_known:
             raise Conflict(
-                f"what {request.retry_of}, or another try of the same, had done was taken back "
-                f"(undo): {undone}. A retry sends "
-                "the same effect keys, so a target that honours them would do nothing and say that "
-                "it is done: submit the input anew",
+                f"execution {request.retry_of}, or another attempt with the same origin, "
+                f"compensated these steps (undo): {undone}. A retry sends the same effect "
+                "keys, so a target that honours them would report success without doing "
+                "anything: submit the input as a new execution",
                 steps=undone,
             )
         row = await self._store.payload(request.retry_of, "input")
         if row is None:
-            raise NotFound(f"the input of {request.retry_of} is not kept any more")
+            raise NotFound(f"the input of {request.retry_of} is no longer stored")
         content = await self._payloads.kept(row)
         filled = d.SubmitRequest()
         filled.CopyFrom(request)
@@ -73,7 +82,8 @@ class Retries:
             if former.get("assume"):
                 submission.came_at_ms = LONG_AGO_MS
             if undone:
-                submission.expires_at_ms = 1  # should its key be forgotten just now
+                # Prevents a new run if the idempotency key has just expired.
+                submission.expires_at_ms = 1
             if former.get("begins_at"):
                 submission.begins_at = former["begins_at"]
                 submission.concurrency_key = former["concurrency_key"]
@@ -81,7 +91,7 @@ class Retries:
         return filled
 
     async def _undone(self, execution: str) -> Iterable[str]:
-        """Steps of which something was taken back, as far as the timeline is kept."""
+        """Return the steps that were compensated, according to the retained timeline."""
         found: dict[str, None] = {}
         cursor: str | None = ""
         while cursor is not None:

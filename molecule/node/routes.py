@@ -1,6 +1,6 @@
-"""The routes of all environments, read from their settings.
+"""Read the notification routes of all environments from their settings.
 
-What must stay true: a change of settings counts from the next look on, without a restart.
+Invariant: a settings change takes effect on the next read, without a restart.
 """
 
 from collections.abc import Awaitable, Callable, Mapping
@@ -17,7 +17,10 @@ View = Mapping[str, Any]
 
 
 class Routes:
-    """`settings` gives those of an environment as bytes."""
+    """Loads and caches notification routes.
+
+    `settings` returns an environment's settings as bytes.
+    """
 
     def __init__(
         self, *, state: Callable[[], ClusterState], settings: Callable[[str], Awaitable[bytes]]
@@ -25,18 +28,18 @@ class Routes:
         self._state = state
         self._settings = settings
         self._known: dict[str, tuple[str, tuple[Route, ...]]] = {}
-        """By environment: the digest of the settings that were read."""
+        """The digest of the settings last read and the routes in them, by environment."""
 
     @property
     def resources(self) -> dict[str, Callable[[str, Mapping[str, str]], Awaitable[View]]]:
-        """What surfaces may read here, by name."""
+        """The readers that the API can use, by resource name."""
         return {"routes": self.page, "route": self.one}
 
     async def all(self, *, unread: list[str] | None = None) -> list[Route]:
-        """Every route, by environment and name.
+        """Return all routes, sorted by environment.
 
-        With `unread` an environment that cannot be read is named there, and raises nothing: its
-        routes are those that were known last.
+        If `unreadable` is given, an environment whose settings cannot be read is appended to it
+        instead of raising an error, and its last known routes are used.
         """
         found: list[Route] = []
         for name, environment in sorted(self._state().environments.items()):
@@ -47,7 +50,8 @@ class Routes:
                     routes = tuple(of_environment(name, told.get("routes", {})))
                     self._known[name] = environment.digest, routes
                 except Exception as error:
-                    # Damaged, not to be had now, or written by newer nodes.
+                    # The settings are corrupt, currently unavailable, or written by a newer
+                    # version.
                     if unread is None:
                         raise
                     unread.append(f"{name}: {error}")
@@ -55,21 +59,23 @@ class Routes:
         return found
 
     async def page(self, _name: str, query: Mapping[str, str]) -> View:
-        """For people; all at once, there are few."""
+        """Return all routes for the API in a single page, since there are few."""
         wanted = query.get("environment", "")
         found = [one for one in await self.all() if wanted in ("", one.environment)]
         return {"items": [self._view(one) for one in found], "next": None}
 
     async def one(self, name: str, _query: Mapping[str, str]) -> View:
-        """`ENVIRONMENT/ROUTE`."""
+        """Return the route named `ENVIRONMENT/ROUTE`."""
         return self._view(await self.named(name))
 
     async def named(self, name: str) -> Route:
-        """The route with this key. Raises `NotFound`."""
+        """Return the route with this key, or raise `NotFound`."""
         found = next((one for one in await self.all() if one.key == name), None)
         if found is None:
             environment, _, route = name.partition("/")
-            raise NotFound(f"{environment} has no route {route}: see `molecule route list`")
+            raise NotFound(
+                f"environment {environment} has no route {route}: see `molecule route list`"
+            )
         return found
 
     def _view(self, route: Route) -> View:

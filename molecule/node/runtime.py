@@ -1,7 +1,7 @@
-"""What a node process is made of, and what is wired to what. No decision is made here.
+"""Construct and run the components of a voter's node process. This module only does wiring.
 
-Read it from top to bottom: the data folder, the replica and its Raft driver, the way of commands
-to the leader, the leader's rounds, the agent with its workers, the doors, the servers.
+Read it from top to bottom: the data directory, the replica and its Raft driver, command forwarding,
+the leader, the agent with its workers, and finally the services and servers.
 """
 
 import asyncio
@@ -59,7 +59,7 @@ _log = structlog.get_logger()
 
 
 class Runtime:
-    """One life of a node process. Built with everything opened; `run` until cancelled."""
+    """The components of one incarnation of a voter, built from its opened data directory."""
 
     def __init__(
         self,
@@ -313,7 +313,7 @@ class Runtime:
             self._watching.alerts.tell = self._door.notifying.tell
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Start the servers and run all components until cancelled."""
         try:
             await self._driver.start()
             await self._server.start()
@@ -342,7 +342,7 @@ class Runtime:
             self._driver.saved(SnapshotMark(mark.index, mark.term))
             self._keeping.sweeper.flushed()
 
-    # ---- what the parts ask of each other
+    # ---- callbacks between the components
 
     def _leader_id(self) -> str | None:
         return self._driver.leader_id
@@ -364,10 +364,10 @@ class Runtime:
         return self._clients.session(leader)
 
     async def _read_behind(self) -> None:
-        """Return when this node's state includes everything committed before the call."""
+        """Wait until this node's state includes everything committed before the call."""
         leader = self._leader_id()
         if leader is None:
-            raise NoLeader("no node leads at the moment")
+            raise NoLeader("the cluster currently has no leader")
         if leader == self._config.id:
             await self._driver.barrier()
         else:
@@ -375,11 +375,13 @@ class Runtime:
 
     async def _package_elsewhere(self, owner: str, slot: str) -> bytes:
         others = [voter for voter in self._addresses.voters if voter != self._config.id]
-        others.sort(key=lambda voter: voter != self._leader_id())  # that one is not frozen
+        # Ask the leader first: it is known to be responsive.
+        others.sort(key=lambda voter: voter != self._leader_id())
         return await self._clients.package_of_any(others, owner, slot)
 
     def _to_worker(self, worker: str, message: w.ToWorker) -> None:
-        self._workers.send(worker, message)  # the links need the agent: they are built after it
+        # Looked up late: the worker links depend on the agent and are built after it.
+        self._workers.send(worker, message)
 
     async def _ask_worker(self, request: w.WorkerRequest) -> w.WorkerReply:
         self._agent.want_worker()

@@ -1,7 +1,9 @@
-"""The text of metrics, written once for all who ask at the same time.
+"""Render the metrics text once and share it among concurrent scrapes.
 
-Nobody has to sign in for it, and with thousands of series it takes half a second of a processor.
-What must stay true: however many ask, it takes about a quarter of one.
+The endpoint needs no authentication, and rendering thousands of series takes half a second of CPU
+time.
+
+Invariant: rendering uses about a quarter of one CPU at most, however many clients scrape.
 """
 
 import asyncio
@@ -13,7 +15,7 @@ from typing import Final
 from molecule.telemetry.exposition import Form
 
 _RESTS: Final = 3
-"""So many times as long as it took to write a text, that one is good for others."""
+"""A rendered text is reused for this many times as long as it took to render."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,7 +25,7 @@ class _Text:
 
 
 class Scrapes:
-    """One per node process. `render` is called in a thread."""
+    """Caches the rendered metrics for each exposition format. `render` is called in a thread."""
 
     def __init__(
         self, render: Callable[[Form], bytes], *, now_s: Callable[[], float] = time.monotonic
@@ -33,12 +35,12 @@ class Scrapes:
         self._texts: dict[Form, asyncio.Future[_Text]] = {}
 
     async def text(self, form: Form) -> bytes:
-        """As it is now, or was a moment ago."""
+        """Return the current metrics text, or a recently rendered one."""
         known = self._texts.get(form)
         if known is None or (known.done() and not self._is_good(known)):
             loop = asyncio.get_running_loop()
             known = self._texts[form] = loop.run_in_executor(None, self._write, form)
-        # Who gives up must not take it from others.
+        # A cancelled scrape must not cancel the rendering that other scrapes are waiting for.
         return (await asyncio.shield(known)).written
 
     def _is_good(self, done: asyncio.Future[_Text]) -> bool:

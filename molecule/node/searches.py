@@ -1,7 +1,7 @@
-"""Searches over executions: those in memory first, then ended ones from history, newest first.
+"""Search executions, newest first: unfinished ones in memory, then finished ones in history.
 
-Pure over the state and rows it is handed. A cursor names the place where the page before ended, so
-a page never repeats a row, whatever was accepted in between.
+This module does no I/O. A cursor marks where the previous page ended, so pages never repeat a row,
+even if executions are accepted in between.
 """
 
 import bisect
@@ -24,7 +24,7 @@ _ENDED: Final = "ended:"
 
 @dataclass(frozen=True, slots=True)
 class Search:
-    """What to look for; empty fields match all."""
+    """The criteria of an execution search. Empty fields match everything."""
 
     process: str
     environment: str
@@ -36,28 +36,28 @@ class Search:
     limit: int
     cursor: str
     part_of: str = ""
-    """Parts of this execution. Empty: parts are left out, but for those that wait for people."""
+    """The parent whose child executions are listed. If empty, only parked children are included."""
 
     @property
     def looks_in_memory(self) -> bool:
-        """False when only ended executions can match, or the page before was past the others."""
+        """Whether unfinished executions can match and the cursor has not moved past them."""
         if self.cursor.startswith(_ENDED):
             return False
         return not self.states or bool(self.states - TERMINAL)
 
     @property
     def looks_in_history(self) -> bool:
-        """False when only executions that go on can match."""
+        """Whether finished executions can match."""
         return not self.states or bool(self.states & TERMINAL)
 
     @property
     def history_cursor(self) -> str:
-        """The store's own cursor inside this one."""
+        """The history store's cursor contained in this search's cursor."""
         return self.cursor.removeprefix(_ENDED) if self.cursor.startswith(_ENDED) else ""
 
     @property
     def history_query(self) -> HistoryQuery:
-        """The same search for the store."""
+        """The equivalent query for the history store."""
         terminal = sorted(self.states & TERMINAL)
         return HistoryQuery(
             process=self.process or None,
@@ -71,20 +71,23 @@ class Search:
 
 
 def parsed(query: Mapping[str, str], *, page_size_max: int) -> Search:
-    """A search from the parameters of a read. Raises `InvalidInput`, naming what cannot be read."""
+    """Parse query parameters into a search. Raises `InvalidInput` for an invalid parameter."""
     track = None
     for name, value in query.items():
         if name.startswith("track."):
             if track is not None:
-                raise InvalidInput("search by one business key at a time")
+                raise InvalidInput("a search can filter by only one business key")
             track = (name.removeprefix("track."), value)
     cursor = query.get("cursor", "")
     is_active = cursor.startswith(_ACTIVE) and cursor.removeprefix(_ACTIVE).isdecimal()
     if cursor and not is_active and not cursor.startswith(_ENDED):
-        raise InvalidInput("cursor must be the `next` of the page before", field="cursor")
+        raise InvalidInput("cursor must be the `next` value of the previous page", field="cursor")
     states = _states(query.get("state", ""))
     if 1 < len(states & TERMINAL) < len(TERMINAL):
-        raise InvalidInput("search for one terminal state at a time, or for all", field="state")
+        raise InvalidInput(
+            "a search can filter by one terminal state or by all of them, but not by some",
+            field="state",
+        )
     return Search(
         process=query.get("process", ""),
         environment=query.get("environment", ""),
@@ -92,7 +95,7 @@ def parsed(query: Mapping[str, str], *, page_size_max: int) -> Search:
         states=states,
         track=track,
         since_ms=number(query, "since", default=0),
-        # 0 would be no bound: what is before 1970 is nothing, and not everything.
+        # Clamp to 1 because 0 means no limit: `until=0` must match nothing, not everything.
         until_ms=max(1, number(query, "until", default=0)) if "until" in query else 0,
         limit=page_size(query, default=100, maximum=page_size_max),
         cursor=cursor,
@@ -101,7 +104,7 @@ def parsed(query: Mapping[str, str], *, page_size_max: int) -> Search:
 
 
 def number(query: Mapping[str, str], name: str, *, default: int) -> int:
-    """A parameter that counts something, from 0 on. `InvalidInput` for anything else."""
+    """Return a query parameter as a non-negative integer, or raise `InvalidInput`."""
     text = query.get(name)
     if text is None:
         return default
@@ -111,7 +114,7 @@ def number(query: Mapping[str, str], name: str, *, default: int) -> int:
 
 
 def page_size(query: Mapping[str, str], *, default: int, maximum: int) -> int:
-    """How many items the page shall have: what was asked for, from 1 to the maximum."""
+    """Return the requested page size, clamped between 1 and `maximum`."""
     return max(1, min(number(query, "limit", default=default), maximum))
 
 
@@ -119,14 +122,14 @@ def _states(names: str) -> frozenset[ExecutionState]:
     try:
         return frozenset(ExecutionState(name) for name in names.split(",") if name)
     except ValueError:
-        raise InvalidInput(f"{names} names a state that there is not", field="state") from None
+        raise InvalidInput(f"{names} contains an unknown execution state", field="state") from None
 
 
 class Scan:
-    """One search through the executions that go on, as they were when it began, in slices.
+    """An incremental scan of the executions that were unfinished when the scan started.
 
-    Whoever `look`s lets the loop turn between two slices: a backlog may be deep. What ended
-    meanwhile is left out; history tells it.
+    The backlog may be large, so the caller should yield to the event loop between calls to
+    `advance`. Executions that finish during the scan are skipped, because the history has them.
     """
 
     def __init__(self, state: ClusterState, search: Search) -> None:
@@ -137,7 +140,7 @@ class Scan:
         self._found: list[Execution] = []
 
     def look(self, count: int) -> bool:
-        """Look at so many more; True when the page is known."""
+        """Scan up to `count` more executions, and return True once the page is complete."""
         known, wanted = self._state.executions, self._search.limit + 1
         for execution in self._candidates[self._place : self._place + count]:
             if execution.id in known and _matches(execution, self._search):
@@ -148,7 +151,7 @@ class Scan:
         return self._place >= len(self._candidates)
 
     def page(self) -> tuple[list[dict[str, Any]], str]:
-        """What was found, newest first, and the cursor of the next page or empty."""
+        """Return the matches, newest first, and the next page's cursor (empty if none)."""
         search, found = self._search, self._found
         if not search.looks_in_memory:
             return [], search.cursor
@@ -159,12 +162,12 @@ class Scan:
 
 
 def ended_cursor(cursor: str) -> str:
-    """The cursor of the next page of history, from the store's own."""
+    """Wrap the history store's cursor as a search cursor."""
     return f"{_ENDED}{cursor}" if cursor else ""
 
 
 def _candidates(state: ClusterState, search: Search) -> Sequence[Execution]:
-    """What can be on the page, the newest first."""
+    """Return the executions that could appear on the page, newest first."""
     if not search.looks_in_memory:
         return []
     if search.key:

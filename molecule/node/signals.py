@@ -1,6 +1,6 @@
-"""Telling an execution something: ask the policy, keep the payload, propose, translate.
+"""Send signals to executions.
 
-What must stay true: the answer comes after the signal is committed, so an accepted one is kept.
+Invariant: the response is sent after the signal has committed, so an accepted signal is never lost.
 """
 
 import hashlib
@@ -20,7 +20,7 @@ from molecule.wire.v1 import commands_pb2 as c
 
 
 class Signals:
-    """Used by the gateway's door."""
+    """Authorizes, validates and proposes signals."""
 
     def __init__(self, *, forwarder: Forwarder, payloads: Payloads, limits: Limits) -> None:
         self._forwarder = forwarder
@@ -30,14 +30,16 @@ class Signals:
     async def tell(
         self, actor: Actor, execution: str, fields: Mapping[str, Any], *, within_s: float
     ) -> dict[str, Any]:
-        """Keep a signal for an execution that has not ended; once per key."""
+        """Store a signal for an unfinished execution, once per idempotency key."""
         policy.check(actor, Action.SIGNAL)
         key, name = str(fields["key"]), str(fields["name"])
         correlation = str(fields.get("correlation", ""))
         self._check(key, name, correlation)
         if approvals.step_of(key) or dispatches.execution_of(key):
-            what = "an approval, or of the end of an execution"
-            raise InvalidInput(f"the key of a signal cannot begin like one of {what}")
+            what = "approvals or execution completions"
+            raise InvalidInput(
+                f"the key of a signal cannot start with a prefix that is reserved for {what}"
+            )
         content = payload.encode_value(fields.get("value"))
         if len(content) > self._limits.signal_body_bytes_max:
             raise LimitExceeded(
@@ -69,7 +71,8 @@ class Signals:
     def _check(self, key: str, name: str, correlation: str) -> None:
         if not is_signal_name(name):
             raise InvalidInput(
-                f"{name!r} is no name of a signal: use letters, digits, - _ . (at most 128)",
+                f"{name!r} is not a valid signal name: use letters, digits, '-', '_' and "
+                "'.' (at most 128 characters)",
                 field="name",
             )
         for what, text, allowed in (

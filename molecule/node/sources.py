@@ -1,7 +1,4 @@
-"""What versions and environments were made of, read back: for plans, comparisons and exports.
-
-What must stay true: it reads what is kept and changes nothing.
-"""
+"""Read back the source files of versions and environments, for plans, diffs and exports."""
 
 from collections.abc import Callable, Mapping
 from typing import Any, Final
@@ -19,11 +16,11 @@ from molecule.wire.v1 import worker_pb2 as w
 Told = Mapping[str, Any]
 
 _NEWEST: Final = 12
-"""How many versions are told to who named one that is not there."""
+"""How many recent versions are listed in the error for an unknown version."""
 
 
 class Sources:
-    """Used by the gateway's door."""
+    """Reads stored packages and environment settings, and has a worker describe them."""
 
     def __init__(
         self, *, state: Callable[[], ClusterState], read: ReadPackage, ask_worker: AskWorker
@@ -33,17 +30,17 @@ class Sources:
         self._ask_worker = ask_worker
 
     async def package(self, version: Version) -> bytes:
-        """The package of a version that is kept."""
+        """Return the package of a stored version."""
         return await self._read(f"version/{version.process}/{version.id}", "package")
 
     async def settings(self, environment: str) -> bytes:
-        """The settings of an environment as they are now; empty when there is none."""
+        """Return an environment's current settings, or empty bytes if it does not exist."""
         if environment not in self._state().environments:
             return b""
         return await self._read(f"environment/{environment}", "settings")
 
     async def describe(self, package: bytes, settings: bytes = b"") -> Told:
-        """`definition.description` of a package, and how it fits settings when they are given."""
+        """Return a package's description, including how it fits `settings` if they are given."""
         asked = w.DescribeVersion(package=package, environment_settings=settings)
         reply = await self._ask_worker(w.WorkerRequest(describe=asked))
         if reply.code:
@@ -52,7 +49,7 @@ class Sources:
         return told
 
     async def version(self, name: str, _query: Mapping[str, str]) -> Told:
-        """`PROCESS/VERSION`: what it holds and which steps of it have effects."""
+        """Return the files, effects and deployments of the version named `PROCESS/VERSION`."""
         process, _, text = name.partition("/")
         state = self._state()
         found = version_named(state, ProcessName(process), text)
@@ -72,14 +69,15 @@ class Sources:
         }
 
     async def environment(self, name: str, _query: Mapping[str, str]) -> Told:
-        """The files of all that is active there: applied as they are, they change nothing.
+        """Export the files of everything that is active in an environment.
 
-        `Conflict` when the active versions hold different texts of one file: no folder has both.
+        Applying the exported files changes nothing. Raises `Conflict` if active versions contain
+        different contents for the same file, because one folder cannot hold both.
         """
         state = self._state()
         if name not in state.environments:
             there = ", ".join(sorted(state.environments)) or "none"
-            raise NotFound(f"there is no environment {name}; there are: {there}")
+            raise NotFound(f"there is no environment {name}; existing environments: {there}")
         active = [one for place, one in sorted(state.deployments.items()) if place[0] == name]
         if not active:
             raise NotFound(f"no process is active in {name}")
@@ -94,13 +92,14 @@ class Sources:
                 if files.setdefault(path, text) != text:
                     differing.append(f"{path} ({holders[path]}, {version.process})")
                 holders.setdefault(path, version.process)
-            # A folder that no longer has the process may have written the newest settings.
+            # The latest settings may have been applied from a folder that no longer contains this
+            # process.
             if deployment.trigger_on != settings["triggers"].get(deployment.process, False):
                 settings["triggers"][deployment.process] = deployment.trigger_on
         if differing:
             raise Conflict(
-                f"the processes that are active in {name} were not applied from one folder, and "
-                f"hold different texts of {', '.join(differing)}"
+                f"the active processes in {name} were not applied from the same folder, "
+                f"and have different contents for {', '.join(differing)}"
             )
         files = {**settings.get("route_files", {}), **files}
         files[f"environments/{name}.yaml"] = environment_text.write(settings)
@@ -108,18 +107,24 @@ class Sources:
 
 
 def short(version: str) -> str:
-    """By which people tell versions apart; the command line and every door take it back."""
+    """Return the short form of a version id, which the CLI and the API also accept."""
     return version[:12]
 
 
 def version_named(state: ClusterState, process: ProcessName, text: str) -> Version:
-    """The version whose id begins so. `NotFound` tells which there are."""
+    """Return the version whose id starts with `text`.
+
+    Raises `NotFound`, listing the newest versions, if there is none, and `InvalidInput` if there
+    are several.
+    """
     versions = [version for version in state.versions.values() if version.process == process]
     if not versions:
-        raise NotFound(f"no process {process} was ever applied")
+        raise NotFound(f"process {process} has never been applied")
     found = [version for version in versions if text and version.id.startswith(text)]
     if len(found) > 1:
-        raise InvalidInput(f"{len(found)} versions of {process} begin with {text}: write more")
+        raise InvalidInput(
+            f"{len(found)} versions of {process} start with {text}: give a longer prefix"
+        )
     if not found:
         newest = sorted(versions, key=lambda version: version.put_at_ms, reverse=True)[:_NEWEST]
         there = ", ".join(short(version.id) for version in newest)

@@ -1,4 +1,4 @@
-"""The service that gateways dial on the node's unix socket for submissions. Thin."""
+"""The gRPC service that receives the gateway's stream of submissions on the unix socket."""
 
 from collections.abc import AsyncIterator, Sequence
 from typing import Any
@@ -11,16 +11,17 @@ from molecule.wire.v1 import submissions_pb2_grpc
 
 
 class SubmissionsService(submissions_pb2_grpc.SubmissionsServicer):
-    """One per node process; `answer` is the door's."""
+    """Passes each streamed submission to `answer`, which is the gateway service's `submit`."""
 
     def __init__(self, answer: Answer, limits: Limits) -> None:
         self._answer = answer
         self._limits = limits
 
-    async def Carry(  # type: ignore[override]  # noqa: N802  # the library takes a coroutine, too
+    # gRPC also accepts a coroutine that writes to the context.
+    async def Carry(  # type: ignore[override]  # noqa: N802
         self, request_iterator: AsyncIterator[s.SubmitCallBatch], context: Any
     ) -> None:
-        """The stream of one gateway."""
+        """Serve one gateway's stream of submissions."""
 
         async def write(answers: Sequence[s.SubmitAnswer]) -> None:
             await context.write(s.SubmitAnswerBatch(answers=answers))

@@ -1,4 +1,4 @@
-"""What people do to rows of key tables: put one, delete one."""
+"""Put and delete rows of key tables."""
 
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -19,7 +19,7 @@ from molecule.wire.v1 import commands_pb2 as c
 
 
 class TableActions:
-    """Used by the gateway's door."""
+    """Authorizes and proposes changes to table rows."""
 
     def __init__(
         self, *, forwarder: Forwarder, state: Callable[[], ClusterState], limits: Limits
@@ -31,7 +31,10 @@ class TableActions:
     async def put(
         self, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
     ) -> None:
-        """Write a row, if it is as `if` says; else `Conflict`. `OutcomeUnknown` as it is."""
+        """Write a row. Raises `Conflict` if the `if` condition does not hold.
+
+        `OutcomeUnknown` is passed to the caller without a retry.
+        """
         policy.check(actor, Action.EDIT_TABLE)
         environment, table, key = name.split("/", 2)
         condition = str(fields.get("if", "always"))
@@ -48,7 +51,11 @@ class TableActions:
         await self._say(actor, environment, change, within_s=within_s)
 
     def _expected(self, environment: str, change: c.TableChange, value: Any) -> str:
-        """The text of the value; where the row has it as 0.1.0 wrote it (2.0 for 2), that one."""
+        """Return the string that the row must equal.
+
+        Version 0.1.0 stored numbers differently (2.0 for 2), so if the row holds an equal value,
+        return its stored form.
+        """
         text = json_numbers.comparable(value)
         table = self._state().key_tables.get(TableName(environment, change.table))
         row = table.rows.get(change.key) if table is not None else None
@@ -57,12 +64,12 @@ class TableActions:
         return row.value
 
     async def delete(self, actor: Actor, name: str, *, within_s: float) -> None:
-        """Take a row out. `NotFound` when this node's copy has none."""
+        """Delete a row. Raises `NotFound` if it is not in this node's replica."""
         policy.check(actor, Action.EDIT_TABLE)
         environment, table, key = name.split("/", 2)
         known = self._state().key_tables.get(TableName(environment, table))
         if known is None or key not in known.rows:
-            raise NotFound(f"table {table} of {environment} has no row {key}")
+            raise NotFound(f"table {table} in environment {environment} has no row {key}")
         change = c.TableChange(table=table, key=key, action="delete")
         await self._say(actor, environment, change, within_s=within_s)
 
@@ -71,7 +78,7 @@ class TableActions:
     ) -> None:
         said = c.EditTable(environment=environment, change=change, actor=wire.actor_to_wire(actor))
         commands = [c.Command(version=1, edit_table=said)]
-        # A second time it would take back what somebody wrote behind the first.
+        # A retry after an unknown outcome could overwrite a change that was made in between.
         result = await self._forwarder.insist(commands, within_s=within_s, repeat_unknown=False)
         outcome = result.outcomes[0]
         if isinstance(outcome, Rejected):
@@ -90,5 +97,7 @@ class TableActions:
             size = len(change.key.encode()) + len(change.value.encode())
             return LimitExceeded(limit=limit, allowed=allowed, asked=size)
         row = f"row {change.key} of table {change.table}"
-        message = f"{row} finds no room: {limit} of {allowed} is reached; delete rows first"
+        message = (
+            f"cannot store {row}: the limit {limit} ({allowed}) has been reached; delete rows first"
+        )
         return Conflict(message, limit=limit)

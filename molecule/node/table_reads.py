@@ -1,4 +1,4 @@
-"""Key tables as surfaces read them."""
+"""Query key tables and their rows."""
 
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -13,34 +13,40 @@ View = Mapping[str, Any]
 
 
 class TableReads:
-    """Names are `ENVIRONMENT/TABLE`, and `ENVIRONMENT/TABLE/KEY`: only keys may hold a slash."""
+    """Reads tables (`ENVIRONMENT/TABLE`) and rows (`ENVIRONMENT/TABLE/KEY`).
+
+    Only the key may contain a slash.
+    """
 
     def __init__(self, *, state: Callable[[], ClusterState], page_size_max: int) -> None:
         self._state = state
         self._page_size_max = page_size_max
 
     async def tables(self, _name: str, query: Mapping[str, str]) -> View:
-        """All tables that have rows."""
+        """Return all tables that have rows."""
         items = table_views.tables(self._state(), query.get("environment", ""))
         return {"items": items, "next": None}
 
     async def rows(self, name: str, query: Mapping[str, str]) -> View:
-        """A page of rows; the cursor is the last key of the page before."""
+        """Return a page of rows. The cursor is the last key of the previous page."""
         found = self._table(*name.split("/", 1))
         limit = searches.page_size(query, default=100, maximum=self._page_size_max)
         items, after = table_views.rows(found, after=query.get("cursor", ""), limit=limit)
         return {"items": items, "next": after}
 
     async def row(self, name: str, _query: Mapping[str, str]) -> View:
-        """One row."""
+        """Return one row."""
         environment, table, key = name.split("/", 2)
         found = self._table(environment, table).rows.get(key)
         if found is None:
-            raise NotFound(f"table {table} of {environment} has no row {key}")
+            raise NotFound(f"table {table} in environment {environment} has no row {key}")
         return {"environment": environment, "table": table, **table_views.row(key, found)}
 
     def _table(self, environment: str, table: str) -> KeyTable:
         found = self._state().key_tables.get(TableName(environment, table))
         if found is None:
-            raise NotFound(f"{environment} has no table {table} with rows; a first row makes it")
+            raise NotFound(
+                f"environment {environment} has no table {table}; a table is created with its "
+                "first row"
+            )
         return found

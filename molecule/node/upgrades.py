@@ -1,7 +1,9 @@
-"""What people see and do of an upgrade: may the next version come, how far is it, make it final.
+"""Report an upgrade's status, run its preflight checks, and finalize it.
 
-Nothing here changes software; nodes are replaced one by one from outside. What must stay true: an
-upgrade is made final only when every voter has said that it knows the new rules.
+This module does not install software; nodes are replaced one at a time from outside.
+
+Invariant: an upgrade is only finalized once every voter has reported that it supports the new rules
+version.
 """
 
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
@@ -25,21 +27,21 @@ from molecule.wire.v1 import commands_pb2 as c
 
 View = Mapping[str, Any]
 Admission = Callable[[], tuple[Level, str]]
-"""How full the fullest voter is, and which one that is."""
+"""A callback that returns the highest disk pressure level among the voters, and its node."""
 Recheck = Callable[[Actor, str], Awaitable[Sequence[str]]]
-"""What this software has against the processes that are active in an environment."""
+"""A callback that revalidates an environment's active processes and returns the warnings."""
 
 _HOUR_MS: Final = 3_600_000
 _DAY_MS: Final = 24 * _HOUR_MS
 _CERTIFICATE_DAYS: Final = 7
-"""An upgrade that is held up must not meet the end of a certificate."""
+"""The minimum remaining validity, so that no certificate expires during a delayed upgrade."""
 _BACKUP_HOURS: Final = 26
-"""As the alert `BackupTooOld` has it."""
+"""The same threshold as the `BackupTooOld` alert."""
 
 
 @dataclass(frozen=True, slots=True)
 class Check:
-    """One answer of `preflight`. `ok` is None when the cluster cannot know it."""
+    """The result of one preflight check. `ok` is None if the cluster cannot decide it."""
 
     check: str
     ok: bool | None
@@ -48,7 +50,7 @@ class Check:
 
 
 class Upgrades:
-    """Used by the gateway's door."""
+    """Handles the status, preflight and finalize requests of an upgrade."""
 
     def __init__(
         self,
@@ -73,10 +75,10 @@ class Upgrades:
         self._certificates = certificates
         self._now_ms = now_ms
 
-    # ---- looking
+    # ---- status and preflight
 
     def status(self, actor: Actor) -> View:
-        """Versions by node, the rules that count, and what `finalize` would switch on."""
+        """Return the node versions, the rules version, and what `finalize` would enable."""
         policy.check(actor, Action.READ)
         state = self._state()
         waiting = self._waiting(RULES_VERSION)
@@ -109,7 +111,7 @@ class Upgrades:
         }
 
     async def preflight(self, actor: Actor) -> View:
-        """Whether the next version may be installed now, check by check; changes nothing."""
+        """Check whether the next version can be installed now, without changing anything."""
         policy.check(actor, Action.MEMBERS)
         checks = [
             *self._of_versions(),
@@ -133,7 +135,8 @@ class Upgrades:
         yield Check(
             "finalized",
             is_final,
-            f"the cluster follows rules {state.rules_version}, this software knows {RULES_VERSION}",
+            f"the cluster uses rules version {state.rules_version}; this software "
+            f"supports {RULES_VERSION}",
             "" if is_final else f"finish this upgrade first: {newer_commands.COMMAND}",
         )
         found = sorted(
@@ -155,62 +158,82 @@ class Upgrades:
         ready = {node.id for node in nodes.values() if node.is_schedulable}
         missing = [name for name in voters if name not in ready]
         if missing:
-            then = "start them, or undrain them: while one is replaced all others must vote"
-            return Check("voters", False, f"{', '.join(missing)} take no work", then)
+            then = (
+                "start or undrain them: while one voter is being replaced, all others must "
+                "be available"
+            )
+            return Check(
+                "voters", False, f"voters that are not accepting work: {', '.join(missing)}", then
+            )
         if len(voters) < 3:
-            told = f"there are {len(voters)} voters: the cluster stands still while one restarts"
-            return Check("voters", None, told, "let more voters join, or accept the pause")
+            told = (
+                f"there are only {len(voters)} voters: the cluster is unavailable while one "
+                "restarts"
+            )
+            return Check("voters", None, told, "add more voters, or accept the downtime")
         return Check("voters", True, f"all {len(voters)} voters are up")
 
     async def _of_logs(self) -> Check:
         silent = (await self._holders.ask(always=True)).silent
         if silent:
-            told = f"{', '.join(silent)} did not answer with a log as long as this node's"
-            return Check("log", False, told, "wait until they have caught up, then ask again")
-        return Check("log", True, "all voters have the log")
+            told = f"{', '.join(silent)} did not confirm having the same log entries as this node"
+            return Check("log", False, told, "wait until they have caught up, then check again")
+        return Check("log", True, "all voters have an up-to-date log")
 
     async def _of_documents(self) -> Check:
         holdings = await self._holders.ask()
         few = {name: holdings.endangered_without(name) for name in holdings.voters}
         worst = max(few, key=lambda name: few[name], default="")
         if len(holdings.voters) > 1 and worst and few[worst]:
-            told = f"{few[worst]} documents are held by less than a majority without {worst}"
-            return Check("documents", False, told, "wait until the other voters have them")
-        return Check("documents", True, f"{holdings.referenced} documents, held by enough voters")
+            told = (
+                f"without {worst}, {few[worst]} documents are stored on less than a majority "
+                "of voters"
+            )
+            return Check(
+                "documents", False, told, "wait until they have been replicated to the other voters"
+            )
+        return Check(
+            "documents", True, f"{holdings.referenced} documents, all stored on enough voters"
+        )
 
     def _of_disks(self) -> Check:
         level, node = self._admission()
         if level is Level.ROOMY:
-            return Check("disk", True, "all voters have room")
+            return Check("disk", True, "all voters have enough free disk space")
         told = f"the disk of {node} is nearly full ({level.name.lower()})"
-        return Check("disk", False, told, "make room, or purge: molecule retention purge")
+        return Check("disk", False, told, "free up disk space, or purge: molecule retention purge")
 
     def _of_certificates(self, ends: Ends) -> Iterator[Check]:
-        # Others are remembered that left, or were pods: nobody renews theirs.
+        # Skip nodes that have left and pods that were replaced: their certificates are never
+        # renewed.
         here = {*self._state().nodes, *self._addresses.voters}
         for node, end in sorted(ends.items()):
             if node not in here:
                 continue
             if end is None:
-                then = "look at them: molecule ca status"
-                yield Check("certificate", None, f"{node} did not tell of its certificates", then)
+                then = "check them: molecule ca status"
+                yield Check("certificate", None, f"{node} did not report its certificates", then)
                 continue
             days = (end.at_ms - self._now_ms()) // _DAY_MS
             is_good = days >= _CERTIFICATE_DAYS
             named = f"{end.kind} certificate" + (f" {end.path}" if end.path else "")
-            then = "" if is_good else "renew it first: molecule ca status tells how"
-            yield Check("certificate", is_good, f"{node}: {named} is good for {days} days", then)
+            then = "" if is_good else "renew it first: molecule ca status explains how"
+            yield Check(
+                "certificate", is_good, f"{node}: {named} is valid for {days} more days", then
+            )
 
     def _of_backup(self) -> Check:
         last = self._state().backup
-        then = "make one before you go on: after `finalize` it is the only way back"
+        then = "make a backup before you continue: after `finalize` it is the only way to roll back"
         if not last.made_at_ms:
-            return Check("backup", None, "the cluster knows of no backup", then)
+            return Check("backup", None, "the cluster has no record of a backup", then)
         hours = (self._now_ms() - last.made_at_ms) // _HOUR_MS
         told = f"{last.name} was made {hours} hours ago"
         if not last.verified_at_ms:
-            return Check("backup", None, f"{told}, and nobody has proved it", then)
-        return Check("backup", True if hours < _BACKUP_HOURS else None, f"{told} and proved", then)
+            return Check("backup", None, f"{told} but has not been verified", then)
+        return Check(
+            "backup", True if hours < _BACKUP_HOURS else None, f"{told} and has been verified", then
+        )
 
     def _environments(self) -> list[str]:
         return sorted({environment for environment, _ in self._state().deployments})
@@ -222,16 +245,18 @@ class Upgrades:
         except Conflict as error:
             return Check(name, None, f"they cannot be read as one repository: {error.message}")
         except MoleculeError as error:
-            then = "mend and apply them while this version runs"
-            return Check(name, False, f"what is active would be refused: {error.message}", then)
+            then = "fix and apply them before you upgrade"
+            return Check(
+                name, False, f"the active processes would be rejected: {error.message}", then
+            )
         if warnings:
-            return Check(name, None, "; ".join(warnings), "look at them before you go on")
-        return Check(name, True, "what is active would be accepted as it is")
+            return Check(name, None, "; ".join(warnings), "review the warnings before you continue")
+        return Check(name, True, "the active processes would be accepted unchanged")
 
-    # ---- making it final
+    # ---- finalizing
 
     async def finalize(self, actor: Actor, fields: Mapping[str, Any], *, within_s: float) -> View:
-        """Begin with all that came with the new version. There is no way back."""
+        """Enable the features of the new version. This cannot be undone."""
         policy.check(actor, Action.MEMBERS)
         waiting = self._waiting(RULES_VERSION)
         if waiting:
@@ -247,7 +272,7 @@ class Upgrades:
         return {"rules": outcome.value, "repeated": bool(outcome.facts.get("repeated"))}
 
     def _waiting(self, rules: int) -> tuple[str, ...]:
-        """Who does not know these rules, as far as anybody told; a silent voter may not."""
+        """Return the nodes that do not support `rules`, including voters that never registered."""
         state = self._state()
         silent = {name for name in self._addresses.voters if name not in set(state.nodes)}
         return tuple(sorted({*since.old_nodes(state, rules=rules), *silent}))

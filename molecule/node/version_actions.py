@@ -1,8 +1,10 @@
-"""Promote and roll back: another version that is kept becomes active, nothing is built anew.
+"""Promote and roll back: activate another stored version without rebuilding it.
 
-Before anything is proposed the version is opened with the settings of its environment, so one that
-could not run there is refused with the names of what is missing. What must stay true: it is said
-once; said again after an unknown outcome it could undo what somebody decided in between.
+The version is first validated against the target environment's settings. If it cannot run there,
+the error names what is missing.
+
+Invariant: the command is never retried after an unknown outcome, because that could undo a change
+that an operator made in between.
 """
 
 from collections.abc import Callable, Mapping
@@ -26,7 +28,7 @@ from molecule.wire.v1 import commands_pb2 as c
 
 @dataclass(frozen=True, slots=True)
 class _Wanted:
-    """What shall become active where, in place of `active`."""
+    """The version to activate in an environment, replacing `active`."""
 
     environment: str
     version: Version
@@ -35,7 +37,7 @@ class _Wanted:
 
 
 class VersionActions:
-    """Used by the gateway's door, which catches up first: who decides must see what is there."""
+    """Promotes and rolls back versions. The caller must catch up the replica first."""
 
     def __init__(
         self,
@@ -55,7 +57,7 @@ class VersionActions:
     async def promote(
         self, actor: Actor, process: str, fields: Mapping[str, Any], *, within_s: float
     ) -> Told:
-        """Make the version that is active in one environment the active one of another."""
+        """Activate in one environment the version that is active in another."""
         policy.check(actor, Action.APPLY)
         state, name = self._state(), ProcessName(process)
         source, target = str(fields["from_environment"]), str(fields["environment"])
@@ -67,8 +69,8 @@ class VersionActions:
         if target not in state.environments:
             there = ", ".join(sorted(state.environments))
             raise NotFound(
-                f"there is no environment {target}; there are: {there} "
-                "(a new one begins with its settings: apply them alone)"
+                f"there is no environment {target}; existing environments: {there} (to "
+                "create an environment, apply only its settings first)"
             )
         wanted = _Wanted(
             target,
@@ -79,7 +81,7 @@ class VersionActions:
         _check_seen(wanted, fields)
         fit = await self._fit(wanted)
         known = orjson.loads(await self._sources.settings(source))["values"]
-        # What no environment sets is optional to the process, or its author's own fault.
+        # A value that the source does not set either is optional, or is a bug in the process.
         lacking = [value for value in fit["values_missing"] if value in known]
         if lacking:
             raise InvalidProcess(
@@ -96,7 +98,7 @@ class VersionActions:
     async def roll_back(
         self, actor: Actor, process: str, fields: Mapping[str, Any], *, within_s: float
     ) -> Told:
-        """Make the version active again that was so before, or the one that is named."""
+        """Activate the previously active version, or the one named in `fields`."""
         policy.check(actor, Action.APPLY)
         state, name = self._state(), ProcessName(process)
         active = deployed(state, name, str(fields.get("environment") or ""))
@@ -104,8 +106,9 @@ class VersionActions:
         if not target and not active.former:
             forward = f"; it replaced {short(active.replaced)}" if active.replaced else ""
             raise Conflict(
-                f"no version of {process} is known that was active in {active.environment} before "
-                f"{short(active.version)}{forward}: name the version to go to"
+                f"there is no record of a version of {process} that was active in "
+                f"{active.environment} before {short(active.version)}{forward}: specify "
+                "the version to roll back to"
             )
         target = target or active.former[0].version
         version = version_named(state, name, target)
@@ -116,7 +119,7 @@ class VersionActions:
         return await self._activate(actor, wanted, fit, within_s=within_s)
 
     async def _fit(self, wanted: _Wanted) -> Told:
-        """How the version goes with its environment. `InvalidProcess` when it could not run."""
+        """Check the version against its environment. Raises `InvalidProcess` if it cannot run."""
         settings = await self._sources.settings(wanted.environment)
         told = await self._sources.describe(await self._sources.package(wanted.version), settings)
         fit: Told = told["fit"]
@@ -164,9 +167,12 @@ class VersionActions:
 
 
 def _check_seen(wanted: _Wanted, fields: Mapping[str, Any]) -> None:
-    """Refuse who decided by another version than the one that is active now."""
+    """Raise `Conflict` if the caller expected a different version to be active."""
     seen = str(fields.get("instead_of") or "")
     active = wanted.active.version if wanted.active else ""
     if seen and (not active or not active.startswith(seen)):
         running = f"runs version {short(active)}" if active else "runs no version"
-        raise Conflict(f"{wanted.environment} {running} now, not {seen}: look again")
+        raise Conflict(
+            f"{wanted.environment} {running} now, not {seen}: check the active version and "
+            "try again"
+        )

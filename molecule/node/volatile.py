@@ -1,7 +1,8 @@
-"""Volatile executions on the workers of this node: at most so many at once, never without a lease.
+"""Run volatile executions on this node's workers, within a concurrency limit and under a lease.
 
-Who asks, and what happens when one is lost, is `volatile_door.py`'s business. What must stay true:
-an error that is raised here means that nothing ran.
+Admission, placement and retries are handled by `dispatcher.py`.
+
+Invariant: an error raised by this module means that the execution did not start.
 """
 
 import asyncio
@@ -29,27 +30,30 @@ _NOT_BEGUN = (NotFound.code, Unavailable.code, NoLeader.code)
 
 
 class Link(Protocol):
-    """The stream of a worker."""
+    """The stream to one worker."""
 
     async def ask(self, request: w.WorkerRequest, on_more: OnMore, /) -> w.WorkerReply:
-        """Its last reply; `Unavailable` when it dies first."""
+        """Send a request and return the final reply.
+
+        Raises `Unavailable` if the worker dies first.
+        """
         ...
 
 
 class Links(Protocol):
-    """The streams of this node's workers."""
+    """The streams to this node's workers."""
 
     def ready(self) -> Link | None:
-        """The least busy one that takes requests now."""
+        """Return the least busy worker that accepts requests now, or None."""
         ...
 
     async def opened(self) -> Link:
-        """The same, once there is one."""
+        """Wait until a worker accepts requests, and return its stream."""
         ...
 
 
 class VolatileHost:
-    """One per node process; its own callers and those of other nodes come here."""
+    """Runs volatile executions on this node, for local callers and for other nodes."""
 
     def __init__(
         self,
@@ -75,9 +79,10 @@ class VolatileHost:
     async def run(
         self, order: w.RunVolatile, say_more: SayMore, *, at_once: bool
     ) -> w.VolatileSaid:
-        """What it came to; `at_once`: refuse rather than wait for a worker to start.
+        """Run the execution and return its result.
 
-        Raises `Overloaded`, `Draining`, `NoLeader` or `Unavailable` when it did not begin.
+        With `at_once`, fail instead of waiting for a worker to start. Raises `Overloaded`,
+        `Draining`, `NoLeader` or `Unavailable` if the execution did not start.
         """
         with self._place():
             try:
@@ -91,9 +96,10 @@ class VolatileHost:
         return said
 
     async def dry_run(self, order: w.DryRun, *, within_ms: int) -> w.WorkerReply:
-        """What a worker replies; a volatile execution of another kind, with the same bounds.
+        """Run a dry run under the limits of volatile executions, and return the worker's reply.
 
-        Raises as `run`, and `Unavailable` when the worker ends: nothing was sent by then, either.
+        Raises the same errors as `run`, and also `Unavailable` if the worker exits. A dry run sends
+        no effects, so it can be retried in that case too.
         """
         with self._place():
             try:
@@ -101,7 +107,7 @@ class VolatileHost:
                     link = await self._link(at_once=False)
                     return await link.ask(w.WorkerRequest(dry_run=order), lambda _: None)
             except TimeoutError:
-                message = f"the dry run took longer than its caller waits, {within_ms} ms"
+                message = f"the dry run did not finish within the caller's wait of {within_ms} ms"
                 raise DeadlineExceeded(message) from None
 
     @contextmanager
@@ -117,32 +123,37 @@ class VolatileHost:
                 self._is_idle.set()
 
     def check_lease(self) -> None:
-        """Raise `NoLeader` while this node may be cut off.
+        """Raise `NoLeader` if this node's lease has expired, because it may be partitioned.
 
-        It would run, or have others run, what was replaced or paused since.
+        A partitioned node could otherwise run or forward a process that has since been replaced or
+        paused.
         """
         if self._lease_until_us() <= boottime_us():
-            raise NoLeader(f"node {self._node} has heard no leader with a majority for a lease")
+            raise NoLeader(
+                f"the lease of node {self._node} has expired: it has had no contact with a "
+                "leader that has a majority"
+            )
 
     async def emptied(self) -> None:
-        """Let none begin any more, as the node ends; return when none runs here."""
-        # The leader's word that it drains may come later than the end.
+        """Reject new executions for shutdown, and wait until the running ones have finished."""
+        # The leader's drain notification may arrive after the shutdown has started.
         self._is_ending = True
         await self._is_idle.wait()
 
     def _check(self) -> None:
         self.check_lease()
         if self._is_ending or self._is_draining():
-            raise Draining(f"node {self._node} is being emptied")
+            raise Draining(f"node {self._node} is draining")
         limit = self._limits.volatile_executions_max
         if self.running >= limit:
             raise Overloaded(
-                f"node {self._node} runs volatile_executions_max, {limit} of them",
+                f"node {self._node} is already running {limit} volatile executions "
+                "(limit: volatile_executions_max)",
                 limit="volatile_executions_max",
             )
 
     def _within_s(self, order: w.RunVolatile) -> float:
-        # The engine ends it at its deadline; this is for a worker that is stuck.
+        # The engine enforces the deadline itself. This timeout only catches a stuck worker.
         return (order.deadline_in_ms + self._limits.volatile_grace_ms) / 1_000
 
     async def _link(self, *, at_once: bool) -> Link:
@@ -161,7 +172,9 @@ class VolatileHost:
         except Unavailable as ended:
             return w.VolatileSaid(lost=ended.message)
         if reply.code in _NOT_BEGUN:
-            raise Unavailable(f"the process cannot be read here now: {reply.message}")
+            raise Unavailable(
+                f"the process definition cannot be loaded on this node right now: {reply.message}"
+            )
         if reply.code:
             state = ExecutionState.FAILED.value
             return w.VolatileSaid(state=state, error_code=reply.code, error=reply.message)
@@ -169,10 +182,10 @@ class VolatileHost:
 
 
 def strongest(refusals: list[MoleculeError]) -> MoleculeError:
-    """Of several refusals the one that tells a caller most about what to do."""
+    """Return the error that best tells the caller what to do next."""
     order = (Overloaded, NoLeader, Draining)
     for kind in order:
         for refusal in refusals:
             if isinstance(refusal, kind):
                 return refusal
-    return refusals[0] if refusals else Unavailable("no node can run it now")
+    return refusals[0] if refusals else Unavailable("no node can run the execution right now")

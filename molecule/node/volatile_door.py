@@ -1,8 +1,10 @@
-"""Submissions to processes with `durability: volatile`: run at once, answered, never in the log.
+"""Accept submissions to `durability: volatile` processes, which run at once and bypass the log.
 
-The node that is asked makes the id and finds a place: itself, else the least loaded voter. What
-must stay true: it is tried again elsewhere only while nothing was told to its caller, at most
-`volatile_tries_max` times, always under the same id and so the same effect keys.
+The node that receives the submission creates the execution id and picks a node to run it: itself if
+possible, otherwise the least loaded voter.
+
+Invariant: an execution is retried only if its caller has not received a response yet. It gets at
+most `volatile_tries_max` attempts, all with the same id and therefore the same effect keys.
 """
 
 import asyncio
@@ -38,33 +40,33 @@ _FAILED: Final = ExecutionState.FAILED.value
 
 
 class Others(Protocol):
-    """The calls to other nodes."""
+    """A client for running volatile executions on other nodes."""
 
     async def volatile(
         self, node: str, request: p.VolatileRequest, say_more: SayMore, /, *, within_s: float
     ) -> w.VolatileSaid:
-        """Have it run there. A definite error: it did not begin."""
+        """Run the execution on `node`. A definite error means that it did not start."""
         ...
 
 
 @dataclass(slots=True)
 class _Asked:
-    """One submission on its way."""
+    """A volatile submission that is being processed."""
 
     order: w.RunVolatile
     ends_s: float
-    """On the loop's clock, by the caller's wait or the process's time-out."""
+    """The deadline on the event loop's clock, from the caller's wait or the process timeout."""
     by_caller: bool
     submission: d.Submission
     actor: Actor
     tries: int = 0
     was_told: bool = False
-    """Its caller has an answer already."""
+    """Whether the caller has already received a response."""
     lost_at: list[str] = field(default_factory=list)
 
 
 class VolatileDoor:
-    """One per node process, used by its door. `run` must be running."""
+    """Admits, places and retries volatile executions. The `run` task must be active."""
 
     def __init__(
         self,
@@ -93,17 +95,17 @@ class VolatileDoor:
         self._metrics = metrics
         self._limits = limits
         self._calls: dict[str, set[asyncio.Timeout]] = {}
-        """Ours that run at each other node, each with what ends the wait for it."""
+        """The calls in flight to each other node, as timeout handles that can abort the wait."""
         self._group = asyncio.TaskGroup()
 
     async def run(self) -> None:
-        """Carry on what goes on after its caller was answered, and the records, until cancelled."""
+        """Host the history recorder and executions that outlive their response, until cancelled."""
         async with self._group:
             self._group.create_task(self._records.run())
             await asyncio.Event().wait()
 
     def entry_applied(self, result: EntryResult) -> None:
-        """A listener of the replica: nobody waits for a node that is lost."""
+        """Abort the calls to nodes that the applied entry declares lost."""
         nodes, now_s = self._state().nodes, asyncio.get_running_loop().time()
         for node in result.changes.nodes:
             known = nodes.get(node)
@@ -112,11 +114,15 @@ class VolatileDoor:
                     here.reschedule(now_s)
 
     async def submit(self, request: d.SubmitRequest, wait_ms: int) -> d.SubmitReply | None:
-        """What they came to; None when the process is not volatile: then nothing was done."""
+        """Run the submissions and return their results.
+
+        If the process is not volatile, do nothing and return None.
+        """
         try:
             deployment, version = self._submits.deployment(request)
         except MoleculeError:
-            return None  # told by whoever takes durable ones, who looks first at who asks
+            # The durable path reports this error, after it has authorized the caller.
+            return None
         if version.durability != VOLATILE:
             return None
         actor = listeners.actor(self._state(), request, self._identifier)
@@ -139,15 +145,15 @@ class VolatileDoor:
         name = request.process
         if not wait_ms:
             raise InvalidInput(
-                f"process {name} is volatile: nothing of its executions is kept, so whoever "
-                "submits must wait for the result; add wait (REST: ?wait=10s, CLI: --wait 10s)",
+                f"process {name} is volatile: its results are not stored, so the caller "
+                "must wait for them; add wait (REST: ?wait=10s, CLI: --wait 10s)",
                 field="wait",
             )
         for submission in request.submissions:
             if submission.priority or submission.expires_in_ms or submission.expires_at_ms:
                 raise InvalidInput(
-                    f"process {name} is volatile: it begins at once, so priority and expires "
-                    "have no effect; leave them out"
+                    f"process {name} is volatile: its executions start immediately, so "
+                    "priority and expires have no effect; leave them out"
                 )
 
     def _asked(
@@ -181,7 +187,7 @@ class VolatileDoor:
         return _Asked(order, ends_s, within_ms == wait_ms, submission, actor)
 
     async def _result(self, asked: _Asked) -> d.SubmitResult:
-        """What its caller is told: the answer of its listener, its end, or why it did not run."""
+        """Return the listener's response, the final result, or the reason for a rejection."""
         if not asked.order.listens:
             return await self._to_its_end(asked, lambda _: None)
         first: asyncio.Future[d.SubmitResult] = asyncio.get_running_loop().create_future()
@@ -222,15 +228,15 @@ class VolatileDoor:
             return _refused(InvalidInput(said.refused))
         if said.error_code == "timeout" and asked.by_caller:
             said.error_code = DeadlineExceeded.code
-            said.error = "its caller's time ran out first; it was volatile, so it was ended"
+            said.error = "the caller's wait expired, so the volatile execution was stopped"
         self._metrics.ended(process, said.state.lower())
         self._records.note(_record(asked, said, (time.monotonic_ns() - began_ns) // 1_000))
         return _told(asked, said)
 
-    # ---- where
+    # ---- placement and retries
 
     async def _somewhere(self, asked: _Asked, say_more: SayMore) -> w.VolatileSaid:
-        """What it came to at the first node that ran it to its end."""
+        """Run the execution, retrying if its worker or node is lost, and return the result."""
         while True:
             self._check_may_begin(asked.order)
             said = await self._once(asked, say_more)
@@ -239,11 +245,16 @@ class VolatileDoor:
             asked.lost_at.append(said.node)
             how = f"{said.lost} ({said.node})"
             if asked.was_told:
-                message = f"it was lost after its caller had the answer: {how}"
+                message = (
+                    f"the execution was lost after its caller had received the response: {how}"
+                )
                 return w.VolatileSaid(state=_FAILED, error_code="lost", error=message)
             if asked.tries >= self._limits.volatile_tries_max:
-                limit = f"volatile_tries_max, {self._limits.volatile_tries_max} times"
-                message = f"who ran it was lost {limit}; the last time: {how}"
+                limit = f"{self._limits.volatile_tries_max} times (limit: volatile_tries_max)"
+                message = (
+                    f"the worker or node running the execution was lost {limit}; last "
+                    f"failure: {how}"
+                )
                 return w.VolatileSaid(state=_FAILED, error_code="crash", error=message)
             self._metrics.retried(asked.order.process)
 
@@ -252,10 +263,12 @@ class VolatileDoor:
         if (closed := maintaining.refusal(self._state())) is not None:
             raise refusals.error_of(closed)
         if queues.is_paused(self._state(), order.environment, ProcessName(order.process)):
-            raise Unavailable(f"process {order.process} is paused; volatile ones do not wait")
+            raise Unavailable(
+                f"process {order.process} is paused, and volatile executions are not queued"
+            )
 
     async def _once(self, asked: _Asked, say_more: SayMore) -> w.VolatileSaid:
-        """One try: at the first place that takes it at once, else at the first that is starting."""
+        """Make one attempt, preferring nodes that already have a ready worker."""
         refusals: list[MoleculeError] = []
         for at_once in (True, False):
             for node in self._places(asked):
@@ -270,7 +283,7 @@ class VolatileDoor:
         raise strongest(refusals)
 
     def _places(self, asked: _Asked) -> list[str]:
-        """The node itself first, then the least loaded; where it was lost before comes last."""
+        """Return this node, then the others by load. Nodes that lost this execution come last."""
         nodes = self._state().nodes
         others = [
             node
@@ -291,7 +304,7 @@ class VolatileDoor:
     async def _at(
         self, node: str, asked: _Asked, say_more: SayMore, *, at_once: bool
     ) -> w.VolatileSaid:
-        """Try it there; raises when it did not begin."""
+        """Make an attempt on `node`. Raises an error if the execution did not start."""
         order = w.RunVolatile()
         order.CopyFrom(asked.order)
         order.attempt = asked.tries + 1
@@ -314,7 +327,7 @@ class VolatileDoor:
             async with here:
                 return await self._others.volatile(node, request, say_more, within_s=within_s)
         except TimeoutError:
-            return w.VolatileSaid(lost="the cluster took the node for lost", node=node)
+            return w.VolatileSaid(lost="the cluster declared the node lost", node=node)
         except DeadlineExceeded as late:
             return w.VolatileSaid(
                 state=_FAILED, error_code="timeout", error=late.message, node=node

@@ -1,4 +1,4 @@
-"""What runs volatile executions on a voter, put together. No decision is made here."""
+"""Construct a voter's components for volatile executions and dry runs."""
 
 import asyncio
 
@@ -21,7 +21,7 @@ from molecule.wire.v1 import worker_pb2 as w
 
 
 class VolatileParts:
-    """One per life of a voter's node process."""
+    """The volatile execution components of one voter."""
 
     def __init__(
         self,
@@ -55,7 +55,7 @@ class VolatileParts:
         )
 
     def door(self, submits: SubmitDoor, identifier: Identifier) -> VolatileDoor:
-        """The part of the gateway's door; asked for once."""
+        """Construct the dispatcher for volatile submissions. Call this only once."""
         self._door = VolatileDoor(
             node=self._config.id,
             state=lambda: self._replica.state,
@@ -73,7 +73,7 @@ class VolatileParts:
         return self._door
 
     def dry_runs(self, submits: SubmitDoor) -> DryRuns:
-        """The part of the gateway's door for those."""
+        """Construct the handler for dry runs."""
         return DryRuns(
             node=self._config.id,
             submits=submits,
@@ -83,19 +83,19 @@ class VolatileParts:
         )
 
     async def of_peer(self, request: p.VolatileRequest, say_more: SayMore) -> w.VolatileSaid:
-        """One that was asked of another node."""
+        """Run a volatile execution that was submitted to another node."""
         return await self._host.run(request.run, say_more, at_once=request.at_once)
 
     async def emptied(self, *, is_free: bool) -> None:
-        """Return when the node drains, holds nothing, and runs nothing volatile.
+        """Wait until the draining node has no volatile executions and no assignments left.
 
-        `is_free`: as the agent takes it.
+        `is_free` is passed on to the agent.
         """
         await self._host.emptied()
         await self._agent.emptied(is_free=is_free)
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Run the dispatcher until cancelled."""
         if self._door is None:
             await asyncio.Event().wait()
         else:

@@ -1,8 +1,9 @@
-"""Which volatile executions are written into history, and how: few of them, many in one entry.
+"""Write a sample of volatile executions to the history, many per log entry.
 
-Each node records those that it was asked for. What must stay true: recording never holds a caller
-up, and its rate and size are bounded whatever is asked of the node; what does not fit is dropped
-and counted.
+Each node records the executions that were submitted to it.
+
+Invariant: recording never delays a caller, and its rate and size are limited under any load.
+Records over the limit are dropped and counted.
 """
 
 import asyncio
@@ -21,7 +22,7 @@ _log = structlog.get_logger()
 
 
 class VolatileRecords:
-    """One per node process."""
+    """Buffers sampled history records of volatile executions and commits them in batches."""
 
     def __init__(
         self, *, node: str, forwarder: Forwarder, metrics: VolatileMetrics, limits: Limits
@@ -35,13 +36,13 @@ class VolatileRecords:
         self._is_wanted = asyncio.Event()
 
     def note(self, record: c.VolatileRecord) -> None:
-        """Record it if it is one of the sample: every so many of its process, and what failed.
+        """Buffer the record if it is sampled.
 
-        Dry runs always are.
+        The sample contains every Nth execution of each process, failed executions and all dry runs.
         """
         limits = self._limits
         every = limits.volatile_sample_every
-        # Somebody asked for a dry run by hand and looks for it.
+        # A user started the dry run manually and expects to find it in the history.
         if not record.dry_run and not (every and self._is_chosen(record, every)):
             return
         if len(self._kept) >= limits.volatile_records_max:
@@ -61,7 +62,7 @@ class VolatileRecords:
         return count % every == 0 or record.state == ExecutionState.FAILED
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Flush the buffered records periodically, until cancelled."""
         while True:
             await self._is_wanted.wait()
             self._is_wanted.clear()
@@ -69,7 +70,7 @@ class VolatileRecords:
             await self.report()
 
     async def report(self) -> None:
-        """Say what is kept, in one entry; without a leader it is given up after a while."""
+        """Commit the buffered records in one entry. Drop them if no leader accepts them in time."""
         records = list(self._kept)
         self._kept.clear()
         if not records:

@@ -1,6 +1,6 @@
-"""All that watches a node from inside: measures, the voters' clocks, what is accounted for.
+"""Construct and run a voter's monitors: metrics, alerts, watchdogs and consistency checks.
 
-Wiring only. What stays true: watching decides nothing but who should not lead.
+This module only does wiring. The monitors do not schedule work; they only act on an unhealthy node.
 """
 
 import asyncio
@@ -28,7 +28,7 @@ from molecule.wire.v1 import worker_pb2 as w
 
 
 class Watching:
-    """Built by the runtime of a voter."""
+    """All monitors of one voter."""
 
     def __init__(
         self,
@@ -84,7 +84,7 @@ class Watching:
         self.alerts = _alerts(config.id, replica, metrics, clock, parts)
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Run all monitors until cancelled."""
         async with asyncio.TaskGroup() as group:
             group.create_task(self._measures.run())
             group.create_task(self._cluster.run())

@@ -1,7 +1,7 @@
-"""What a worker node is made of: agent and workers, no log, no state, no inbound port.
+"""Construct and run a worker node: an agent and workers, without log, state or inbound port.
 
-It dials the voters for everything: heartbeats and assignments on the session with the leader,
-commands through it, documents and packages from any voter. It holds leases like every node.
+A worker node connects to the voters for everything. Heartbeats, assignments and commands go through
+the leader; documents and packages come from any voter. It holds a lease like any other node.
 """
 
 import asyncio
@@ -46,40 +46,40 @@ _log = structlog.get_logger()
 
 
 class NoStore:
-    """The documents of a node that keeps none; `Payloads` puts them at the voters."""
+    """The document store of a worker node. It stores nothing; documents go to the voters."""
 
     async def put(self, content: bytes) -> DocumentRef:
-        """Only its name: the voters keep it."""
+        """Return the document's reference without storing it."""
         return DocumentRef(digest_of(content), len(content))
 
     async def get(self, _digest: Digest) -> bytes | None:
-        """Never here."""
+        """Return None, since no document is stored locally."""
         return None
 
     async def collect(self, _is_referenced: Callable[[str], bool]) -> int:
-        """Nothing to delete."""
+        """Return 0, since there is nothing to delete."""
         return 0
 
 
 class NoVote:
-    """The leadership of a node that never leads."""
+    """The leadership interface of a worker node, which never leads."""
 
     is_leader = False
 
     def __init__(self, leader: Callable[[], str | None]) -> None:
-        """`leader`: who leads, as voters told a moment ago."""
+        """Create the object. `leader` returns the leader that the voters last reported."""
         self._leader = leader
 
     def transfer(self) -> None:
-        """Nothing to hand over."""
+        """Do nothing, since there is no leadership to transfer."""
 
     def hears_leader(self) -> bool:
-        """So a busy leader is asked again whether it takes the work back."""
+        """Return whether a leader is known, so that handing work back to a busy one is retried."""
         return self._leader() is not None
 
 
 class WorkerRuntime:
-    """One life of a worker node's process; `run` until cancelled."""
+    """The components of one incarnation of a worker node."""
 
     def __init__(
         self,
@@ -93,7 +93,7 @@ class WorkerRuntime:
         self._told = told
         self._measured = MeasuredRelay()
         limits = config.limits
-        # The addresses of today's voters are remembered there, for the report of a death.
+        # The current voters' addresses are saved in this directory for the death report.
         Path(config.data).mkdir(parents=True, exist_ok=True)
         self._addresses = Addresses(config)
         self._channels = PeerChannels(credentials.load(config), limits=limits)
@@ -169,7 +169,7 @@ class WorkerRuntime:
         self._workers = WorkerLinks(desk, packages.needed_by, limits, self._measured)
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Start the local server and run all components until cancelled."""
         try:
             await self._local.start()
             _log.info("worker_node_started", life=self._told.life)
@@ -185,7 +185,7 @@ class WorkerRuntime:
             await self._local.stop()
             await self._channels.close()
 
-    # ---- what the parts ask of each other
+    # ---- callbacks between the components
 
     def _leader_id(self) -> str | None:
         return self._watch.leader
@@ -201,7 +201,8 @@ class WorkerRuntime:
         self._workers.send(worker, message)
 
     def _active_version(self, environment: str, process: str) -> str | None:
-        # A trigger runs here under an assignment of one version, and is fenced by its token.
+        # A trigger is assigned here for one version, and its fencing token rejects stale
+        # submissions.
         order = self._agent.rounds.triggers.order_of(environment, process)
         return order.version if order is not None else None
 
@@ -210,24 +211,25 @@ class WorkerRuntime:
         return await self._workers.ask(request)
 
     async def _package(self, owner: str, slot: str) -> bytes:
-        # Who leads has it and answers; one that is frozen would cost all of the time for it.
+        # Ask the leader first: it has the package and is responsive. A frozen voter would use up
+        # the whole timeout.
         voters = sorted(self._addresses.voters, key=lambda voter: voter != self._watch.leader)
         return await self._clients.package_of_any(voters, owner, slot)
 
     async def _group(self, name: str, token: int) -> w.GroupState:
         leader = self._leader_id()
         if leader is None:
-            raise NoLeader("no node leads at the moment")
+            raise NoLeader("the cluster currently has no leader")
         return await self._clients.group(leader, name, token)
 
     async def _dispatch(self, asked: w.DispatchAsk) -> w.WordOutcome:
         leader = self._leader_id()
         if leader is None:
-            raise NoLeader("no node leads at the moment")
+            raise NoLeader("the cluster currently has no leader")
         return await self._clients.dispatch(leader, asked)
 
     async def _gate(self, asked: w.GateAsk) -> p.GateReply:
         leader = self._leader_id()
         if leader is None:
-            raise NoLeader("no node leads at the moment")
+            raise NoLeader("the cluster currently has no leader")
         return await self._clients.gate(leader, asked)
