@@ -1,7 +1,8 @@
-"""Where the members of the cluster are: from the configuration file, the log, and the last time.
+"""Track the addresses of cluster members, from the configuration file and the Raft log.
 
-The file is right only for a new cluster. What the log says is written beside the data, so that a
-process that reads no log (the report of a death) finds the members of today.
+The configuration file is accurate only for a new cluster. The membership from the log is cached in
+the data directory, so that a process that does not read the log (such as the node death report) can
+find the current members.
 """
 
 import contextlib
@@ -16,7 +17,7 @@ from molecule.wire.v1 import peer_pb2 as p
 
 
 class Addresses:
-    """One per process. `follow` is called for every configuration that comes into force."""
+    """The address book of cluster members, updated whenever a Raft configuration takes effect."""
 
     def __init__(self, config: NodeConfig) -> None:
         self._me = config.id
@@ -32,31 +33,31 @@ class Addresses:
 
     @property
     def voters(self) -> tuple[str, ...]:
-        """Who votes, as far as this process knows; sorted."""
+        """The sorted IDs of the voters known to this process."""
         return self._voters
 
     @property
     def learners(self) -> tuple[str, ...]:
-        """Who receives everything and does not vote; sorted."""
+        """The sorted IDs of the learners, which replicate the log but do not vote."""
         return self._learners
 
     def of(self, node: str) -> str | None:
-        """The internal address of a node; None when nobody told it."""
+        """Return the internal RPC address of `node`, or None if it is unknown."""
         return self._told.get(node)
 
     def hear_of(self, node: str, address: str) -> None:
-        """Where to reach one that is not known here; who votes stays as it is."""
+        """Record the address of `node` unless one is already known. The voters do not change."""
         self._told.setdefault(node, address)
 
     def told(self, *, leader: str | None) -> p.MembersReply:
-        """As another node is told."""
+        """Return the voters and the leader as a reply for another node."""
         voters = [
             p.MembersReply.Voter(node=voter, address=self.of(voter) or "") for voter in self._voters
         ]
         return p.MembersReply(leader=leader or "", voters=voters)
 
     def follow(self, configuration: Configuration) -> None:
-        """These are the members now."""
+        """Adopt the members of `configuration` and cache them on disk."""
         addresses = {node: at for node, at in configuration.addresses.items() if at}
         if not configuration.voters:
             return
@@ -65,8 +66,9 @@ class Addresses:
         self._learners = configuration.learner_ids
         kept = json.dumps({"voters": list(self._voters), "addresses": addresses}).encode()
         if kept == self._written:
-            return  # a worker node is told them each second, and its loop waits for the disk
-        # Only a convenience: a full disk must not stop a voter because of it.
+            # Worker nodes receive the members every second, and the write blocks the event loop.
+            return
+        # The file is only a cache, so a full disk must not stop a voter here.
         with contextlib.suppress(OSError):
             replace_file(self._file, kept)
             self._written = kept

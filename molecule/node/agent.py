@@ -1,7 +1,7 @@
-"""The shell around `AgentRounds`: heartbeats, the session with the leader, this node's workers.
+"""Run this node's agent: heartbeats, the session with the leader, and the local workers.
 
-It carries out what the rounds decide and hands them everything that happens. The session follows
-the leader wherever it is; on the leader's own node it is a function call.
+This is the I/O shell around the pure `AgentCore`: it feeds events to the core and carries out its
+decisions. The session follows leader changes. On the leader's own node it bypasses the network.
 """
 
 import asyncio
@@ -29,36 +29,40 @@ from molecule.wire.v1 import worker_pb2 as w
 _log = structlog.get_logger()
 
 _STOPPED = (-signal.SIGTERM, -signal.SIGINT, 0)
-"""Ends by which a worker was stopped from above, or ended by itself: the work is not to blame."""
+"""Exit codes of a worker that was asked to stop or exited normally. Its executions are not at
+fault.
+"""
 _KILLS_EVERY_S = 1.0
-"""How long a kill by the kernel explains the death of a worker, at least."""
+"""The minimum time for which a kernel OOM kill is accepted as the cause of a worker's death."""
 _RETRY_S = 0.05
 _RETRY_MAX_S = 0.5
 _TESTERS = range(8)
-"""People are told in the same way: a receiver that does not answer must hold no other one up."""
+"""The tasks that run connection tests and notification deliveries. There are several, so that an
+unresponsive target does not block the others.
+"""
 
 
 class _LeaderChanged(Exception):
-    """Ends a session whose leader is none any more."""
+    """Raised to end the session with a former leader."""
 
 
 class LeaderSession(Protocol):
-    """An open session with one leader."""
+    """An agent's open session with one leader."""
 
     async def send(self, message: p.FromAgent) -> None:
-        """Raises an error of the tree when the session is broken."""
+        """Send a message to the leader, or raise `MoleculeError` if the session is broken."""
         ...
 
     def incoming(self) -> AsyncIterator[p.ToAgent]:
-        """What the leader says, until the session breaks."""
+        """Yield the leader's messages until the session breaks."""
         ...
 
     async def carry(self) -> None:
-        """What must run for as long as the session is open; raises when it ends."""
+        """Drive the session while it is open, and raise when it ends."""
         ...
 
     def close(self) -> None:
-        """Give the stream back; harmless when it is broken already."""
+        """Release the stream. This is safe to call on a broken session."""
         ...
 
 
@@ -66,7 +70,7 @@ OpenSession = Callable[[str], Awaitable[LeaderSession]]
 
 
 class Agent:
-    """Runs the assignments of this node. One per life of the node process."""
+    """Runs the assignments of this node for one incarnation of the node process."""
 
     def __init__(
         self,
@@ -90,7 +94,9 @@ class Agent:
     ) -> None:
         self._clock: ClusterClock | None = None
         self.readings: Callable[[], Iterable[p.Heartbeat.Reading]] = tuple
-        """What a heartbeat tells the leader's alerts; mostly nothing."""
+        """Returns the readings that a heartbeat carries for the leader's alerts. Usually there are
+        none.
+        """
         self._wall = wall
         self._on_refused = on_refused
         self.rounds = rounds
@@ -120,7 +126,7 @@ class Agent:
         self._groups: asyncio.Queue[list[c.Command]] = asyncio.Queue()
 
     async def run(self) -> None:
-        """Until cancelled; the line to the supervisor ends with it."""
+        """Run the agent until cancelled, then close the channel to the supervisor."""
         with contextlib.closing(self._control):
             async with asyncio.TaskGroup() as group:
                 group.create_task(self._follow_leader())
@@ -133,40 +139,40 @@ class Agent:
                 group.create_task(self._turn())
 
     def keep_time(self, clock: ClusterClock) -> None:
-        """Pass what leaders say of the cluster's time to this clock."""
+        """Forward the cluster time reported by leaders to `clock`."""
         self._clock = clock
 
     def pids(self) -> Mapping[str, Iterable[int]]:
-        """The processes of the operating system that this node consists of, by role."""
+        """Return the IDs of this node's processes, by role."""
         workers = list(self._control.pids.values())
         return {"supervisor": [os.getppid()], "node": [os.getpid()], "worker": workers}
 
     def gateway_ends(self) -> Mapping[str, int]:
-        """How often gateways of this node died, by reason, as its supervisor tells."""
+        """Return the number of gateway deaths by reason, as reported by the supervisor."""
         return self._control.gateway_ends
 
-    # ---- what others tell the agent
+    # ---- Events from other components
 
     def leader_changed(self) -> None:
-        """The known leader is another one, or none."""
+        """Notify the agent that the known leader changed or was lost."""
         self._leader_changed.set()
 
     def worker_ready(self, worker: str) -> None:
-        """A worker opened its stream."""
+        """Notify the agent that a worker has opened its stream."""
         self.obey(self.rounds.worker_ready(worker, now_us=boottime_us()))
 
     def want_worker(self) -> None:
-        """Somebody waits for a worker to ask."""
+        """Make sure that a worker is started, because a request is waiting for one."""
         self.obey(self.rounds.want_worker(now_us=boottime_us()))
 
     def ended(self, execution: str, token: int) -> None:
-        """A worker's word ended this assignment, or was refused as stale."""
+        """Release an assignment whose final command was committed or rejected as stale."""
         self.obey(self.rounds.ended(execution, token, now_us=boottime_us()))
 
     async def emptied(self, *, is_free: bool) -> None:
-        """Return when the node drains and holds nothing any more.
+        """Wait until the node is draining and has no work left.
 
-        `is_free`: the log says that it drains and that nothing is assigned to it.
+        `is_free` means that the log already shows the node as draining with nothing assigned.
         """
         if is_free and self.rounds.is_empty:
             return
@@ -180,7 +186,7 @@ class Agent:
             self._is_empty.clear()
 
     def obey(self, out: AgentOutbox) -> None:
-        """Carry out what a round decided."""
+        """Carry out the actions that the core has decided."""
         self._look_whether_empty()
         for start in out.start_workers:
             self._starts.put_nowait(start)
@@ -195,7 +201,7 @@ class Agent:
         if out.fatal is not None:
             self._on_fatal(out.fatal)
 
-    # ---- the session with the leader
+    # ---- Session with the leader
 
     async def _follow_leader(self) -> None:
         pause_s = _RETRY_S
@@ -208,24 +214,26 @@ class Agent:
             try:
                 async with asyncio.TaskGroup() as group:
                     session = await self._open_session(leader)
-                    # What another leader asked for is nothing to tell this one.
+                    # Drop the tests requested by the previous leader.
                     self._tests = asyncio.Queue()
                     for part in (session.carry(), self._beat(session), self._hear(session)):
                         group.create_task(part)
                     for _ in _TESTERS:
                         group.create_task(self._answer_tests(session))
                     await self._leader_changed.wait()
-                    # Not by cancelling them: one that failed while the group waits for their end
-                    # would leave this task marked as cancelled, and its next pause would end it.
+                    # Raise instead of cancelling the tasks. If one failed while the group was
+                    # waiting for them, this task would stay marked as cancelled and its next wait
+                    # would end it.
                     raise _LeaderChanged
             except* _LeaderChanged:
                 pass
             except* MoleculeError as broken:
                 _log.info("session_broken", leader=leader, reason=str(broken.exceptions[0]))
             if (task := asyncio.current_task()) is not None and task.cancelling():
-                raise asyncio.CancelledError  # a group that is ending by an error swallows it
-            # The leader is gone and nobody has said so yet: ask less and less often. Not in the
-            # clause above, which would make an error of a cancellation.
+                # A task group that is exiting with an error swallows the cancellation.
+                raise asyncio.CancelledError
+            # The leader may be gone without this node knowing yet, so retry with backoff. Do not
+            # wait in the `except*` clause above, which would turn a cancellation into an error.
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(pause_s):
                     await self._leader_changed.wait()
@@ -283,7 +291,8 @@ class Agent:
                 )
             except MoleculeError as error:
                 _log.info("registration_delayed", reason=error.message)
-                # Whoever refuses at once, a leader of another version say, is not to be stormed.
+                # Back off, so that a leader that rejects immediately (such as one of another
+                # version) is not flooded.
                 await asyncio.sleep(_RETRY_MAX_S)
                 self._register_now.set()
                 continue
@@ -297,11 +306,13 @@ class Agent:
 
     def _refused_because(self, outcome: object) -> None:
         if getattr(outcome, "reason", "") == "removed":
-            self._on_refused("it was removed from the cluster; a join token lets it in again")
+            self._on_refused(
+                "it was removed from the cluster; use a new join token to add it again"
+            )
         else:
-            self._on_fatal(f"the cluster refused this node: {outcome}")
+            self._on_fatal(f"the cluster rejected this node: {outcome}")
 
-    # ---- workers
+    # ---- Workers
 
     async def _start_workers(self) -> None:
         while True:
@@ -337,10 +348,10 @@ class Agent:
                 cause=self._cause(died, to_blame=to_blame, is_starved=is_starved),
             )
             self.obey(out)
-        self._on_fatal("the supervisor is gone")
+        self._on_fatal("the supervisor has exited")
 
     def _cause(self, died: WorkerDied, *, to_blame: bool, is_starved: bool) -> str:
-        """Why it died, as far as it can be told from outside."""
+        """Return the cause of a worker's death as far as it can be observed, or ''."""
         if died.exit_code == -signal.SIGALRM:
             not_stuck = "starved" if is_starved else "lease"
             return "stuck" if to_blame else not_stuck
@@ -367,7 +378,8 @@ class Agent:
     async def _report(self) -> None:
         while True:
             group = await self._groups.get()
-            # Until it is known: meanwhile nobody may run what the dead worker held.
+            # Retry until the report commits, because the dead worker's executions cannot run
+            # anywhere before that.
             while not await self._told(group):
                 pass
             for command in group:

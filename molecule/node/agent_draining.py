@@ -1,8 +1,10 @@
-"""How an agent empties its node: which executions are asked to stop, and how firmly.
+"""Decide which executions a draining node asks to stop, and whether immediately.
 
-Pure; `AgentRounds` asks it every round. What must stay true: what is asked to stop may come to a
-place where no effect is under way until the time of the drain is over; after that it stops anyway,
-and an effect in doubt is settled like after a crash.
+This module is pure; `AgentCore` consults it on every tick.
+
+Invariant: until the drain deadline, an execution may run on to a point where no effect is in
+flight. After the deadline it is stopped regardless, and an in-doubt effect is resolved as after a
+crash.
 """
 
 from collections.abc import Iterator, Mapping
@@ -15,7 +17,7 @@ REASON = "drained"
 
 
 class Draining:
-    """What the leader said of draining, and what was asked of workers because of it."""
+    """The drain status from the leader, and the stop requests already sent to workers."""
 
     __slots__ = ("_asked", "_grace_us", "_pressed", "is_on", "until_us")
 
@@ -27,7 +29,7 @@ class Draining:
         self._pressed: dict[str, int] = {}
 
     def heard(self, reply: p.HeartbeatReply, *, now_us: int) -> None:
-        """The leader's word in its answer to a heartbeat."""
+        """Update the drain status and deadline from a heartbeat reply."""
         was_on, self.is_on = self.is_on, reply.draining
         if not self.is_on:
             self._asked.clear()
@@ -35,11 +37,12 @@ class Draining:
         elif reply.drain_left_ms or not was_on:
             self.until_us = now_us + reply.drain_left_ms * 1000
         else:
-            # Each answer says that it is over; a worker that does not obey has its grace once.
+            # Every reply now reports an expired deadline. Keep the earliest, so that the grace
+            # period is not extended.
             self.until_us = min(self.until_us, now_us)
 
     def due(self, held: Mapping[str, int], *, now_us: int) -> Iterator[tuple[str, int, bool]]:
-        """Executions to be asked now: name, token, and whether they must stop at once."""
+        """Yield (execution, fencing token, stop immediately) for each stop request that is due."""
         is_over = now_us >= self.until_us
         for done in [name for name in self._asked if held.get(name) != self._asked[name]]:
             del self._asked[done]
@@ -51,11 +54,11 @@ class Draining:
                 yield name, token, is_over
 
     def is_overdue(self, *, now_us: int) -> bool:
-        """True when a worker that has not given everything back by now must be ended."""
+        """Return whether workers that still have executions must now be killed."""
         return bool(self._pressed) and now_us >= self.until_us + self._grace_us
 
 
 def given_back(run: w.RunExecution | w.StopExecution) -> c.Command:
-    """An assignment that never began here goes back as it came."""
+    """Return the command that releases an assignment that never started on this node."""
     end = c.EndAttempt(execution=run.execution, token=run.token, state="PENDING", reason=REASON)
     return c.Command(version=1, end_attempt=end)

@@ -1,8 +1,10 @@
-"""What an agent decides: which worker runs what, until when, and what the leader must be told.
+"""Decide which worker runs each assignment, for how long, and what to report to the leader.
 
-Pure: messages and instants come in, an `AgentOutbox` goes out; `agent.py` carries it out. What must
-stay true: a lease is counted from the moment the heartbeat was *sent*, is renewed only by the
-highest epoch heard so far, and never goes back.
+This module is pure: it takes messages and times and returns an `AgentOutbox`, which `Agent` carries
+out.
+
+Invariant: a lease is counted from the moment its heartbeat was *sent*, is renewed only by the
+highest epoch seen so far, and is never shortened.
 """
 
 from collections import OrderedDict
@@ -22,7 +24,7 @@ _NOT_RUN = "its worker does not run it"
 
 
 class AgentRounds:
-    """The agent of one life of a node process. Only `agent.py` calls it, from one loop."""
+    """The decision state of the agent for one incarnation. Use it from one event loop only."""
 
     def __init__(
         self, *, node: str, life: str, seats: Seats, lease_us: int, limits: Limits
@@ -36,30 +38,34 @@ class AgentRounds:
         self._heard = 0
         self.incarnation = 0
         self._incarnation_told = 0
-        """As the last answer to a heartbeat named it: what is held was given to that one."""
+        """The incarnation in the last heartbeat reply, to which the current assignments
+        were given.
+        """
         self.epoch = 0
         self.lease_until_us = 0
         self._said = p.HeartbeatReply()
-        """What the leader said last."""
+        """The latest accepted heartbeat reply."""
         self.cluster_time_ms = 0
         self.set_forward_ms = 0
-        """So much of that time was set by its leader, as the log did not tell then."""
+        """The part of `cluster_time_ms` that came from a clock jump not yet recorded in the log."""
         self.headroom_heard = (0, "")
-        """The level of the fullest voter and which one it is, as the leader told it last."""
+        """The disk pressure level and ID of the fullest voter, as last reported by the leader."""
         self.held: dict[str, Held] = {}
         self._waiting: dict[str, Held] = {}
         self._spent: dict[str, int] = {}
-        """Executions whose worker died and whose loss is not committed yet: not to be run here."""
+        """The fencing tokens of executions that this node gave up but whose release has not
+        committed yet. They must not run here again.
+        """
         self._over = holdings.PastAssignments(limits)
         self.seats = seats
         self.triggers = HeldTriggers(seats)
         self.worker_wanted = False
         self.draining = Draining(grace_us=lease_us)
 
-    # ---- the leader's side
+    # ---- Events from the leader
 
     def heartbeat(self, *, now_us: int, slots: int, wall_clock_ms: int) -> p.Heartbeat:
-        """The next heartbeat; its lease will count from `now_us`."""
+        """Return the next heartbeat. The lease that it renews is counted from `now_us`."""
         self._number += 1
         self._sent[self._number] = now_us
         while len(self._sent) > self._beats_max:
@@ -79,7 +85,7 @@ class AgentRounds:
         )
 
     def heard_leader(self, message: p.ToAgent, *, now_us: int) -> AgentOutbox:
-        """Anything that the leader sent on the session."""
+        """Handle a message from the leader and return the resulting actions."""
         out = AgentOutbox()
         match message.WhichOneof("kind"):
             case "heartbeat":
@@ -98,30 +104,32 @@ class AgentRounds:
         return out
 
     def registered(self, incarnation: int) -> None:
-        """The registration of this life committed."""
+        """Record the incarnation that this process was given when its registration committed."""
         self.incarnation = incarnation
 
     def _renew(self, reply: p.HeartbeatReply, out: AgentOutbox, *, now_us: int) -> bool:
-        """True when the leader of the highest epoch speaks to this very life."""
+        """Renew the lease; return whether the reply is for this incarnation and latest epoch."""
         self._heard = max(self._heard, reply.number)
         sent_us = self._sent.pop(reply.number, None)
-        # A deposed leader may still answer; its word must not stretch what the new one has ended.
+        # A deposed leader may still reply, and must not extend a lease that the new leader has
+        # ended.
         if sent_us is None or reply.epoch < self.epoch:
             return False
         self.epoch = reply.epoch
         self.headroom_heard = (reply.headroom_level, reply.fullest_node)
         if reply.superseded:
             out.fatal = (
-                f"another process runs as node {self._node}: a newer life is registered. "
-                "Stop one of the two; each node needs an id and a data folder of its own"
+                f"another process is running as node {self._node}: a newer incarnation is "
+                "registered. Stop one of the two; each node needs its own ID and data "
+                "directory"
             )
             return False
         if reply.incarnation != self.incarnation:
             out.register = True
         before, self._incarnation_told = self._incarnation_told, reply.incarnation
         if reply.incarnation == 0 or before not in (0, reply.incarnation):
-            # It was given up while it was frozen, say. With its next lease a worker would begin
-            # what another node does by now, until a word to stop it comes.
+            # The node was declared lost, for example while it was frozen. Drop its work now, or the
+            # next lease would let a worker run what another node owns until a stop arrives.
             self.triggers.lose(out)
             for held in list(self.held.values()):
                 self._stop_held(held, "given_up", out, now_us=now_us)
@@ -130,7 +138,8 @@ class AgentRounds:
         if reply.cluster_time_ms > self.cluster_time_ms:
             self.cluster_time_ms, self.set_forward_ms = reply.cluster_time_ms, reply.set_forward_ms
         self._said = reply
-        # The leader's settings count: while they are being changed, the node's may be others.
+        # Use the shorter lease, because the settings of the leader and this node may differ during
+        # a change.
         until = sent_us + min(reply.lease_ms * 1000, self.lease_us)
         if until > self.lease_until_us:
             self.lease_until_us = until
@@ -139,8 +148,8 @@ class AgentRounds:
         return True
 
     def _take(self, run: w.RunExecution, out: AgentOutbox, *, now_us: int) -> None:
-        # The leader does not know yet that the worker died. What it began may still arrive at its
-        # target, so another worker must not go on under the same token.
+        # The leader may not know yet that the worker died. That worker's requests may still reach
+        # their target, so no other worker may continue with the same fencing token.
         if self._spent.get(run.execution, 0) >= run.token or self._over.has(run):
             return
         held = self.held.get(run.execution)
@@ -153,23 +162,25 @@ class AgentRounds:
     def _drop(self, stop: w.StopExecution, out: AgentOutbox, *, now_us: int) -> None:
         held = self.held.get(stop.execution)
         if stop.gives_back:
-            # One that waits for a worker is asked for again when it has one.
+            # If the execution is still waiting for a worker, the leader repeats the request later.
             if held is not None and held.run.token == stop.token and held.worker is not None:
                 if held.is_cut_off:
                     return
-                # Asked for again it would cut off the last word about what was under way.
+                # Send an immediate stop only once, since a repeat would cancel the worker's final
+                # report of in-flight effects.
                 held.is_cut_off = stop.at_once
                 order = w.HandBack(execution=stop.execution, token=stop.token, at_once=stop.at_once)
                 out.to_workers.append((held.worker, w.ToWorker(hand_back=order)))
             return
         if held is not None and held.run.token <= stop.token:
             if stop.key_waits and held.worker is not None:
-                # Held until its worker has said the last word: something may be under way.
+                # Keep the assignment until the worker acknowledges the stop, because an effect may
+                # be in flight.
                 out.to_workers.append((held.worker, w.ToWorker(stop=stop)))
                 return
             self._stop_held(held, stop.reason, out, now_us=now_us)
         if stop.key_waits and self._spent.get(stop.execution, 0) < stop.token:
-            # No worker has it, and after this none gets it.
+            # No worker has the execution, so acknowledge the stop here and block later deliveries.
             self._spent[stop.execution] = stop.token
             out.groups.append([draining.given_back(stop)])
 
@@ -181,7 +192,7 @@ class AgentRounds:
             return
         seat.executions.pop(held.run.execution, None)
         if not seat.is_shared:
-            # Whatever it is busy with: nothing else is in it.
+            # The worker is dedicated to this execution, so it is safe to kill.
             seat.leave(now_us=now_us)
             out.kill_workers.append(seat.worker)
             return
@@ -189,7 +200,7 @@ class AgentRounds:
         out.to_workers.append((seat.worker, w.ToWorker(stop=stop)))
 
     def _hand_back(self, out: AgentOutbox, *, now_us: int) -> None:
-        """While the node drains: let nothing begin here, and have the rest given back."""
+        """While draining, release unstarted assignments and ask workers to release the rest."""
         if not self.draining.is_on:
             return
         for execution, held in self._waiting.items():
@@ -197,7 +208,8 @@ class AgentRounds:
             if own is not None:
                 own.leave(now_us=now_us)
                 out.kill_workers.append(own.worker)
-            # Not told again before the cluster knows, or it would be delivered here once more.
+            # Block this fencing token until the release commits, because the leader may deliver it
+            # again.
             del self.held[execution]
             self._spent[execution] = held.run.token
             out.groups.append([draining.given_back(held.run)])
@@ -212,17 +224,17 @@ class AgentRounds:
             busy = {held.worker for held in self.held.values() if held.worker is not None}
             out.kill_workers.extend(sorted(busy))
 
-    # ---- the workers' side
+    # ---- Events from workers
 
     def want_worker(self, *, now_us: int) -> AgentOutbox:
-        """Somebody needs a worker for something that is no assignment (a check, a door)."""
+        """Request a shared worker for unassigned work, such as validation or admission checks."""
         out = AgentOutbox()
         self.worker_wanted = True
         self._seat_waiting(out, now_us=now_us)
         return out
 
     def worker_ready(self, worker: str, *, now_us: int) -> AgentOutbox:
-        """A worker opened its stream."""
+        """Handle a worker that has opened its stream."""
         out = AgentOutbox()
         seat = self.seats.ready(worker, now_us=now_us)
         if seat is None:
@@ -237,7 +249,10 @@ class AgentRounds:
         return out
 
     def worker_status(self, worker: str, status: w.WorkerStatus, *, now_us: int) -> AgentOutbox:
-        """Which steps run there: evidence for the case of its death, compared with what is held."""
+        """Record a worker's running steps, and reconcile them with the assignments.
+
+        The steps are the evidence that is reported if the worker dies.
+        """
         out = AgentOutbox()
         seat = self.seats.heard(worker, now_us=now_us)
         if seat is None:
@@ -255,7 +270,10 @@ class AgentRounds:
     def _compare(
         self, seat: Seat, status: w.WorkerStatus, out: AgentOutbox, *, now_us: int
     ) -> None:
-        """Stop what it should not run; what it should run and does not is lost, charging nobody."""
+        """Stop what a worker should not run, and report what it has lost.
+
+        Lost executions are not counted against the crash budget.
+        """
         runs = {(running.execution, running.token) for running in status.running}
         for execution, token in sorted(runs):
             held = self.held.get(execution)
@@ -270,14 +288,17 @@ class AgentRounds:
             self._report(seat, gone, _NOT_RUN, out, charges=False)
 
     def _let_go(self, held: Held) -> None:
-        """Not to be run here any more under its token, whoever delivers it again."""
+        """Drop an assignment and block its fencing token from running here again."""
         del self.held[held.run.execution]
         self._spent[held.run.execution] = held.run.token
 
     def worker_died(
         self, worker: str, *, evidence: str, charges: bool, now_us: int, cause: str = ""
     ) -> AgentOutbox:
-        """It was reaped. `charges` is False when its lease ended it, not its work."""
+        """Handle a reaped worker and report the executions that it was running.
+
+        `counts_as_crash` is False if the executions are not at fault, as when the lease expired.
+        """
         out = AgentOutbox()
         seat = self.seats.died(worker, now_us=now_us)
         seat.cause = seat.cause or cause
@@ -292,7 +313,10 @@ class AgentRounds:
         return out
 
     def told(self, command: c.Command) -> None:
-        """A word of this node has an outcome: what it gave away has another token now."""
+        """Unblock the executions in a report that has committed.
+
+        Their fencing tokens are now stale.
+        """
         given: list[c.ReportWorkerDeath.Held | c.EndAttempt] = [
             *command.report_worker_death.held,
             command.end_attempt,
@@ -310,7 +334,7 @@ class AgentRounds:
         out.groups.append([c.Command(version=1, report_worker_death=report)])
 
     def ended(self, execution: str, token: int, *, now_us: int) -> AgentOutbox:
-        """The worker's word ended this assignment, or was refused as stale."""
+        """Release an assignment whose final command was committed or rejected as stale."""
         out = AgentOutbox()
         held = self.held.get(execution)
         if held is None or held.run.token != token:
@@ -328,15 +352,16 @@ class AgentRounds:
         return out
 
     def measured(self, worker: str, memory_bytes: int, *, now_us: int) -> AgentOutbox:
-        """So much memory a worker has now; over its limit it is killed."""
+        """Record a worker's memory usage, and kill the worker if it exceeds its limit."""
         is_over = self.seats.measure(worker, memory_bytes, now_us=now_us)
         return AgentOutbox(kill_workers=[worker] if is_over else [])
 
     def is_to_blame(self, worker: str, *, by_lease: bool, now_us: int, is_starved: bool) -> bool:
-        """Whether a death is the fault of what ran there; `by_lease`: its own timer ended it.
+        """Return whether the executions in a worker are at fault for its death.
 
-        One whose timer fires although the node holds its lease took no renewals, as one that says
-        nothing for too long: something in it was stuck, unless it had no processor.
+        `by_lease` means that the worker's lease timer killed it. If that happens while the node
+        still has its lease, the worker was not reading renewals. Like a silent worker, it was
+        stuck, unless it was starved of CPU.
         """
         seat = self.seats.get(worker)
         if seat is None or seat.is_leaving or (is_starved and (by_lease or seat.cause == "silent")):
@@ -344,7 +369,7 @@ class AgentRounds:
         return not by_lease or now_us < self.lease_until_us
 
     def undelivered(self, order: w.ToWorker, *, now_us: int) -> AgentOutbox:
-        """No worker was told to run this, so it is not held; the leader delivers it again."""
+        """Drop an assignment that never reached a worker, so that the leader delivers it again."""
         self.triggers.undelivered(order.run_trigger)
         out = self.ended(order.run.execution, order.run.token, now_us=now_us)
         self._over.forget(order.run)
@@ -352,30 +377,33 @@ class AgentRounds:
 
     @property
     def is_empty(self) -> bool:
-        """True while nothing is assigned to this node, as far as the agent knows."""
+        """Whether the agent has no executions, triggers or uncommitted releases."""
         return not (self.held or self._spent or self.triggers)
 
     def holds(self, execution: str, token: int) -> bool:
-        """True while this very assignment is this node's, as far as the agent knows."""
+        """Return whether the agent has `execution` assigned with fencing token `token`."""
         held = self.held.get(execution)
         return held is not None and held.run.token == token
 
     def round(self, *, now_us: int) -> AgentOutbox:
-        """What time alone brings: a worker that may be started again, one that is silent."""
+        """Handle the passage of time: kill silent workers, drain, and start delayed workers."""
         out = AgentOutbox()
         for seat in self.seats.silent(now_us=now_us):
             out.kill_workers.append(seat.worker)
             if self.seats.outlives_its_end(seat, now_us=now_us):
-                # Heartbeats would go on and keep its work here, although nobody does it.
-                out.fatal = f"worker {seat.worker} is silent and the supervisor does not end it"
+                # Stop the node, or its heartbeats would keep work assigned here that no worker is
+                # running.
+                out.fatal = (
+                    f"worker {seat.worker} is unresponsive and the supervisor has not killed it"
+                )
         self._hand_back(out, now_us=now_us)
         self._seat_waiting(out, now_us=now_us)
         return out
 
     def _seat_waiting(self, out: AgentOutbox, *, now_us: int) -> None:
-        """Give what waits to ready workers; ask for workers if there are too few."""
+        """Give waiting assignments to ready workers, and start more workers if needed."""
         waiting_alone: list[Assignment] = []
-        # While nobody leads workers may start, and have nothing to do before the next lease.
+        # Without a valid lease, workers may start but receive no work.
         is_over = 0 < self.lease_until_us <= now_us
         for execution, held in list(self._waiting.items()):
             name = (execution, held.run.token)

@@ -1,7 +1,8 @@
-"""The key of the authority, on nodes whose configuration names it: what it signs for other nodes.
+"""Sign certificates for other nodes, on nodes that are configured with the CA key.
 
-The files are read at every call, so a change of them counts at once. What must stay true: who asks
-is who its certificate names, and gets that name again and no other.
+The CA files are read on every call, so changes take effect immediately.
+
+Invariant: a caller is identified by its certificate and receives a certificate for that name only.
 """
 
 import asyncio
@@ -18,22 +19,22 @@ from molecule.wire.v1 import certificates_pb2_grpc
 
 
 class Authority:
-    """Signs when this node has the key, else refuses with `Conflict`."""
+    """Signs with the CA key if this node has it, and raises `Conflict` otherwise."""
 
     def __init__(self, config: NodeConfig) -> None:
         self._config = config
 
     @property
     def is_here(self) -> bool:
-        """Whether the configuration names a key."""
+        """Whether this node is configured with the CA key."""
         return self._config.ca_key is not None
 
     async def renew(self, who: Identity, request: k.RenewRequest) -> bytes:
-        """The next certificate (PEM) of `who`, or of its gateway."""
+        """Return a renewed certificate (PEM) for `requester` or for its gateway."""
         return await asyncio.to_thread(self._renew, who, request)
 
     async def prove(self) -> k.AuthoritiesReply:
-        """The authorities in this node's file, signed by the keys that it has."""
+        """Return this node's CA bundle, signed with the CA keys that the node has."""
         return await asyncio.to_thread(self._prove)
 
     def _renew(self, who: Identity, request: k.RenewRequest) -> bytes:
@@ -56,13 +57,13 @@ class Authority:
 
     def _key(self) -> Path:
         if self._config.ca_key is None:
-            told = f"{self._config.id} does not have the key of the authority (`ca_key`)"
+            told = f"{self._config.id} does not have the CA key (`ca_key`)"
             raise Conflict(told, node=self._config.id)
         return Path(self._config.ca_key)
 
 
 class AuthorityService(certificates_pb2_grpc.CertificatesServicer):
-    """For the other nodes. Thin."""
+    """The gRPC service through which other nodes renew certificates and fetch the CA bundle."""
 
     def __init__(
         self,
@@ -76,22 +77,24 @@ class AuthorityService(certificates_pb2_grpc.CertificatesServicer):
         self._held = held
 
     def register(self, server: Any) -> None:
-        """Before the server starts."""
+        """Add this service to `server`. Call this before the server starts."""
         server.register(certificates_pb2_grpc.add_CertificatesServicer_to_server, self)
 
     async def Renew(self, request: k.RenewRequest, _context: Any) -> k.RenewReply:  # noqa: N802
-        """A certificate with a new term for the node that calls, or for its gateway."""
+        """Return a renewed certificate for the calling node or for its gateway."""
         who = caller()
         if self._is_gone(who.name):
-            raise Forbidden(f"{who.name} was removed from the cluster: nothing is signed for it")
+            raise Forbidden(
+                f"{who.name} was removed from the cluster, so its certificates cannot be renewed"
+            )
         return k.RenewReply(certificate=await self._authority.renew(who, request))
 
     async def Authorities(  # noqa: N802
         self, _request: k.AuthoritiesRequest, _context: Any
     ) -> k.AuthoritiesReply:
-        """Whom the cluster trusts; the signatures say so, not this node."""
+        """Return the CA bundle with signatures, so that the caller need not trust this node."""
         return await self._authority.prove()
 
     async def Held(self, _request: k.HeldRequest, _context: Any) -> k.HeldReply:  # noqa: N802
-        """What this node has in use."""
+        """Return the certificates that this node is using."""
         return self._held()

@@ -1,7 +1,7 @@
-"""Whose turn it is to make a backup or a piece of the log, and what seals them.
+"""Choose the voter that writes backups and log segments, and the keys that encrypt them.
 
-Follows from the replicated state alone. Should two voters believe that it is theirs, there is one
-too many, and nothing worse.
+The choice depends only on the replicated state. If two voters both believe it is their turn, the
+only effect is a redundant copy.
 """
 
 from collections.abc import Sequence
@@ -14,10 +14,10 @@ from molecule.vault.master_keys import MasterKey
 
 
 def makers(state: ClusterState) -> list[str]:
-    """The voters that could, the first one first: followers with few slots before the leader.
+    """Return the live voters in order of preference: followers first, fewest slots first.
 
-    Not by what they hold: that changes each second, and a backup takes minutes, so under load each
-    of them would make one.
+    The order ignores the current load. Load changes every second and a backup takes minutes, so
+    every voter would end up writing one.
     """
     voters = [node for node in state.nodes.values() if node.is_up and node.voter]
     voters.sort(key=lambda node: (node.id == state.leader, node.slots, node.id))
@@ -25,9 +25,9 @@ def makers(state: ClusterState) -> list[str]:
 
 
 def keys(config: NodeConfig) -> Sequence[MasterKey]:
-    """The first one seals. Raises `Conflict` when there is none."""
+    """Return the backup keys, of which the first encrypts. Raises `Conflict` if none is set."""
     own = config.backup.key if config.backup is not None else None
     reference = own or config.master_key
     if reference is None:
-        raise Conflict("backups are sealed: set `master_key`, or `key` of `backup`")
+        raise Conflict("backups must be encrypted: set `master_key`, or `key` under `backup`")
     return master_keys.read(reference)

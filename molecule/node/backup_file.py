@@ -1,13 +1,16 @@
-"""What is in a backup: the state at one log index, each document that it refers to, who took part.
+"""Write and read the backup file format.
 
-Written while the cluster works, read back piece by piece; neither holds more than one document in
-memory. What must stay true: the end says how much there must be, so nothing can be missing unseen.
-A document that the cluster itself has lost is named there.
+A backup holds the state at one log index, every document that the state refers to, and the cluster
+members. It is streamed in both directions while the cluster runs, with at most one document in
+memory.
+
+Invariant: the end record gives the expected counts, so missing data is always detected. It also
+lists the documents that the cluster had already lost.
 
     M   the manifest, JSON
-    S   a chunk of the state, as one voter sends it to another
-    D   a document: its digest, 32 bytes, then its bytes
-    E   the end, JSON: how many of each, and which documents were lost before
+    S   a chunk of the state, in the format of a Raft snapshot transfer
+    D   a document: its 32-byte digest, then its content
+    E   the end record, JSON: the record counts and the documents already lost
 """
 
 import asyncio
@@ -30,7 +33,7 @@ _PIECE_BYTES_MAX: Final = 1024 * 1024 * 1024
 
 @dataclass(frozen=True, slots=True)
 class Manifest:
-    """What a restore needs to know before the state, and people before a restore."""
+    """The metadata at the start of a backup, for the restore and for the operator."""
 
     cluster: str
     node: str
@@ -39,9 +42,11 @@ class Manifest:
     index: int
     term: int
     made_at_ms: int
-    """By the clock of the node that made it."""
+    """The creation time, by the clock of the node that wrote the backup."""
     members: tuple[tuple[str, str], ...]
-    """Voters and learners with the births of their data folders: none of these may come back."""
+    """The voters and learners with their data directory IDs. None of these directories may rejoin
+    after a restore.
+    """
 
 
 async def sealed(
@@ -52,9 +57,10 @@ async def sealed(
     keep: Callable[[Sequence[Digest]], Awaitable[None]],
     master_key: MasterKey,
 ) -> AsyncGenerator[bytes]:
-    """The bytes of a backup. `keep`: documents of the state, as soon as they are known.
+    """Yield the encrypted bytes of a backup.
 
-    `document`: None for one that no voter has any more.
+    `pin` is called with the state's documents as soon as they are known. `read_document` returns
+    None for a document that no voter has any more.
     """
     told = {"cluster": manifest.cluster, "made_at_ms": manifest.made_at_ms, "index": manifest.index}
     sealer = Sealer(told, master_key)
@@ -65,7 +71,8 @@ async def sealed(
     count = 0
     async for chunk in chunks:
         if found := list(referred_to(chunk)):
-            # Before the rest of the state, for which a slow place may take hours.
+            # Pin them now, because writing the rest of the state to a slow destination may take
+            # hours.
             await keep(found)
             digests += found
         count += 1
@@ -80,7 +87,7 @@ async def sealed(
 
 
 def referred_to(chunk: bytes) -> Iterator[Digest]:
-    """The documents that the state refers to, as far as this chunk of it has their rows."""
+    """Yield the digests of the documents whose rows are in this chunk of the state."""
     parsed = snapshot_pb2.SnapshotChunk.FromString(chunk)
     if parsed.WhichOneof("kind") == "rows" and parsed.rows.table == "snapshot":
         tables, keys = parsed.rows.columns[0].texts, parsed.rows.columns[1].blobs
@@ -91,40 +98,48 @@ def referred_to(chunk: bytes) -> Iterator[Digest]:
 
 @dataclass(slots=True)
 class Read:
-    """A backup as it is read: first `manifest`, then each piece, once."""
+    """A backup that is open for reading. Its records can be iterated once."""
 
     manifest: Manifest
     pieces: Iterator[tuple[bytes, bytes]]
-    """`STATE` with a chunk, or `DOCUMENT` with digest and bytes; checked when they have ended."""
+    """The (kind, content) records of kind `STATE` or `DOCUMENT`. The counts are verified at the
+    end.
+    """
     lost: set[str]
-    """Documents that the cluster had lost before; known then."""
+    """The documents that the cluster had already lost. Filled once `records` is exhausted."""
 
 
 def opened(file: IO[bytes], keys: Sequence[MasterKey]) -> Read:
-    """Begin to read. Raises `DamagedData` and `CredentialUnavailable`, also from `pieces`."""
+    """Open a backup and read its manifest.
+
+    Raises `DamagedData` or `CredentialUnavailable`, as does iterating over the records.
+    """
     pieces = pieces_of(file, keys)
     kind, content = next(pieces)
     if kind != MANIFEST:
-        raise DamagedData("the backup does not begin with its manifest")
+        raise DamagedData("the backup does not start with a manifest")
     lost: set[str] = set()
     return Read(Manifest(**fields_of(Manifest, content)), _counted(pieces, lost), lost)
 
 
 def fields_of(manifest: Any, content: bytes) -> dict[str, Any]:
-    """What a manifest of this class is made with; what a later version has added is passed over."""
+    """Return the fields for class `manifest`, ignoring those added by newer releases."""
     told: dict[str, Any] = json.loads(content)
     told["members"] = tuple((str(node), str(birth)) for node, birth in told["members"])
     return {one.name: told[one.name] for one in fields(manifest)}
 
 
 def pieces_of(file: IO[bytes], keys: Sequence[MasterKey]) -> Iterator[tuple[bytes, bytes]]:
-    """Kind and content of each piece, to the last one. Raises what `opened` does."""
+    """Yield the kind and the decrypted content of each record.
+
+    Raises `DamagedData` or `CredentialUnavailable`.
+    """
     opener = Opener.of(file.readline(HEAD_BYTES_MAX), keys)
     is_last = False
     while not is_last:
         size = int.from_bytes(file.read(SIZE_BYTES), "big")
         if not 0 < size <= _PIECE_BYTES_MAX:
-            raise DamagedData("the backup was cut short: take another one")
+            raise DamagedData("the backup is truncated: use another backup")
         piece, is_last = opener.open(file.read(size))
         yield piece[:1], piece[1:]
 
@@ -140,13 +155,16 @@ def _counted(
         elif kind == END:
             told = json.loads(content)
             if (told["chunks"], told["documents"]) != (count[STATE], count[DOCUMENT]):
-                raise DamagedData(f"the backup lacks pieces: it has {count}, and should {told}")
-            lost.update(told.get("lost", ()))  # a file of 0.1 names none
+                raise DamagedData(
+                    f"the backup is incomplete: it contains {count}, but its end record lists "
+                    f"{told}"
+                )
+            lost.update(told.get("lost", ()))  # Files from version 0.1 lack this field.
 
 
 def split(document: bytes) -> tuple[Digest, bytes]:
-    """Digest and bytes of a piece of kind `DOCUMENT`. Raises `DamagedData`."""
+    """Return the digest and content of a `DOCUMENT` record, or raise `DamagedData`."""
     digest, body = Digest(document[:_DIGEST_BYTES].hex()), document[_DIGEST_BYTES:]
     if hashlib.sha256(body).hexdigest() != digest:
-        raise DamagedData(f"the document {digest} was damaged when it was backed up")
+        raise DamagedData(f"the document {digest} was already damaged when it was backed up")
     return digest, body

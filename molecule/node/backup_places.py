@@ -1,6 +1,6 @@
-"""Where backups lie: a folder, or a prefix of an object store.
+"""Store backups in a directory or under a prefix of an object store.
 
-What must stay true: under its name there is never anything but a complete backup.
+Invariant: a backup appears under its final name only when it is complete.
 """
 
 import asyncio
@@ -29,43 +29,43 @@ Through = Callable[[IO[bytes]], None]
 
 
 class Place(Protocol):
-    """Each method raises errors of the tree: what failed, and where."""
+    """A location for backups. Failures are raised as a `MoleculeError` that names the location."""
 
     async def write(self, name: str, pieces: AsyncIterator[bytes]) -> int:
-        """Keep a new backup, complete or not at all; its size."""
+        """Write a new backup atomically and return its size."""
         ...
 
     async def names(self, suffix: str = SUFFIX) -> Sequence[str]:
-        """Those of all backups, sorted; or of other files that end like this."""
+        """Return the sorted names of the files that end in `suffix`."""
         ...
 
     async def remove(self, name: str) -> None:
-        """One that is not there is no error."""
+        """Delete a file. A missing file is not an error."""
         ...
 
     async def fetch(self, name: str, into: Path) -> Path:
-        """The backup as a file that can be read; `into`: a folder for what must be copied."""
+        """Return the path of a local file with the backup, downloading it to `into` if needed."""
         ...
 
     async def read(self, name: str, through: Through) -> None:
-        """Let `through` read it where it lies, in a thread; nothing is copied."""
+        """Call `consume` with the open file in a thread, without making a local copy."""
         ...
 
     async def sweep(self) -> None:
-        """Remove what writers left that were killed in the middle."""
+        """Remove partial files left by writers that were killed."""
         ...
 
 
 class Folder:
-    """On a disk that is mounted here."""
+    """A backup destination in a locally mounted directory."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
 
     async def write(self, name: str, pieces: AsyncIterator[bytes]) -> int:
-        """Synced, then named."""
+        """Write to a temporary file, sync it, and rename it to `name`. Return the size."""
         place = self._path / name
-        # Two voters may write the same piece of the log at once.
+        # Use a unique temporary name, because two voters may write the same log segment at once.
         unfinished = place.with_name(f"{name}.{secrets.token_hex(4)}{_UNFINISHED}")
         try:
             await asyncio.to_thread(self._path.mkdir, parents=True, exist_ok=True, mode=0o700)
@@ -83,24 +83,24 @@ class Folder:
         return size
 
     async def names(self, suffix: str = SUFFIX) -> Sequence[str]:
-        """None while there is no such folder."""
+        """Return the sorted matching file names, which is empty if the directory is missing."""
         found = await asyncio.to_thread(lambda: list(self._path.glob(f"*{suffix}")))
         return sorted(path.name for path in found)
 
     async def remove(self, name: str) -> None:
-        """Unlink it."""
+        """Delete the file if it exists."""
         try:
             await asyncio.to_thread((self._path / name).unlink, missing_ok=True)
         except OSError as error:
             raise _refused(self._path, error) from error
 
     async def fetch(self, name: str, into: Path) -> Path:
-        """It is a file already."""
+        """Return the path of the backup, which is already a local file."""
         del into
         return self._path / name
 
     async def read(self, name: str, through: Through) -> None:
-        """As any file."""
+        """Call `consume` with the open file in a thread."""
 
         def work() -> None:
             with (self._path / name).open("rb") as file:
@@ -109,7 +109,7 @@ class Folder:
         await asyncio.to_thread(work)
 
     async def sweep(self) -> None:
-        """A file to which nobody wrote for a day has no writer."""
+        """Remove partial files that have not been written to for a day."""
         try:
             await asyncio.to_thread(_sweep, self._path)
         except OSError as error:
@@ -117,7 +117,7 @@ class Folder:
 
 
 class Bucket:
-    """Below a prefix of an object store."""
+    """A backup destination under a prefix of an object store."""
 
     def __init__(self, settings: BackupSettings) -> None:
         address = Address.read(settings.to)
@@ -134,7 +134,7 @@ class Bucket:
         self._store = store_of(address, access, secret, ca)
 
     async def write(self, name: str, pieces: AsyncIterator[bytes]) -> int:
-        """In parts; the store shows it when all of them are there."""
+        """Upload the backup in parts. The object becomes visible only when it is complete."""
         size = 0
 
         async def counted() -> AsyncIterator[bytes]:
@@ -148,7 +148,7 @@ class Bucket:
         return size
 
     async def names(self, suffix: str = SUFFIX) -> Sequence[str]:
-        """Of all pages."""
+        """Return the sorted matching object names directly under the prefix."""
         found: list[str] = []
         async with self._errors(""):
             async for page in self._store.list():
@@ -161,7 +161,7 @@ class Bucket:
             await self._store.delete_async(name)
 
     async def fetch(self, name: str, into: Path) -> Path:
-        """Copy it."""
+        """Download the backup to the directory `into` and return its path."""
         async with self._errors(name):
             found = await self._store.get_async(name)
             with (into / name).open("wb") as file:
@@ -170,7 +170,7 @@ class Bucket:
         return into / name
 
     async def read(self, name: str, through: Through) -> None:
-        """Range by range: a copy could fill the disk of a voter."""
+        """Stream the object to `consume` in ranges, as a local copy could fill the disk."""
 
         def work() -> None:
             with object_ranges.opened(self._store, name) as file:
@@ -180,7 +180,7 @@ class Bucket:
             await asyncio.to_thread(work)
 
     async def sweep(self) -> None:
-        """Parts of an upload that broke off are not listed: a rule of the bucket removes them."""
+        """Do nothing, because only a bucket lifecycle rule can remove aborted uploads."""
 
     @contextlib.asynccontextmanager
     async def _errors(self, name: str) -> AsyncIterator[None]:
@@ -196,21 +196,21 @@ class Bucket:
 
 
 def place_of(settings: BackupSettings) -> Place:
-    """Raises `InvalidConfig` for an address of a store that is none."""
+    """Return the configured destination. Raises `InvalidConfig` for an invalid store URL."""
     return Bucket(settings) if settings.to.startswith(_STORES) else Folder(Path(settings.to))
 
 
 def _refused(folder: Path, error: OSError) -> MoleculeError:
-    """No data of the node is damaged when the place of its backups is gone or full."""
+    """Convert an I/O error at the destination, which does not mean that node data is damaged."""
     known = told(folder, error)
     if isinstance(known, StorageFull):
         return known
     why = error.strerror or error
-    return Conflict(f"no backup can be kept in {folder}: {why}. Is it mounted on this node?")
+    return Conflict(f"cannot store backups in {folder}: {why}. Is it mounted on this node?")
 
 
 def scratch() -> Any:
-    """A folder for a moment, on the disk for temporary files."""
+    """Return a temporary directory for downloaded backups, as a context manager."""
     return tempfile.TemporaryDirectory(prefix="molecule-backup-")
 
 
@@ -219,7 +219,7 @@ def _secret(reference: str) -> str:
     try:
         return Path(rest).read_text().strip() if kind == "file" else os.environ[rest]
     except (OSError, KeyError):
-        raise Unavailable(f"the credential {reference} of backups cannot be read") from None
+        raise Unavailable(f"cannot read the backup credential {reference}") from None
 
 
 async def _new_file(path: Path) -> IO[bytes]:
@@ -227,7 +227,7 @@ async def _new_file(path: Path) -> IO[bytes]:
     try:
         return await asyncio.shield(opening)
     except asyncio.CancelledError:
-        # The thread opens it all the same, and nobody else would close it.
+        # The thread opens the file despite the cancellation, so close it here.
         with contextlib.suppress(OSError):
             (await opening).close()
         raise

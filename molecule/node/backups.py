@@ -1,9 +1,11 @@
-"""Backups of the whole cluster: made by one voter, on a schedule or when a person asks.
+"""Create backups of the whole cluster, on a schedule or at an operator's request.
 
-Which voter is due follows from the replicated state alone: a follower with few slots before the
-leader, and the next one when that one does not. Should two believe it, there are two backups, and
-nothing worse. What must stay true: a backup counts, for the cluster and its metrics, only when it
-is complete where it belongs.
+The replicated state determines which voter writes a backup: followers with few slots come before
+the leader, and the next voter steps in if one fails to. If two voters both believe it is their
+turn, the only effect is a second backup.
+
+Invariant: a backup is recorded in the state and the metrics only when it is complete at its
+destination.
 """
 
 import asyncio
@@ -52,9 +54,9 @@ _log = structlog.get_logger()
 _PINNED_AT_ONCE: Final = 500
 _LOOK_S: Final = 5.0
 _AGAIN_S: Final = 60.0
-"""After a failure: a full disk or a silent store must not be stormed."""
+"""The delay after a failure, so that a full disk or an unresponsive store is not flooded."""
 _TURN_S: Final = 1_800.0
-"""At least so much later the next voter makes it: a large one takes long."""
+"""The minimum delay before the next voter steps in, since a large backup takes a long time."""
 
 _SAVED_LOOK_S: Final = 0.02
 _SAVED_S_MAX: Final = 60.0
@@ -64,7 +66,7 @@ _CLOCKS_DIFFER: Final = timedelta(hours=1)
 
 
 class Backups:
-    """One per voter."""
+    """Writes, verifies and prunes backups on a voter."""
 
     def __init__(
         self,
@@ -78,7 +80,7 @@ class Backups:
         metrics: BackupMetrics,
         archive: LogArchive,
     ) -> None:
-        """`document`: from here or from another voter."""
+        """Create the runner. `read_document` reads a document locally or from another voter."""
         self._config, self._settings = config, config.backup
         self._state, self._store = state, store
         self._documents, self._document = documents, document
@@ -91,13 +93,16 @@ class Backups:
         self._asked: asyncio.Future[MoleculeError | None] | None = None
 
     def members_changed(self, configuration: Configuration) -> None:
-        """Who takes part: a restored cluster refuses their data folders."""
+        """Record the members for the manifest.
+
+        A restored cluster rejects their data directories.
+        """
         gone = [(one.node, one.birth) for one in configuration.removed]
         self._members = (*gone, *((one.node, one.birth) for one in configuration.members))
         self.archive.members = self._members
 
     async def run(self) -> None:
-        """Make each backup that is due on this node or asked for, until cancelled."""
+        """Write each backup that is due on this node or is requested, until cancelled."""
         while True:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(_LOOK_S):
@@ -105,7 +110,8 @@ class Backups:
             last = self._state().backup
             self._metrics.last(success_ms=last.made_at_ms, verified_ms=last.verified_at_ms)
             settings = self._settings
-            # Who asks while another one is made gets one that holds all up to the question.
+            # A request made during a backup gets a new one, so that it includes everything up to
+            # the request.
             asked, self._asked = self._asked, None
             self._wanted.clear()
             if settings is None or (asked is None and not self._is_due(settings)):
@@ -116,13 +122,16 @@ class Backups:
             if asked is not None and not asked.done():
                 asked.set_result(error)
             elif error is not None:
-                # But for a person, who must not wait for that.
+                # Back off after a failure, but let an operator's request end the wait.
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(_AGAIN_S):
                         await self._wanted.wait()
 
     def _is_due(self, settings: BackupSettings) -> bool:
-        """Whoever is next makes it when the one before should have and did not: a lost mount."""
+        """Return whether a backup is overdue for long enough that it is this voter's turn.
+
+        Later voters step in when an earlier one cannot write, for example after losing a mount.
+        """
         state, now_s = self._state(), time.monotonic()
         if not is_due(state, every_ms=self.archive.backup_every_ms(settings)):
             self._due_since_s = now_s
@@ -134,23 +143,31 @@ class Backups:
     async def _tried(self, settings: BackupSettings) -> MoleculeError | None:
         try:
             await self._make(settings, backup_places.place_of(settings))
-        except Exception as error:  # noqa: BLE001  # boundary: no copy is worth a voter
+        # boundary: a failed backup must not stop a voter
+        except Exception as error:  # noqa: BLE001
             self._metrics.failed.inc()
             _log.error("backup_failed", reason=str(error), to=settings.to)
             return error if isinstance(error, MoleculeError) else Unavailable(str(error))
         return None
 
     async def begin(self, *, within_s: float) -> None:
-        """Make one for a person, who waits so long for its end; it goes on behind that.
+        """Start a backup for an operator and wait up to `within_s` seconds for it.
 
-        Raises what ended it in that time.
+        Raises the backup's error if it fails in that time. Otherwise it continues in the
+        background.
         """
         if self._settings is None:
-            raise Conflict(f"{self._config.id} has no setting `backup`: say where backups go")
+            raise Conflict(
+                f"{self._config.id} has no `backup` setting: configure a backup destination"
+            )
         if self._state().rules_version < RULES:
-            raise Conflict("the leader runs an earlier version, which knows no backups: upgrade it")
+            raise Conflict(
+                "the leader runs an older version that does not support backups: upgrade it"
+            )
         if self._asked is not None:
-            raise Conflict(f"{self._config.id} was asked for a backup already: wait for its end")
+            raise Conflict(
+                f"a backup was already requested on {self._config.id}: wait for it to finish"
+            )
         asked = self._asked = asyncio.get_running_loop().create_future()
         self._wanted.set()
         done, _ = await asyncio.wait([asked], timeout=within_s)
@@ -161,9 +178,9 @@ class Backups:
     async def _make(self, settings: BackupSettings, place: Place) -> None:
         key = backup_duty.keys(self._config)[0]
         began_ms = wall_ms()
-        await place.sweep()  # first: it may be what fills the disk
+        await place.sweep()  # First, as partial files may be filling the disk.
         at_least = await self.archive.begin()
-        # Purges go on meanwhile, and to a slow place it may take hours.
+        # Protect the documents from purges, because a slow destination may take hours.
         held: set[str] = set(self._state().documents)
         with self._documents.held(held):
             await self._saved(at_least)
@@ -173,8 +190,9 @@ class Backups:
         except OutcomeUnknown:
             raise
         except Exception:
-            # Nobody counts it, and the next one is made in a minute: they would fill the place.
-            if name != self._state().backup.name:  # another voter's, made in the same second
+            # Remove the unrecorded backup, or a retry every minute would fill the destination.
+            # Another voter may have recorded a backup of the same name in the same second.
+            if name != self._state().backup.name:
                 with contextlib.suppress(MoleculeError):
                     await place.remove(name)
             raise
@@ -185,7 +203,10 @@ class Backups:
     async def _count(
         self, settings: BackupSettings, place: Place, name: str, *, mark: Mark, size_bytes: int
     ) -> None:
-        """Prove it, and tell the cluster. Only `OutcomeUnknown` says that it may count."""
+        """Verify the backup if configured, and record it in the cluster state.
+
+        After any error other than `OutcomeUnknown`, the backup is certainly not recorded.
+        """
         verified_at_ms = 0
         if settings.verify:
             await self._prove(place, name, backup_duty.keys(self._config))
@@ -203,7 +224,10 @@ class Backups:
     async def _written(
         self, place: Place, key: MasterKey, made_at_ms: int, held: set[str]
     ) -> tuple[str, Mark, int]:
-        """Its name, the entry that it stands for, and its size. `held`: documents that stay."""
+        """Write a backup and return its name, log position and size.
+
+        The backup's documents are added to `held`, which protects them from deletion.
+        """
 
         async def keep(digests: Sequence[Digest]) -> None:
             held.update(digests)
@@ -213,7 +237,7 @@ class Backups:
             reader = await stack.enter_async_context(self._store.snapshot())
             mark = reader.mark
             if not mark.index:
-                raise NotFound("nothing was saved yet: there is nothing to back up")
+                raise NotFound("there is nothing to back up: no state has been saved yet")
             name = _name(self._config.cluster, made_at_ms, mark.index)
             pieces = backup_file.sealed(
                 self._manifest(mark, made_at_ms),
@@ -226,17 +250,17 @@ class Backups:
                 return name, mark, await place.write(name, pieces)
 
     async def _there(self, digest: Digest) -> bytes | None:
-        """A document of the state; None when the cluster has lost it, as after a recovery."""
+        """Return a document, or None if the cluster has lost it, as after a recovery."""
         try:
             return await self._document(digest)
         except NotFound:
             if digest not in self._state().documents:
-                raise  # let go meanwhile, here too: the next backup does not need it
+                raise  # It was purged meanwhile, so the next backup will not need it.
             _log.error("document_lost", digest=digest)
             return None
 
     async def _saved(self, at_least: int) -> None:
-        """Return when the copy on disk holds all that this node knows now, and that entry."""
+        """Wait until the state on disk includes all applied entries and index `at_least`."""
         wanted = max(self._state().index, at_least)
         try:
             async with asyncio.timeout(_SAVED_S_MAX):
@@ -258,12 +282,12 @@ class Backups:
         )
 
     async def _pin(self, digests: Sequence[Digest]) -> None:
-        """What the state refers to now stays for an hour, whatever is purged meanwhile."""
+        """Keep the documents for an hour, even if they are purged in the meantime."""
         for start in range(0, len(digests), _PINNED_AT_ONCE):
             await self._documents.pin(digests[start : start + _PINNED_AT_ONCE])
 
     async def _prove(self, place: Place, name: str, keys: Sequence[MasterKey]) -> None:
-        """Read it back from where it lies: each piece opens, and none is missing."""
+        """Read the backup back and check that every record decrypts and none is missing."""
         is_over = threading.Event()
 
         def through(file: IO[bytes]) -> None:
@@ -274,14 +298,15 @@ class Backups:
         try:
             await place.read(name, through)
         finally:
-            # Nothing else ends a thread, and a node that ends would wait for it, for an hour say.
+            # A thread cannot be cancelled, and node shutdown could otherwise wait for it for an
+            # hour.
             is_over.set()
 
     async def _tidy(self, place: Place, keep: int, *, made: str) -> None:
-        # Another cluster's name may begin like this one's.
+        # Match the full name, because another cluster's name may have this one as a prefix.
         form = re.compile(rf"{re.escape(self._config.cluster)}{_FORM}")
         mine = [found for name in await place.names() if (found := form.fullmatch(name))]
-        # The one just made is the newest, whatever the clock of this machine or of another said.
+        # Treat the backup just written as the newest, even if some node's clock is wrong.
         mine.sort(key=lambda found: (found[0] == made, found["at"], int(found["index"])))
         for found in mine[:-keep]:
             await place.remove(found[0])
@@ -297,17 +322,19 @@ class Backups:
 
 
 def is_due(state: ClusterState, *, every_ms: int) -> bool:
-    """True when somebody should make a backup."""
+    """Return whether the cluster needs a new backup."""
     if state.rules_version < RULES or not state.deployments:
         return False
     return state.time_ms >= state.backup.made_at_ms + every_ms
 
 
 def is_behind_all(piece: PieceName, *, at: str, index: int, generation: int) -> bool:
-    """True when no backup from the oldest one on needs this piece of the log.
+    """Return whether no retained backup needs this log segment.
 
-    By its entries; those of a generation before this one have other numbers, so in the end by its
-    age. The age of others does not count: a clock that was far off would tear a gap.
+    `at` and `index` describe the oldest retained backup. The segment's log index decides. A segment
+    of another generation has unrelated indexes, so it is eventually removed by age. Age alone never
+    removes a segment of the current generation, because a badly skewed clock would then leave a
+    gap.
     """
     if piece.at >= at:
         return False
@@ -317,7 +344,7 @@ def is_behind_all(piece: PieceName, *, at: str, index: int, generation: int) -> 
 
 
 async def _until_read(reader: SnapshotReader, stack: AsyncExitStack) -> AsyncGenerator[bytes]:
-    """All chunks; the transaction ends with them, and does not wait for the documents."""
+    """Yield all chunks, then end the read transaction before the documents are copied."""
     async with aclosing(reader.chunks()) as chunks:
         async for chunk in chunks:
             yield chunk
@@ -325,5 +352,5 @@ async def _until_read(reader: SnapshotReader, stack: AsyncExitStack) -> AsyncGen
 
 
 def _name(cluster: str, at_ms: int, index: int) -> str:
-    """Sorts by the time at which it was made."""
+    """Return the file name of a backup. The names sort by creation time."""
     return f"{cluster}-{log_file.stamp(at_ms)}-{index}{SUFFIX}"

@@ -1,6 +1,8 @@
-"""When the certificates of all nodes end: as voters tell, of the others as this node saw them.
+"""Describe when the certificates of each node expire.
 
-What stays true: a node of which nobody knows is named, and not left out.
+Voters report their own certificates. For other nodes, this node uses the certificate it last saw.
+
+Invariant: a node whose expiry is unknown is listed with None, not omitted.
 """
 
 from collections.abc import Awaitable, Callable, Iterable, Mapping
@@ -12,22 +14,22 @@ from molecule.wire.v1 import certificates_pb2 as k
 
 @dataclass(frozen=True, slots=True)
 class End:
-    """Of the certificate of one node that ends first."""
+    """The certificate of a node that expires first."""
 
     kind: str
     """`node`, `gateway` or `authority`."""
     path: str
-    """Its file on that node; empty when only its holder knows."""
+    """The path of the certificate on that node, or an empty string if only that node knows it."""
     at_ms: int
 
 
 Ends = Mapping[str, End | None]
-"""By node; None for one that did not tell."""
+"""The earliest expiry of each node, or None for a node that did not report one."""
 AskEnds = Callable[[], Awaitable[Ends]]
 
 
 def to_wire(held: Iterable[Held]) -> k.HeldReply:
-    """What a node says of its own."""
+    """Return this node's certificates as a reply for another node."""
     return k.HeldReply(
         certificates=[
             k.HeldReply.Certificate(
@@ -39,6 +41,6 @@ def to_wire(held: Iterable[Held]) -> k.HeldReply:
 
 
 def first_end(told: k.HeldReply) -> End | None:
-    """None when a node has not looked at its files yet."""
+    """Return the earliest expiry in `reply`, or None if the node has not read its files yet."""
     ends = [End(one.kind, one.path, one.expires_at_ms) for one in told.certificates]
     return min(ends, key=lambda end: end.at_ms, default=None)

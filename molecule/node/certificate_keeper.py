@@ -1,7 +1,9 @@
-"""Keeps a node's certificates good: takes new files, renews old ones, follows the authorities.
+"""Keep a node's certificates valid: reload changed files, renew, and follow CA rotations.
 
-Files are the truth, whoever writes them: this node, a person, cert-manager. What must stay true:
-nothing that others would refuse replaces what is in use, and an expired certificate stops no node.
+The files are the source of truth, whether this node, an operator or cert-manager writes them.
+
+Invariant: a certificate that other nodes would reject never replaces the one in use, and an expired
+certificate never stops a node.
 """
 
 import asyncio
@@ -35,14 +37,14 @@ _log = structlog.get_logger()
 
 _LOOK_S: Final = 2.0
 _ASK_S: Final = 10.0
-"""Between two questions for the authorities: a change of them takes this long to be everywhere."""
+"""The interval between CA bundle queries, and so the time a CA change needs to reach every node."""
 _RETRY_S: Final = 60.0
-"""Between two tries to renew; there are weeks for it."""
+"""The interval between renewal attempts. Renewal starts weeks before expiry."""
 _CALL_S: Final = 5.0
 
 
 class Voters:
-    """Calls to the nodes that may have the key of the authority: each voter in turn."""
+    """Calls the certificate service of the other voters, any of which may have the CA key."""
 
     def __init__(
         self,
@@ -56,7 +58,7 @@ class Voters:
         self._me, self._voters, self._address_of = me, voters, address_of
 
     async def renew(self, request: k.RenewRequest) -> bytes:
-        """A signed certificate; raises what the last voter said."""
+        """Return a certificate from the first voter that signs it, or raise the last error."""
         refused: MoleculeError = Unavailable("no other voter is known")
         for stub in self._stubs():
             try:
@@ -68,7 +70,7 @@ class Voters:
         raise refused
 
     async def authorities(self) -> list[k.AuthoritiesReply]:
-        """What those that have a key say; the others are passed over."""
+        """Return the signed CA bundles of the voters that respond and have a CA key."""
         found = []
         for stub in self._stubs():
             try:
@@ -79,7 +81,7 @@ class Voters:
         return found
 
     async def ends(self) -> Ends:
-        """Of each other voter: which of its certificates ends first."""
+        """Return the earliest certificate expiry of each other voter."""
         others = dict(self._others())
 
         async def of(stub: Any) -> End | None:
@@ -105,7 +107,7 @@ class Voters:
 
 @dataclass(frozen=True, slots=True)
 class _Material:
-    """The contents of all files at one moment."""
+    """The contents of all certificate and key files at one moment."""
 
     ca: bytes
     node: bytes
@@ -114,7 +116,7 @@ class _Material:
 
 
 class CertificateKeeper:
-    """One per node process. Tests call `look` with a clock of their own."""
+    """Reloads and renews this node's certificates. Tests call `check` with their own clock."""
 
     def __init__(
         self,
@@ -138,16 +140,17 @@ class CertificateKeeper:
         self._doubted = self._told = ""
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Check the certificates periodically until cancelled."""
         while True:
             try:
                 await self.look()
-            except Exception:  # noqa: BLE001  # boundary: no certificate is worth a voter
+            # boundary: a certificate problem must not stop a voter
+            except Exception:  # noqa: BLE001
                 _log.exception("certificates_not_looked_at")
-            await asyncio.sleep(_LOOK_S)  # files tell nobody that they changed
+            await asyncio.sleep(_LOOK_S)  # Poll, because file changes send no notification.
 
     async def look(self) -> None:
-        """One round: files, whether their time is over, authorities of the others, renewal."""
+        """Reload the files, log expired certificates, follow CA changes and renew what is due."""
         await self._read()
         told = self.fault()
         if told and told != self._told:
@@ -159,16 +162,16 @@ class CertificateKeeper:
         if self._loop_s() >= self._next_try_s and await self._renew():
             await self._read()
             if self._due():
-                # By the clock here a certificate made now is old: another one would be, too.
+                # By the local clock the new certificate is already due, and another would be too.
                 self._next_try_s = self._loop_s() + _RETRY_S
 
     def fault(self) -> str:
-        """Empty, or which certificates have expired and what to do."""
+        """Return a message naming the expired certificates and the fix, or '' if there are none."""
         place = os.environ.get("MOLECULE_CONFIG_FILE", "CONFIG")
         return certificate_state.fault(self._config.id, self._held, self._now(), place=place)
 
     def view(self) -> dict[str, Any]:
-        """What is in use, for people."""
+        """Return the status of the certificates in use, for display to operators."""
         return certificate_state.view(
             self._config.id,
             self._held,
@@ -180,14 +183,15 @@ class CertificateKeeper:
         )
 
     def register(self, server: PeerServer, *, is_gone: Callable[[str], bool]) -> None:
-        """Answer the other nodes: before the server starts."""
+        """Add the certificate service to `server`. Call this before the server starts."""
         AuthorityService(
             self.authority, is_gone=is_gone, held=lambda: certificate_ends.to_wire(self._held)
         ).register(server)
 
     async def ends(self) -> Ends:
-        """When the first certificate of each node ends, as far as anybody can tell."""
-        # One that is over lets nobody in: its node has shown a newer one since, to another voter.
+        """Return the earliest certificate expiry of each node, or None where it is unknown."""
+        # An expired certificate cannot connect, so a node that is still active has since presented
+        # a newer one to another voter. Its expiry is unknown here.
         seen = {
             name: End("node", "", int(leaf.expires_at.timestamp() * 1000))
             if leaf.expires_at > self._now()
@@ -197,7 +201,7 @@ class CertificateKeeper:
         own = certificate_ends.first_end(certificate_ends.to_wire(self._held))
         return {**seen, **await self._voters.ends(), self._config.id: own}
 
-    # ---- files
+    # ---- Loading the files
 
     async def _read(self) -> None:
         try:
@@ -211,16 +215,20 @@ class CertificateKeeper:
             return
         live = self._channels.credentials
         if loaded.expires_at <= self._now() < live.current.expires_at:
-            self._doubt("the certificate in the file has expired, the one in use has not")
+            self._doubt(
+                "the certificate in the file has expired, so the node keeps using the valid "
+                "one it loaded earlier"
+            )
             return
         self._taken, self._trusted, self._held = found, found.ca, held
         self._doubted = ""
-        self._next_try_s = 0.0  # what failed was tried with other files
-        for about in ("files", "writing"):  # where a file is mounted, somebody else wrote it
+        self._next_try_s = 0.0  # The files changed, so a failed renewal may now succeed.
+        # With mounted files, an external tool did the write.
+        for about in ("files", "writing"):
             self._problems.pop(about, None)
         due = {one.kind for one in self._due()}
         for kind in {one.kind for one in held} - due:
-            self._problems.pop(kind, None)  # somebody else renewed it
+            self._problems.pop(kind, None)  # It was renewed externally.
         if self._metrics is not None:
             for one in sorted(held, key=lambda one: one.expires_at, reverse=True):
                 self._metrics.expires(one.kind, one.expires_at)
@@ -231,13 +239,13 @@ class CertificateKeeper:
             _log.info("certificate_taken", expires=loaded.expires_at.isoformat())
 
     def _doubt(self, reason: str) -> None:
-        """Say it when it is still so at the next look: files are replaced one by one."""
+        """Report a file problem if it persists for two checks, as files are replaced one by one."""
         if self._doubted == reason:
             self._say("files", reason)
         self._doubted = reason
 
     def _say(self, about: str, reason: str) -> None:
-        """Once for each reason."""
+        """Record a problem, and log it if its reason changed."""
         if self._problems.get(about) != reason:
             _log.warning("certificates_need_a_look", about=about, reason=reason)
         self._problems[about] = reason
@@ -261,10 +269,10 @@ class CertificateKeeper:
             *certificate_state.held_authorities(self._config.tls.ca, found.ca),
         )
 
-    # ---- what other nodes give
+    # ---- CA changes and renewal
 
     async def _follow(self) -> None:
-        """Take over a change of authorities that one of those trusted now has signed."""
+        """Adopt a newer CA bundle if a currently trusted CA has signed it."""
         for told in await self._voters.authorities():
             newer = authorities.newer(
                 self._config.cluster,
@@ -277,7 +285,7 @@ class CertificateKeeper:
                 await self._read()
 
     async def _renew(self) -> bool:
-        """Renew what is due; True when a file was written."""
+        """Renew the certificates that are due, and return whether a file was written."""
         written = False
         for one in self._due():
             key = self._config.tls.key if one.kind == "node" else self._front.key
@@ -285,7 +293,7 @@ class CertificateKeeper:
                 made = await self._signed(one, await asyncio.to_thread(Path(key).read_bytes))
             except (OSError, MoleculeError) as error:
                 self._next_try_s = self._loop_s() + _RETRY_S
-                self._say(one.kind, f"the certificate of the {one.kind} is not renewed: {error}")
+                self._say(one.kind, f"the {one.kind} certificate could not be renewed: {error}")
                 continue
             if await self._write(one.path, made):
                 written = True
@@ -299,7 +307,7 @@ class CertificateKeeper:
         return [one for one in self._held if one.leaf and one.leaf.is_due(now, signs=signs)]
 
     async def _signed(self, one: Held, key_pem: bytes) -> bytes:
-        """A new certificate for the same key, looked at before it takes the place of the old."""
+        """Return a new certificate for the same key, verified as a replacement for the old one."""
         me = self._channels.credentials.current.identity
         old = await asyncio.to_thread(Path(one.path).read_bytes)
         asked = k.RenewRequest(certificate=old, request=renewal.request(me, key_pem))
@@ -314,7 +322,7 @@ class CertificateKeeper:
         try:
             return await self.authority.renew(me, asked)
         except MoleculeError as own:
-            # Its key may be of an authority that signs no more, and another node have the new one.
+            # The local key may belong to a retired CA, while another node has the new key.
             try:
                 return await self._voters.renew(asked)
             except MoleculeError:
@@ -341,7 +349,7 @@ def keeper(
     addresses: Addresses,
     metrics: NodeMetrics | None = None,
 ) -> CertificateKeeper:
-    """The one of this node."""
+    """Create the certificate manager of this node."""
     voters = Voters(
         channels, me=config.id, voters=lambda: addresses.voters, address_of=addresses.of
     )

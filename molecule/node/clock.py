@@ -1,6 +1,7 @@
-"""The clocks of a node process: one for leases, one for cluster time.
+"""Provide the clocks of a node process: a monotonic clock for leases, and cluster time.
 
-Pure code never reads a clock; the shells of this package read these and hand the instants on.
+Pure code never reads a clock. The I/O code in this package reads these clocks and passes the times
+as arguments.
 """
 
 import time
@@ -10,33 +11,37 @@ from typing import Final
 from molecule.model.cluster_time import SLEW_PART
 
 _BEGINNING_US: Final = 1_000_000
-"""Behind the first majority, so that the clocks heard next still count."""
+"""How long cluster time may still jump after a majority first reports, so that later
+reports count.
+"""
 _FRESH_US: Final = 5_000_000
 
 
 def boottime_us() -> int:
-    """Microseconds of CLOCK_BOOTTIME: runs while the machine sleeps, equal in all processes."""
+    """Return CLOCK_BOOTTIME in microseconds; it runs during suspend and all processes share it."""
     return time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1000
 
 
 def wall_ms() -> int:
-    """Milliseconds since 1970 by this machine's wall clock; may jump."""
+    """Return this machine's wall clock in milliseconds since 1970. The value may jump."""
     return time.time_ns() // 1_000_000
 
 
 def wall_off_by(offset_ms: int) -> Callable[[], int]:
-    """A wall clock that is off by this much, to see what a cluster makes of it."""
+    """Return a wall clock that is skewed by `offset_ms`, for testing clock skew."""
     return lambda: wall_ms() + offset_ms
 
 
 class ClusterClock:
-    """Cluster time as the leader stamps it: never goes back, 0.5 to 1.5 times as fast as our clock.
+    """The cluster time that the leader writes into log entries.
 
-    It moves towards the median of the voters' wall clocks, in any case to where a majority is.
-    Waits before `verify`, deadlines and the time for which keys are remembered are counted in it,
-    so the one wall clock of whoever is elected next must not end them. Only a leader that never
-    heard the one before it may begin at once where a majority is: after a stop of all nobody's
-    monotonic clock knows how long it lasted.
+    Cluster time never goes back, and runs 0.5 to 1.5 times as fast as the local monotonic clock. It
+    slews towards the median of the voters' wall clocks, that is, the time that a majority has
+    reached. Waits before `verify`, deadlines and dedup windows are measured in cluster time, so a
+    newly elected leader with a wrong wall clock must not end them early.
+
+    Only a leader that never heard from its predecessor may jump to the majority's time, because no
+    monotonic clock knows how long a full cluster outage lasted.
     """
 
     def __init__(
@@ -50,46 +55,50 @@ class ClusterClock:
         self._now_us = now_us
         self._wall = wall
         self._ahead_us: dict[str, tuple[int, int]] = {}
-        """By voter: its wall clock less our monotonic one, and when that was heard."""
-        # What is stamped before the first claim moves nothing: the state keeps its newest instant.
+        """For each voter, its wall clock minus the local monotonic clock, and when that was
+        reported.
+        """
+        # Timestamps before the first claim have no effect, because the state keeps its latest time.
         self._base_us = 0
         self._at_us = now_us()
         self._gap_us = 0
-        """How far the median was from us at `_at_us`."""
+        """The median of the voters' clocks minus cluster time, as of `_at_us`."""
         self._set_forward_us = 0
         self._jumps_until_us: int | None = 0
-        """May begin where a majority is until then; None: until a majority was heard."""
+        """Cluster time may jump to the majority's time until then. None until a majority has
+        reported.
+        """
         self._heard: tuple[int, int] | None = None
-        """The newest cluster time that a leader told this node, and when."""
+        """The latest cluster time received from a leader, and when it arrived."""
         self._heard_set_us = 0
-        """So much of it was set, and no entry said so."""
+        """The part of `_leader_time` that came from a jump that no log entry has recorded."""
         self._owed_us = 0
-        """What the leader before had set, and this one has not yet."""
+        """The previous leader's unrecorded jump, which this leader has yet to repeat."""
 
     def follow(self, voters: Collection[str]) -> None:
-        """These vote from now on."""
+        """Replace the set of voters and forget the clocks of removed voters."""
         self._voters = frozenset(voters)
         for gone in [node for node in self._ahead_us if node not in self._voters]:
             del self._ahead_us[gone]
 
     def heed(self, cluster_time_ms: int, *, at_us: int, set_forward_ms: int = 0) -> None:
-        """A leader told the time of the cluster in a message that arrived at `at_us`.
+        """Record the cluster time from a leader's message that arrived at `at_us`.
 
-        `set_forward_ms` of it did not pass but were set, and the log does not know that yet.
+        `set_forward_ms` is the part of that time that came from a jump not yet recorded in the log.
         """
         if self._heard is None or cluster_time_ms * 1000 > self._heard[0]:
             self._heard = (cluster_time_ms * 1000, at_us)
             self._heard_set_us = set_forward_ms * 1000
 
     def unheard_ms(self) -> int:
-        """How long no leader told this node the time; 0 when none ever did."""
+        """Return the time since a leader last sent the cluster time, or 0 if none ever has."""
         return (self._now_us() - self._heard[1]) // 1000 if self._heard is not None else 0
 
     def rest(self) -> None:
-        """Stop counting, as this node leads no more: until its next claim its stamps move nothing.
+        """Reset the clock when this node stops leading, so that its timestamps have no effect.
 
-        Going on, its one clock would have been believed since its last leadership, be that a
-        month ago, by whatever comes between an election and the claim.
+        If the clock kept running, entries proposed between a later election and its claim would
+        carry a time based on this node's clock alone since it last led, perhaps a month ago.
         """
         self._base_us = 0
         self._at_us = self._now_us()
@@ -97,7 +106,7 @@ class ClusterClock:
         self._set_forward_us = self._owed_us = 0
 
     def claim(self, *, state_ms: int) -> None:
-        """Start counting: this node leads now, the state's newest instant is `state_ms`."""
+        """Start the clock when this node becomes leader. `state_ms` is the state's latest time."""
         self._at_us = self._now_us()
         self._gap_us = 0
         self._set_forward_us = 0
@@ -108,14 +117,14 @@ class ClusterClock:
         else:
             told_us, at_us = self._heard
             told_us += self._at_us - at_us
-            # What was only set would end doubts as if it had passed. It is set again behind the
-            # claim, where entries can say so.
+            # An unrecorded jump would look like elapsed time and end waits on in-doubt effects
+            # early. Repeat the jump after the claim, when log entries can record it.
             self._base_us = max(state_ms * 1000, told_us - self._heard_set_us)
             self._owed_us = max(0, told_us - self._base_us)
             self._jumps_until_us = 0
 
     def hear(self, node: str, *, wall_clock_ms: int, at_us: int) -> None:
-        """A node's wall clock, as a message that arrived at `at_us` told it."""
+        """Record a node's wall clock from a message that arrived at `at_us`."""
         self._base_us += self._owed_us
         self._set_forward_us += self._owed_us
         self._owed_us = 0
@@ -137,10 +146,10 @@ class ClusterClock:
         self._gap_us = agreed_us - so_far_us
 
     def offsets_ms(self) -> dict[str, int]:
-        """How far each voter heard of late is from the median; empty while no majority was heard.
+        """Return each recently heard voter's offset from the median, or {} without a majority.
 
-        Whatever the clocks say that were not heard: while the median may be anywhere between two
-        clocks, neither of them is off.
+        Silent voters can leave the median anywhere between two reported clocks. Offsets are
+        measured from that range, so they hold whatever the silent clocks read.
         """
         least_us, most_us = self._median_us(), self._median_us(at_most=True)
         if least_us is None or most_us is None:
@@ -153,15 +162,15 @@ class ClusterClock:
         }
 
     def now_ms(self) -> int:
-        """The instant to stamp an entry with; never goes back between claims."""
+        """Return the timestamp for a new log entry. It never decreases between two claims."""
         return self._told_us(self._now_us()) // 1000
 
     def set_forward_ms(self) -> int:
-        """How far it was set forward since the claim, beside what passed; to stamp entries with."""
+        """Return the total of forward jumps since the claim, which each log entry records."""
         return -(-self._set_forward_us // 1000)
 
     def _median_us(self, *, at_most: bool = False) -> int | None:
-        """Where a majority of the voters is at least, or at most; None: no majority was heard."""
+        """Return the lower or upper bound of the median clock, or None without a majority."""
         ahead_us = (ahead_us for ahead_us, _ in self._ahead_us.values())
         heard = sorted(ahead_us, reverse=not at_most)
         majority = len(self._voters) // 2 + 1

@@ -1,7 +1,10 @@
-"""Has every node test a connection: the leader asks over the sessions that agents hold open.
+"""Test a connection from every node, using the sessions that agents hold to the leader.
 
-So worker nodes are asked, too, which nobody can call. Nothing of it enters the log. What must stay
-true: a node that does not answer costs the others nothing but the time-out.
+Using the sessions reaches worker nodes too, which accept no calls. Tests are not written to the
+log.
+
+Invariant: an unresponsive node delays the result by the timeout at most, and does not affect the
+other nodes' results.
 """
 
 import asyncio
@@ -16,31 +19,31 @@ from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
 
 TestHere = Callable[[w.TestConnection], Awaitable[w.ConnectionTested]]
-"""By a worker of this node; tells each failure in its answer."""
+"""Runs a test on a worker of this node. Failures are reported in the result, not raised."""
 TestEverywhere = Callable[[w.TestConnection], Awaitable[p.TestReply]]
 
 _NODES_TRIED: Final = 3
 
 
 class Session(Protocol):
-    """The session of an agent."""
+    """An agent's session with the leader."""
 
     def say(self, message: p.ToAgent) -> None:
-        """Queue a message."""
+        """Queue a message for the agent."""
         ...
 
 
 class ConnectionTests:
-    """On the leader: tests that nodes are asked for and have not answered yet."""
+    """Sends connection tests from the leader to the nodes and collects their results."""
 
     def __init__(self, limits: Limits) -> None:
-        # A worker may have to start first.
+        # Allow extra time, because a worker may have to start first.
         self._within_s = 2 * limits.connection_test_ms_max / 1_000
         self._numbers = itertools.count(1)
         self._waiting: dict[tuple[NodeId, int], asyncio.Future[w.ConnectionTested]] = {}
 
     async def ask(self, sessions: Mapping[NodeId, Session], order: w.TestConnection) -> p.TestReply:
-        """What each node told, within the time that a test may take and a worker to start."""
+        """Run the test on every node in `sessions` and return each result or timeout."""
         number = next(self._numbers)
         loop = asyncio.get_running_loop()
         asked = {(node, number): loop.create_future() for node in sessions}
@@ -62,9 +65,10 @@ class ConnectionTests:
     async def deliver(
         self, sessions: Mapping[NodeId, Session], order: w.TestConnection, *, first: str
     ) -> p.TestReply:
-        """Have one node after the other tell people, until it arrived; what each tried told.
+        """Try to deliver a notification from one node at a time, and return each attempt's result.
 
-        `first` is asked first, then others in turn: a target may be reachable from some alone.
+        Node `first` is tried first, then the others in rotation, because only some nodes may be
+        able to reach the target system.
         """
         others = sorted(node for node in sessions if node != first)
         turn = next(self._numbers) % max(len(others), 1)
@@ -72,24 +76,27 @@ class ConnectionTests:
         reply = p.TestReply()
         for node in nodes[:_NODES_TRIED]:
             if node not in sessions:
-                continue  # it went away meanwhile
+                continue  # The node disconnected in the meantime.
             (told,) = (await self.ask({node: sessions[node]}, order)).nodes
             if not told.told.delivered and not told.told.code:
-                told.told.code, told.told.error = "too_old", "this node knows no routes yet"
+                told.told.code, told.told.error = (
+                    "too_old",
+                    "this node's version does not support notification routes",
+                )
             reply.nodes.append(told)
             if told.told.delivered:
                 break
         return reply
 
     def told(self, node: NodeId, tested: p.Tested) -> None:
-        """A node answers; too late, nobody waits for it any more."""
+        """Record a node's test result. A result that arrives after the timeout is dropped."""
         future = self._waiting.get((node, tested.number))
         if future is not None and not future.done():
             future.set_result(tested.told)
 
 
 def by_worker(ask: Callable[[w.WorkerRequest], Awaitable[w.WorkerReply]]) -> TestHere:
-    """Has a worker of this node open the connection."""
+    """Return a function that runs a connection test on a worker of this node."""
 
     async def test(order: w.TestConnection) -> w.ConnectionTested:
         try:
@@ -104,35 +111,35 @@ def by_worker(ask: Callable[[w.WorkerRequest], Awaitable[w.WorkerReply]]) -> Tes
 
 
 async def no_worker(_order: w.TestConnection) -> w.ConnectionTested:
-    """Of a node without workers."""
+    """Return the test result of a node that has no workers."""
     return w.ConnectionTested(code="unavailable", error="this node has no workers")
 
 
 class Here(Protocol):
-    """The leader's part of this node."""
+    """The leader component of this node."""
 
     async def test_connection(self, order: w.TestConnection) -> p.TestReply:
-        """`NoLeader` when this node does not lead."""
+        """Run the test on all nodes, or raise `NoLeader` if this node is not the leader."""
         ...
 
 
 class There(Protocol):
-    """Calls to other nodes."""
+    """The client for connection tests on a remote leader."""
 
     async def test_connection(self, node: str, order: w.TestConnection) -> p.TestReply:
-        """The same at the leader `node`."""
+        """Ask the leader `node` to run the test on all nodes."""
         ...
 
 
 def at_leader(
     me: str, leader: Callable[[], str | None], here: Here, there: There
 ) -> TestEverywhere:
-    """Asks the leader, whichever node that is."""
+    """Return a function that runs a connection test through the current leader."""
 
     async def test(order: w.TestConnection) -> p.TestReply:
         node = leader()
         if node is None:
-            raise NoLeader("no node leads at the moment")
+            raise NoLeader("the cluster has no leader at the moment")
         if node == me:
             return await here.test_connection(order)
         return await there.test_connection(node, order)
@@ -141,4 +148,6 @@ def at_leader(
 
 
 def _silent(within_s: float) -> w.ConnectionTested:
-    return w.ConnectionTested(code="timed_out", error=f"the node did not answer in {within_s:g} s")
+    return w.ConnectionTested(
+        code="timed_out", error=f"the node did not respond within {within_s:g} s"
+    )

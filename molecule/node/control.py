@@ -1,7 +1,7 @@
-"""The node process's line to its supervisor: start a worker, kill a worker, hear of deaths.
+"""Ask the supervisor to start and kill workers, and receive its reports of worker deaths.
 
-One JSON object per line over an inherited socket. When the line breaks the supervisor is gone, and
-this process, whose parent-death signal is on its way, must not outlive it.
+The protocol is one JSON object per line over an inherited socket. If the socket closes, the
+supervisor has exited and this process must exit too; its parent-death signal is already on the way.
 """
 
 import asyncio
@@ -13,32 +13,32 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class WorkerDied:
-    """The supervisor reaped a worker; `exit_code` below zero is minus a signal's number."""
+    """A report that the supervisor reaped a worker. A negative `exit_code` is a signal number."""
 
     worker: str
     pid: int
     exit_code: int
     out_of_memory: bool = False
-    """The kernel ended it at the memory limit that the supervisor had set."""
+    """Whether the kernel killed the worker at the memory limit set by the supervisor."""
 
 
 class Control:
-    """Built from the file descriptor in `MOLECULE_CONTROL_FD`."""
+    """The socket to the supervisor, whose file descriptor is in `MOLECULE_CONTROL_FD`."""
 
     def __init__(self, descriptor: int) -> None:
         self._socket = socket.socket(fileno=descriptor)
         self._socket.setblocking(False)
         self.pids: dict[str, int] = {}
-        """Of the workers that run."""
+        """The process ID of each running worker."""
         self.gateway_ends: dict[str, int] = {}
-        """How often gateways of this node died since its supervisor began, by reason."""
+        """The number of gateway deaths since the supervisor started, by reason."""
 
     async def start_worker(self, worker: str, *, memory_bytes_max: int) -> None:
-        """Ask for a new worker process of this name, which may have so much memory."""
+        """Ask the supervisor to start a worker with the given name and memory limit."""
         await self._say({"start_worker": worker, "memory_max": memory_bytes_max})
 
     async def kill_worker(self, worker: str) -> None:
-        """Ask for its end by SIGKILL; its death is told like any other."""
+        """Ask the supervisor to SIGKILL a worker. Its death is reported like any other."""
         await self._say({"kill_worker": worker})
 
     async def _say(self, message: dict[str, str | int]) -> None:
@@ -46,11 +46,11 @@ class Control:
         await asyncio.get_running_loop().sock_sendall(self._socket, line)
 
     def close(self) -> None:
-        """Give the socket back; the supervisor sees the line end."""
+        """Close the socket, which the supervisor sees as end of file."""
         self._socket.close()
 
     async def deaths(self) -> AsyncIterator[WorkerDied]:
-        """Deaths as they are told; ends when the supervisor is gone."""
+        """Yield each worker death that the supervisor reports, until the supervisor exits."""
         loop = asyncio.get_running_loop()
         buffer = b""
         while received := await loop.sock_recv(self._socket, 65536):

@@ -1,4 +1,4 @@
-"""The node's own certificate, as its configuration names the files."""
+"""Load the node's own certificate from the files named in its configuration."""
 
 from pathlib import Path
 
@@ -9,12 +9,15 @@ from molecule.rpc.tls import LiveCredentials
 
 
 def load(config: NodeConfig) -> LiveCredentials:
-    """Checked as others will check it, but for its time; `InvalidConfig` says what is wrong."""
+    """Load the certificate as replaceable credentials, or raise `InvalidConfig`.
+
+    The certificate is validated as peers will validate it, except for its expiry.
+    """
     return LiveCredentials(read(config))
 
 
 def read(config: NodeConfig) -> Credentials:
-    """What the files hold now. An expired certificate is one: a node that has it can be helped."""
+    """Read the certificate files, accepting an expired certificate so that it can be renewed."""
     return certificates.load(
         ca=Path(config.tls.ca),
         certificate=Path(config.tls.certificate),

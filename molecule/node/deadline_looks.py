@@ -1,7 +1,8 @@
-"""The leader looks every few seconds whose deadline is over, so that it is told.
+"""Check for missed deadlines every few seconds on the leader, and record the breaches.
 
-It decides nothing (`scheduler/punctuality.py` does). What stays true: a look that fails is made up
-for by the next one, here or on the next leader.
+The scheduler decides what counts as a breach.
+
+Invariant: if a check fails, the next one catches up, on this leader or on its successor.
 """
 
 import asyncio
@@ -20,12 +21,12 @@ from molecule.wire.v1 import commands_pb2 as c
 _log = structlog.get_logger()
 
 _EVERY_S: Final = 10.0
-"""Each look goes over all executions where a process has a deadline."""
+"""The interval between checks. If any process has a deadline, each check scans all executions."""
 _SLICE: Final = 2_000
 
 
 class DeadlineLooks:
-    """One per node process, at work while it leads."""
+    """Proposes deadline breaches while this node is the leader."""
 
     def __init__(
         self,
@@ -41,7 +42,7 @@ class DeadlineLooks:
         self._limits = limits
 
     async def lead(self) -> None:
-        """Look until cancelled."""
+        """Check the deadlines periodically until cancelled."""
         while True:
             try:
                 await self.look()
@@ -50,7 +51,7 @@ class DeadlineLooks:
             await asyncio.sleep(_EVERY_S)
 
     async def look(self) -> None:
-        """Propose what is to be told now."""
+        """Propose a command for each deadline breach that has to be recorded now."""
         count_max = self._limits.plan_commands_per_round_max
         time_ms = self._now_ms()
         bounds = punctuality.bounds_at(self._state(), time_ms=time_ms)
@@ -58,12 +59,12 @@ class DeadlineLooks:
         found = punctuality.judged(
             self._state(), bounds, late, time_ms=time_ms, count_max=count_max
         )
-        # All of one moment: the state may change while the first of them commits.
+        # Collect all commands first, because the state may change while the first one commits.
         for command in list(found):
             await self._propose([c.Command(version=VERSION, judge_deadline=command)])
 
     async def _late(self, bounds: punctuality.Bounds) -> punctuality.Late:
-        """In slices: heartbeats must not wait until a deep backlog was looked through."""
+        """Find the late executions in slices, so that a large backlog does not delay heartbeats."""
         late: punctuality.Late = {}
         known = list(self._state().executions.values())
         for start in range(0, len(known), _SLICE):

@@ -1,7 +1,7 @@
-"""What a node is told to run, made from the committed state. The message *is* not the assignment.
+"""Build the messages that instruct a node to start or stop executions and triggers.
 
-A delivery only makes an assignment known quickly; the log is the assignment, and the comparison
-with each heartbeat closes every gap that a lost delivery leaves.
+The log is the source of truth for assignments; a message only announces one quickly. Each heartbeat
+is compared with the state, which repairs any lost message.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -22,19 +22,19 @@ from molecule.wire.v1 import worker_pb2 as w
 _RESULT: Final = "result"
 
 PayloadName = tuple[str, str]
-"""Execution and slot."""
+"""The key of a payload: the execution ID and the slot name."""
 
 
 class PayloadRows(Protocol):
-    """The part of the state store that deliveries read."""
+    """The part of the state store that supplies payloads for these messages."""
 
     async def payloads(self, names: Sequence[PayloadName]) -> Mapping[PayloadName, PayloadRow]:
-        """The bytes or the digests in these slots, of those that hold something."""
+        """Return the rows of the given slots, omitting slots that are empty."""
         ...
 
 
 def needed(execution: Execution) -> list[PayloadName]:
-    """The slots that `run_message` wants of this execution."""
+    """Return the payload slots that `run_message` needs for `execution`."""
     slots = ["input"]
     if execution.sequence:
         slots.append("position")
@@ -48,7 +48,10 @@ def needed(execution: Execution) -> list[PayloadName]:
 def run_message(
     state: ClusterState, found: Mapping[PayloadName, PayloadRow], execution: Execution
 ) -> w.RunExecution:
-    """Everything that a worker needs to begin or resume this execution; `found`: all `needed`."""
+    """Return the message with which a worker starts or resumes `execution`.
+
+    `rows` must contain the payloads listed by `required_payloads`.
+    """
     environment = state.environments.get(execution.environment)
     version = queues.version_of(state, execution)
     deadline_ms = parts.deadline_ms(state, execution)
@@ -113,7 +116,7 @@ def _payload(row: PayloadRow) -> c.Payload:
 
 
 def stored_payload(row: PayloadRow) -> c.Payload:
-    """The reference to a payload that lies in the document store."""
+    """Return a reference to a payload that is in the document store."""
     return c.Payload(stored=c.DocumentRef(digest=row.digest or "", size_bytes=row.size_bytes))
 
 
@@ -136,7 +139,7 @@ def _open_intent(intent: Intent) -> w.OpenIntent:
 
 
 def missing(node: Node, state: ClusterState, beat: p.Heartbeat) -> Iterator[Execution]:
-    """Executions that are assigned to the node and that its heartbeat does not name."""
+    """Yield the executions that are assigned to the node but absent from its heartbeat."""
     held = {held.execution: held.token for held in beat.held}
     for execution_id in node.held:
         execution = state.executions[execution_id]
@@ -145,9 +148,11 @@ def missing(node: Node, state: ClusterState, beat: p.Heartbeat) -> Iterator[Exec
 
 
 def surplus(node: Node, state: ClusterState, beat: p.Heartbeat) -> Iterator[p.ToAgent]:
-    """Stops for what the heartbeat names and the state gives to somebody else or nobody.
+    """Yield stop messages for the executions that the node should no longer run.
 
-    For what keeps its key until this node has said its last word they come whatever it names.
+    These are the executions in the heartbeat that the node does not own or must release. A
+    straggler (a finished execution whose worker may still be running) keeps its concurrency key
+    until the node acknowledges the stop, so it gets a stop even if the heartbeat omits it.
     """
     late = [one for one in state.stragglers.values() if one.node == node.id]
     yield from map(last_word, late)
@@ -170,7 +175,7 @@ def surplus(node: Node, state: ClusterState, beat: p.Heartbeat) -> Iterator[p.To
 
 
 def giving_back(state: ClusterState, execution: Execution) -> p.ToAgent | None:
-    """What asks its holder to give it back: it was cancelled, or its process is frozen."""
+    """Return a request to release `execution` if it is cancelled or its process is frozen."""
     deployment = state.deployments.get((execution.environment, execution.process))
     mode = deployment.pause.mode if deployment is not None and deployment.pause is not None else ""
     if not mode and not execution.is_to_be_given_back:
@@ -186,7 +191,7 @@ def giving_back(state: ClusterState, execution: Execution) -> p.ToAgent | None:
 
 
 def last_word(late: Straggler) -> p.ToAgent:
-    """Have a node stop what has ended, and say so: the next of its key waits for that."""
+    """Return a stop that the node must acknowledge before the concurrency key is released."""
     return p.ToAgent(
         stop=w.StopExecution(
             execution=late.execution, token=late.token, reason="has ended", key_waits=True
@@ -210,7 +215,7 @@ def _trigger_message(state: ClusterState, assigned: TriggerAssignment) -> w.RunT
 
 
 def triggers(node: Node, state: ClusterState, beat: p.Heartbeat) -> Iterator[p.ToAgent]:
-    """Starts and stops that make the node run exactly the triggers the state gives to it."""
+    """Yield the starts and stops that align the node's triggers with its assignments."""
     held = {(one.environment, one.process): one.token for one in beat.triggers}
     for name, assigned in state.triggers.items():
         mine = assigned.node == node.id and assigned.incarnation == node.incarnation

@@ -1,7 +1,7 @@
-"""What workers may ask of their node: words into the log, documents, the progress of triggers.
+"""Handle requests from workers: log commands, documents, gates and trigger progress.
 
-Every answer about an assignment is refused when this node does not hold it under that token; the
-state checks the same again when the command is applied.
+A request about an assignment is rejected unless this node owns it with the given fencing token. For
+commands, the state machine checks this when it applies them.
 """
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -62,29 +62,29 @@ WORDS = frozenset(
         "give_place",
     }
 )
-"""Commands that workers say."""
+"""The kinds of command that a worker may send."""
 
 
 _ITEMS_TOLD: Final = 100
 _BYTES_TOLD: Final = 1024 * 1024
-"""Of the items of a queue in one answer, but for the first."""
+"""The most bytes of queue items in one response. The first item is always included."""
 
 ActiveVersion = Callable[[str, str], str | None]
-"""Of a deployment: environment and process; None when there is none."""
+"""Returns the active version for (environment, process), or None if it is not deployed."""
 
 Dispatch = Callable[[w.DispatchAsk], Awaitable[w.WordOutcome]]
-"""Starts an execution for another one; raises what may pass by itself."""
+"""Starts an execution on behalf of another. Transient errors are raised."""
 
 ReadGroup = Callable[[str, int], Awaitable[w.GroupState]]
 
 CheckQueue = Callable[[Sequence[c.SubmitExecution]], None]
-"""Raises `Overloaded` when all of them would be refused for that."""
+"""Raises `Overloaded` if all of the submissions would be rejected as overloaded."""
 
 ReadRow = Callable[[w.RowGet], Awaitable[Mapping[str, Any] | None]]
 
 
 class AskedState:
-    """What workers ask of the state, on a node that has a copy of it."""
+    """Answers the state queries of workers, on a node that has a replica."""
 
     def __init__(
         self, state: Callable[[], ClusterState], read_behind: Callable[[], Awaitable[None]]
@@ -93,14 +93,15 @@ class AskedState:
         self._read_behind = read_behind
 
     def active_version(self, environment: str, process: str) -> str | None:
-        """Of a deployment; None when there is none."""
+        """Return the active version of a process, or None if it is not deployed."""
         known = self._state().deployments.get((environment, ProcessName(process)))
         return known.version if known is not None else None
 
     def check_queue(self, said: Sequence[c.SubmitExecution]) -> None:
-        """Raise `Overloaded` when all of a trigger's submissions would be refused for that.
+        """Raise `Overloaded` if all of a trigger's submissions would be rejected as such.
 
-        It says them again until there is room: through the log they would fill every disk.
+        A trigger retries until there is capacity, so sending these through the log would fill every
+        disk.
         """
         state = self._state()
         for one in said:
@@ -112,9 +113,10 @@ class AskedState:
             raise Overloaded(f"too many executions of {said[0].process} are open")
 
     async def group(self, name: str, token: int = 0) -> w.GroupState:
-        """How far a group is, or what waits in a queue, behind everything committed before.
+        """Return a group's progress or a queue's waiting items, as a linearizable read.
 
-        `token`: of the trigger that acts upon it; `StaleToken` when that was moved.
+        `token` is the fencing token of the trigger that asks. Raises `StaleToken` if that trigger
+        has moved.
         """
         await self._read_behind()
         if token and not tokens.may_act(self._state(), token):
@@ -140,7 +142,7 @@ class AskedState:
         return w.GroupState(items=told)
 
     async def row(self, get: w.RowGet) -> Mapping[str, Any] | None:
-        """A row with its keys, read after everything committed before the call."""
+        """Return a key table row with its keys, or None, as a linearizable read."""
         await self._read_behind()
         table = self._state().key_tables.get(TableName(get.environment, get.table))
         if table is None:
@@ -151,7 +153,7 @@ class AskedState:
 
 
 class Desk:
-    """One per node process; implements `worker_links.Desk`."""
+    """Implements the `RequestHandler` protocol for the workers of this node."""
 
     def __init__(
         self,
@@ -177,36 +179,37 @@ class Desk:
         self._limits = limits
         self._gates = gates
         self._dispatch = dispatch
-        # Longer than any lease: a worker that is alive after it has been told by its kernel timer.
+        # This is longer than any lease, so a worker's lease timer fires before the timeout does.
         self._within_s = limits.worker_word_ms_max / 1000
 
     def worker_ready(self, worker: str) -> None:
-        """Its stream is open."""
+        """Notify the agent that a worker has opened its stream."""
         self._agent.worker_ready(worker)
 
     def worker_status(self, worker: str, status: w.WorkerStatus) -> None:
-        """What runs there now."""
+        """Pass a worker's status report to the agent."""
         agent = self._agent
         agent.obey(agent.rounds.worker_status(worker, status, now_us=boottime_us()))
 
     def takes_requests(self, worker: str) -> bool:
-        """False for a worker that belongs to one execution."""
+        """Return whether a worker accepts requests, which a dedicated worker does not."""
         return self._agent.rounds.seats.has_shared(worker)
 
     def undelivered(self, order: w.ToWorker) -> None:
-        """The leader sees by the next heartbeat that it is not held, and delivers it again."""
+        """Drop an undelivered assignment, so that the leader sends it again."""
         agent = self._agent
         agent.obey(agent.rounds.undelivered(order, now_us=boottime_us()))
 
     async def word(self, word: w.Word) -> w.CallAnswer:
-        """Commit what a worker says of what it holds, in one entry.
+        """Commit a worker's commands in one log entry.
 
-        Whether it still holds it is for `apply` to say, so that a late word is seen as refused.
+        Ownership is left to the state machine to check, so that a stale command is recorded as
+        rejected.
         """
         for command in word.commands:
             kind = command.WhichOneof("kind")
             if kind not in WORDS:
-                raise Forbidden(f"a worker cannot say {kind}")
+                raise Forbidden(f"a worker may not send the command {kind}")
         result = await self._forwarder.insist(list(word.commands), within_s=self._within_s)
         for command, outcome in zip(word.commands, result.outcomes, strict=True):
             end = command.end_attempt
@@ -215,19 +218,22 @@ class Desk:
         return w.CallAnswer(outcomes=[_outcome(outcome) for outcome in result.outcomes])
 
     async def dispatch(self, asked: w.DispatchAsk) -> w.CallAnswer:
-        """Start an execution for one that runs here."""
+        """Start an execution on behalf of one that runs on this node."""
         if not self._agent.rounds.holds(asked.execution, asked.token):
             raise _not_held(asked.execution, asked.token)
         return w.CallAnswer(outcomes=[await self._dispatch(asked)])
 
     async def gate_ask(self, ask: w.GateAsk) -> w.CallAnswer:
-        """Whether a connection takes a call of what runs here now."""
+        """Ask the connection gate whether an execution on this node may make a call now."""
         if not self._agent.rounds.holds(ask.execution, ask.token):
             raise _not_held(ask.execution, ask.token)
         return w.CallAnswer(gate=await self._gates.ask(ask))
 
     async def gate_told(self, told: w.GateTold) -> w.CallAnswer:
-        """What became of a call through a gate. `StaleToken` when only others can say it still."""
+        """Record the result of a call through a connection gate.
+
+        Raises `StaleToken` if recording fails and this node no longer owns the execution.
+        """
         try:
             await self._gates.told(told)
         except MoleculeError:
@@ -237,7 +243,7 @@ class Desk:
         return w.CallAnswer()
 
     async def document_put(self, put: w.DocumentPut) -> w.CallAnswer:
-        """Keep a large payload on a majority."""
+        """Store a large payload on a majority of voters."""
         if put.execution and not self._agent.rounds.holds(put.execution, put.token):
             raise _not_held(put.execution, put.token)
         if not put.execution:
@@ -248,11 +254,11 @@ class Desk:
         )
 
     async def document_get(self, get: w.DocumentGet) -> w.CallAnswer:
-        """A payload by digest, from here or from another voter."""
+        """Return a document by digest, from this node or another voter."""
         return w.CallAnswer(content=await self._payloads.get(Digest(get.reference.digest)))
 
     async def trigger_submit(self, submit: w.TriggerSubmit) -> w.CallAnswer:
-        """Submissions of a trigger and its progress, in one entry: both or neither."""
+        """Commit a trigger's submissions and its progress atomically, in one entry."""
         actor = Actor(ActorKind.TRIGGER, f"{submit.environment}/{submit.process}")
         policy.check(actor, Action.SUBMIT)
         limit = self._limits.submissions_per_batch_max
@@ -305,26 +311,26 @@ class Desk:
         return answer
 
     def _check_room(self, *, brings_documents: bool) -> None:
-        """Refuse what would be new while a voter's disk is as full as the leader told last."""
+        """Reject new work if the leader's last report shows a voter's disk as too full."""
         told, node = self._agent.rounds.headroom_heard
         if told >= (Level.NO_DOCUMENTS if brings_documents else Level.NO_SUBMISSIONS):
             limit = headroom.LIMITS[Level(min(told, max(Level)))]
-            raise StorageFull(f"the disk of node {node} is over {limit}", limit=limit, node=node)
+            raise StorageFull(f"the disk of node {node} exceeds {limit}", limit=limit, node=node)
 
     async def group_get(self, get: w.GroupGet) -> w.CallAnswer:
-        """How far a group is, read after everything committed before the call."""
+        """Return a group's progress as a linearizable read."""
         return w.CallAnswer(group=await self._groups(get.group, get.token))
 
     async def row_get(self, get: w.RowGet) -> w.CallAnswer:
-        """A row for a dry run, which changes none."""
+        """Return a key table row for a dry run, which never modifies rows."""
         if self._rows is None:
-            raise Forbidden("dry runs have no place on a node without a copy of the state")
+            raise Forbidden("dry runs are not supported on a node without a replica of the state")
         row = await self._rows(get)
         return w.CallAnswer(content=orjson.dumps(row) if row is not None else b"")
 
 
 def _is_over(outcome: Outcome) -> bool:
-    """True when the holder has nothing left to do: its end counted, or somebody else holds it."""
+    """Return whether the attempt's end was committed, or the node no longer owns it."""
     return isinstance(outcome, Applied) or outcome.reason in ("stale_token", "unknown_execution")
 
 
@@ -338,4 +344,4 @@ def _outcome(outcome: Outcome) -> w.WordOutcome:
 
 
 def _not_held(execution: str, token: int) -> StaleToken:
-    return StaleToken(f"token {token} of {execution} is not held by this node", held=token)
+    return StaleToken(f"this node does not own {execution} with fencing token {token}", held=token)

@@ -1,7 +1,7 @@
-"""Executions that start others: made into submissions like those of every door, then proposed.
+"""Start executions on behalf of other executions, through the normal submission checks.
 
-What must stay true: it is the cluster that starts one for each effect key, so that this may be
-asked any number of times, at any node.
+Invariant: the state machine starts at most one execution per effect key, so a request may be
+repeated any number of times, on any node.
 """
 
 import hashlib
@@ -28,15 +28,19 @@ from molecule.wire.v1 import door_pb2 as d
 from molecule.wire.v1 import worker_pb2 as w
 
 _FOR_THE_HOLDER: Final = frozenset({"stale_token", "unknown_execution", "stale_sequence"})
-"""Refusals that tell who asks something of itself, not of what it asks for."""
+"""Rejections that concern the requesting execution itself, not the execution that it wants to
+start.
+"""
 _NOT_NOW: Final = (Overloaded, StorageFull, Draining)
-"""What may last: the step fails by it and is tried again as its `retry` says."""
+"""Conditions that may last. They fail the step, which is then retried according to its `retry`
+setting.
+"""
 _VOLATILE: Final = "volatile"
 _UNKNOWN: Final = "unknown_process"
 
 
 class Dispatching:
-    """One per voter; asked by its own workers and by worker nodes."""
+    """Handles dispatch requests from this voter's workers and from worker nodes."""
 
     def __init__(
         self,
@@ -49,11 +53,14 @@ class Dispatching:
         self._submit = submit
         self._forwarder = forwarder
         self._read_behind = read_behind
-        # As long as for every word of a worker.
+        # Use the same timeout as for other worker commands.
         self._within_s = limits.worker_word_ms_max / 1000
 
     async def start(self, asked: w.DispatchAsk) -> w.WordOutcome:
-        """What it came to. Raises what may pass by itself: it is to be asked again."""
+        """Start the requested execution and return the outcome.
+
+        Transient errors are raised instead, and the caller should repeat the request.
+        """
         try:
             submission = await self._submission(asked)
         except MoleculeError as error:
@@ -85,18 +92,22 @@ class Dispatching:
         try:
             _, version = self._submit.deployment(request)
         except NotFound:
-            # What was deployed through another node a moment ago may not be here yet.
+            # A deployment just made through another node may not have been replicated here yet.
             await self._read_behind()
             _, version = self._submit.deployment(request)
         if version.durability == _VOLATILE:
-            raise InvalidInput(f"{asked.process} is volatile: it runs only for who waits for it")
+            raise InvalidInput(
+                f"{asked.process} is volatile: it runs only while a caller waits for its result"
+            )
         try:
             submission = await self._submit.command(actor, request)
         except StorageFull:
-            # What began at a node that is gone may not be known here yet.
+            # A failed node may already have dispatched this effect, in an entry that is not applied
+            # here yet.
             await self._read_behind()
             submission = await self._submit.command(actor, request)
-        # One effect is one execution, also when a retry would begin it with another document.
+        # Use the key as the digest, so that a retry with a different document maps to the same
+        # execution.
         submission.body_digest = key
         submission.trace = asked.trace
         return submission
@@ -116,7 +127,7 @@ def _told(outcome: Outcome, submission: c.SubmitExecution) -> w.WordOutcome:
         return w.WordOutcome(code=outcome.reason, current=current)
     if outcome.reason == "limit":
         limit = str(outcome.facts["limit"])
-        return w.WordOutcome(code=limit, message=f"{limit} is reached")
+        return w.WordOutcome(code=limit, message=f"the limit {limit} has been reached")
     error = refusals.error_of(
         outcome,
         execution=submission.execution,

@@ -1,8 +1,10 @@
-"""The way of every command to the leader, from any node.
+"""Forward commands from any node to the leader.
 
-Callers say a group of commands and get its outcome, wherever the leader is. Groups said at the same
-time travel together. What must stay true: a group is said again only where that is harmless,
-because each command carries its own id or is a compare-and-set.
+A caller proposes a group of commands and receives its outcome, whichever node leads. Groups
+proposed concurrently share one request.
+
+Invariant: a group is retried only if that is harmless, because each of its commands carries its own
+ID or is a compare-and-set.
 """
 
 import asyncio
@@ -18,12 +20,12 @@ from molecule.wire.v1 import commands_pb2 as c
 
 Commands = Sequence[c.Command]
 SendGroups = Callable[[str, Sequence[Commands]], Awaitable[list[GroupResult]]]
-"""Propose groups at the named node; raises what that node raised."""
+"""Proposes groups at the named node, and raises the error that the node raised."""
 
 _PAUSE_S = 0.02
-"""Between two tries: a leader that is none must not be stormed."""
+"""The delay between attempts, so that a node that is no longer the leader is not flooded."""
 
-_ASK_AGAIN = "it may have been committed; ask again with the same key"
+_ASK_AGAIN = "the outcome is unknown: the request may have been committed; retry with the same key"
 
 
 @dataclass(slots=True)
@@ -31,12 +33,14 @@ class _Said:
     commands: Commands
     size_bytes: int
     newest: str
-    """The kind of a command in it that an older leader would not know; else empty."""
+    """The kind of a command in the group that an older leader would not know, or an empty
+    string.
+    """
     result: asyncio.Future[GroupResult]
 
 
 class Forwarder:
-    """Used by doors, agent and leader alike; `run` must be running."""
+    """Sends commands to the leader for the API, the agent and the leader loop. Requires `run`."""
 
     def __init__(
         self,
@@ -58,13 +62,14 @@ class Forwarder:
         self._under_way: dict[asyncio.Timeout, str] = {}
 
     def leader_changed(self) -> None:
-        """Wake those who wait for a leader, and give up waiting for one that leads no more.
+        """Wake callers that wait for a leader, and abort requests sent to a former leader.
 
-        A frozen leader holds its links open: without this, what was sent to it would wait until the
-        link is found dead, long after another node leads.
+        A frozen leader keeps its connections open. Without the abort, its requests would hang until
+        the connection is declared dead, long after another node took over.
         """
         leader = self._leader()
-        # Taken out, for the next change may come before they ended, and must not end them again.
+        # Remove each timeout first: the leader may change again before the request ends, and a
+        # timeout must not be expired twice.
         for bound in [bound for bound, asked in self._under_way.items() if asked != leader]:
             del self._under_way[bound]
             bound.reschedule(asyncio.get_running_loop().time())
@@ -74,16 +79,24 @@ class Forwarder:
             self._leader_known.clear()
 
     async def propose(self, commands: Commands) -> GroupResult:
-        """Once, now. Raises `OutcomeUnknown`, or what is definite: nothing happened."""
+        """Propose `commands` once, without retries.
+
+        Raises `OutcomeUnknown` if they may have been committed. Any other error means that nothing
+        was committed.
+        """
         leader = self._leader()
         if leader is None:
-            raise NoLeader("no node leads at the moment")
+            raise NoLeader("the cluster has no leader at the moment")
         if leader == self._me and self._proposer is not None:
             return await self._proposer.propose(commands)
-        # Here and not only at the leader: groups that travel together would be refused together.
+        # Check the size here too, because one oversized group would make the leader reject the
+        # whole batch.
         size = check_size(commands, self._limits)
         if len(self._said) >= self._limits.proposals_queued_max:
-            raise Overloaded("more commands wait for the leader than proposals_queued_max allows")
+            raise Overloaded(
+                "too many commands are waiting to be sent to the leader (limit: "
+                "proposals_queued_max)"
+            )
         newest = newer_commands.newest(commands)
         said = _Said(commands, size, newest, asyncio.get_running_loop().create_future())
         self._said.append(said)
@@ -93,15 +106,17 @@ class Forwarder:
     async def insist(
         self, commands: Commands, *, within_s: float, repeat_unknown: bool = True
     ) -> GroupResult:
-        """Again and again until there is an outcome, through elections, for at most `within_s`.
+        """Propose `commands`, retrying across elections for at most `within_s` seconds.
 
-        Not `repeat_unknown`: only while nothing happened. For what would undo the work of others
-        if it took effect once more. Raises `OutcomeUnknown` when any try ended unknown or was
-        under way at the end, because a later definite refusal does not undo an earlier try; else
-        what the last try raised.
+        If `repeat_unknown` is false, retry only while it is certain that nothing was committed. Use
+        that for commands that would undo later changes if they were applied twice.
+
+        Raises `OutcomeUnknown` if any attempt had an unknown outcome or was still in flight at the
+        timeout, because a later rejection does not undo an earlier attempt. Otherwise raises the
+        error of the last attempt.
         """
         unknown = False
-        refused: MoleculeError = NoLeader("no node led in time")
+        refused: MoleculeError = NoLeader("no leader was elected before the timeout")
         try:
             async with asyncio.timeout(within_s):
                 while True:
@@ -124,14 +139,15 @@ class Forwarder:
             raise refused from None
 
     async def _pause(self) -> None:
-        """Until a leader is known; a short time in any case, so that a wrong one is not stormed."""
+        """Wait briefly, so that a stale leader is not flooded, and then until a leader is known."""
         await asyncio.sleep(_PAUSE_S)
         await self._leader_known.wait()
 
     async def run(self) -> None:
-        """Carry groups to other nodes until cancelled."""
+        """Send queued groups to the leader until cancelled."""
         async with asyncio.TaskGroup() as group:
-            # Enough at once to hide the round trip, few enough for groups to gather meanwhile.
+            # Use enough concurrent requests to hide the round trip, but few enough that groups are
+            # batched.
             for _ in range(self._limits.forward_requests_max):
                 group.create_task(self._pipe())
 
@@ -153,7 +169,7 @@ class Forwarder:
                 break
             batch.append(self._said.popleft())
             if batch[-1].newest:
-                break  # an older leader refuses all that comes with it
+                break  # An older leader would reject the whole batch.
         return batch
 
     async def _carry(self, batch: list[_Said]) -> None:
@@ -161,7 +177,7 @@ class Forwarder:
         error: MoleculeError
         try:
             if leader is None or leader == self._me:
-                raise NoLeader("the leader changed while the command waited")
+                raise NoLeader("the leader changed while the command was queued")
             results = await self._ask(leader, [said.commands for said in batch])
         except MoleculeError as raised:
             error = newer_commands.understood(raised, batch[0].newest, leader or "")
@@ -185,6 +201,6 @@ class Forwarder:
             async with bound:
                 return await self._send(leader, groups)
         except TimeoutError:
-            raise OutcomeUnknown(f"{leader} lost its leadership before it answered") from None
+            raise OutcomeUnknown(f"{leader} lost leadership before it replied") from None
         finally:
             self._under_way.pop(bound, None)

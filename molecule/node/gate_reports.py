@@ -1,7 +1,10 @@
-"""What nodes say of calls through gates, and gates of a node without a copy of the state.
+"""Report call results to connection gates, and query the gates from a worker node.
 
-The replicated state draws the consequences. What must stay true: what is told at the same time is
-one command, and whoever tells hears only after it is committed.
+A connection gate combines a circuit breaker, a rate limit and a concurrency limit. The state
+machine updates it from these reports.
+
+Invariant: concurrent reports for a connection are batched into one command, and a report returns
+only after it has committed.
 """
 
 import asyncio
@@ -21,37 +24,39 @@ from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
 
 Name = tuple[str, str]
-"""Of a connection: its environment and its own."""
+"""The key of a connection: its environment and its name."""
 
 
 class Forwarder(Protocol):
-    """The part of the way into the log that this uses."""
+    """The part of the forwarder that connection gates need."""
 
     async def insist(self, commands: Commands, *, within_s: float) -> GroupResult:
-        """Commit, through elections."""
+        """Commit the commands, retrying across elections."""
         ...
 
 
 _Call = tuple[str, int, int]
-"""One call: its execution, the token and its number under it."""
+"""The ID of one call: its execution, the fencing token and a sequence number."""
 
 
 @dataclass(slots=True)
 class _Told:
-    """Calls of one connection that the cluster has not heard of yet, and what it has heard."""
+    """The pending and the recently committed call results of one connection."""
 
     turn: asyncio.Lock = field(default_factory=asyncio.Lock)
     unsaid: dict[_Call, bool] = field(default_factory=dict)
-    """Whether the call failed."""
+    """The calls that are not committed yet, each with whether it failed."""
     said: dict[_Call, None] = field(default_factory=dict)
-    """The last ones: a worker may repeat what another one's word has brought along."""
+    """Recently committed calls. A worker may repeat a report that was committed in another worker's
+    batch.
+    """
 
     def gather(self) -> dict[_Call, bool]:
-        """What one command can say."""
+        """Return as many pending calls as fit into one command."""
         return dict(islice(self.unsaid.items(), gates.FAILURES_TOLD_MAX))
 
     def committed(self, calls: dict[_Call, bool]) -> None:
-        """The cluster knows of these."""
+        """Move `calls` from the pending calls to the recently committed ones."""
         for call in calls:
             self.unsaid.pop(call, None)
             self.said[call] = None
@@ -60,7 +65,7 @@ class _Told:
 
 
 class Reports:
-    """What became of calls, gathered by connection."""
+    """Batches call results per connection and commits them."""
 
     def __init__(self, forwarder: Forwarder, limits: Limits) -> None:
         self._forwarder = forwarder
@@ -68,18 +73,18 @@ class Reports:
         self._within_s = limits.gate_wait_ms_max / 1_000
         self._told: dict[Name, _Told] = {}
         self.throttled_s: dict[Name, float] = {}
-        """How long calls waited here for their instants."""
+        """The total time that calls on this node waited for rate-limit permits, per connection."""
 
     def throttled(self, name: Name, wait_s: float) -> None:
-        """A call waits so long."""
+        """Add the time that a call waits for its permit to the connection's total."""
         if wait_s > 0:
             self.throttled_s[name] = self.throttled_s.get(name, 0.0) + wait_s
 
     async def told(self, told: w.GateTold) -> None:
-        """Say it with everything that is to be said of this connection; returns when committed.
+        """Commit a call result together with the other pending results of its connection.
 
-        The same call told again is counted once. What could not be said is said by whoever comes
-        next: others count on it.
+        A repeated report is counted once. If the commit fails, the results stay pending and go with
+        the next report, because other callers depend on them.
         """
         name = (told.environment, told.connection)
         kept = self._told.setdefault(name, _Told())
@@ -108,7 +113,7 @@ class Reports:
 
 
 class RemoteGates(Reports):
-    """Of a worker node: the leader answers, this node waits."""
+    """The connection gates of a worker node: the leader decides, and this node waits."""
 
     def __init__(
         self,
@@ -120,10 +125,10 @@ class RemoteGates(Reports):
         self._ask_leader = ask_leader
 
     async def ask(self, asked: w.GateAsk) -> w.GateAnswer:
-        """Go on, or what the call has to wait for; comes when the call may leave.
+        """Wait until a call may be sent, or return the reason why it is held.
 
-        The answer was made at some instant of this call: a permit begins as if at its end, and ends
-        as if at its beginning.
+        The leader decided at an unknown moment during the request. To be safe, the permit's start
+        is measured from the response and its expiry from the request.
         """
         asked_us = boottime_us()
         reply = await self._ask_leader(asked)

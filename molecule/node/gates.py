@@ -1,8 +1,10 @@
-"""Answers the workers of this node whether a connection takes a call now.
+"""Decide whether a worker may call a connection now, given its breaker and rate limit.
 
-The replicated state decides; this gathers what its workers ask at the same time into one command.
-What must stay true: a permit is used only while the leader that gave it counts its instant, so the
-bounds of a rate hold however slow this node or its clock is.
+The replicated state makes the decision. This module batches concurrent permit requests into one
+command.
+
+Invariant: a permit is used only within its time window on the clock of the leader that granted it,
+so the rate limit holds however slow this node or its clock is.
 """
 
 import asyncio
@@ -27,34 +29,34 @@ from molecule.wire.v1 import worker_pb2 as w
 
 _CATCH_UP_S: Final = 0.5
 _CLOCK_KEPT_US: Final = 60_000_000
-"""So long two clocks do not drift apart by what matters here."""
+"""How long a clock offset estimate is reused. Drift over this period is negligible."""
 
 
 class Copy(Protocol):
-    """The node's copy of the replicated state."""
+    """The node's replica of the cluster state."""
 
     @property
     def state(self) -> ClusterState:
-        """As it is now; for reading."""
+        """The current cluster state, for reading only."""
         ...
 
     def listen(self, listener: Callable[[EntryResult], None], /) -> None:
-        """Be called after each entry."""
+        """Register `listener` to be called after each applied entry."""
         ...
 
 
 @dataclass(slots=True)
 class LeaderClock:
-    """Between which bounds the leader's clock is, told by when it stamped what this node asked."""
+    """Bounds on the offset from the leader's clock, estimated from the timestamps of permits."""
 
     epoch: int = -1
     low_us: int = 0
-    """Our clock less the leader's: at least so much."""
+    """The lower bound of the local clock minus the leader's clock."""
     high_us: int = 0
     since_us: int = 0
 
     def hear(self, *, epoch: int, stamped_us: int, asked_us: int, answered_us: int) -> None:
-        """An entry was stamped at an instant between these two."""
+        """Narrow the bounds with a leader timestamp taken between a request and its response."""
         low, high = asked_us - stamped_us, answered_us - stamped_us
         if epoch == self.epoch and answered_us - self.since_us < _CLOCK_KEPT_US:
             low, high = max(low, self.low_us), min(high, self.high_us)
@@ -68,7 +70,7 @@ class LeaderClock:
 
 @dataclass(frozen=True, slots=True)
 class _Permit:
-    """Between these instants of CLOCK_BOOTTIME a call may leave."""
+    """The window of CLOCK_BOOTTIME in which a call may be sent."""
 
     from_us: int
     until_us: int
@@ -76,17 +78,17 @@ class _Permit:
 
 @dataclass(slots=True)
 class _Asking:
-    """What the workers of this node want of one connection."""
+    """The pending permit requests of this node's workers for one connection."""
 
     turn: asyncio.Lock = field(default_factory=asyncio.Lock)
-    """Held by the one who asks for all that wait."""
+    """Held by the task that requests permits for all waiters."""
     waiting: list[tuple[ExecutionId, asyncio.Future[_Permit | None]]] = field(default_factory=list)
     lead_us: int = 0
-    """How late answers come; permits are wanted for after that."""
+    """How far ahead to request permits, to allow for the latency of the response."""
 
 
 class Gates(Reports):
-    """One per node process, used by its desk."""
+    """The connection gates of a node that has a replica of the state."""
 
     def __init__(self, copy: Copy, forwarder: Forwarder, limits: Limits) -> None:
         super().__init__(forwarder, limits)
@@ -95,19 +97,21 @@ class Gates(Reports):
         self._asking: dict[Name, _Asking] = {}
         self._clock = LeaderClock()
         self._served: dict[Name, dict[tuple[str, int], None]] = {}
-        """Attempts that had a permit: they go on calling before those that wait for their first."""
+        """Attempts that already had a permit. They take priority over those waiting for their
+        first.
+        """
         self._applied = asyncio.Event()
 
     def _state(self) -> ClusterState:
         return self._copy.state
 
     def entry_applied(self, _result: EntryResult) -> None:
-        """The node's copy of the state moved on."""
+        """Wake the requests that are waiting for the replica to catch up."""
         if self._asking:
             self._applied.set()
 
     async def ask(self, asked: w.GateAsk) -> w.GateAnswer:
-        """Go on, or what the call has to wait for; comes when the call may leave."""
+        """Wait until a call may be sent, or return the reason why it is held."""
         answer, permit = await self._decide(asked)
         if permit is not None:
             wait_s = (permit.from_us - boottime_us()) / 1_000_000
@@ -117,7 +121,7 @@ class Gates(Reports):
         return answer
 
     async def of_peer(self, asked: w.GateAsk) -> p.GateReply:
-        """The same for a node without a copy of the state, that waits by itself."""
+        """Decide for a worker node without waiting. That node waits for the permit itself."""
         answer, permit = await self._decide(asked)
         if permit is None:
             return p.GateReply(answer=answer)
@@ -140,7 +144,8 @@ class Gates(Reports):
         has_pass = execution in connection.passes
         if gates.is_closed(connection) and not has_pass:
             return w.GateAnswer(held=gates.closed_by(connection)), None
-        # While all may call, nobody has to tell what became of one who had to wait.
+        # An admission pass matters only while the gate blocks other calls. Otherwise its call needs
+        # no special report.
         passed = has_pass and gates.is_closed(connection)
         if not connection.policy.has_rate:
             return w.GateAnswer(passed=passed), None
@@ -160,25 +165,25 @@ class Gates(Reports):
         return w.GateAnswer(passed=passed), permit
 
     async def _caught_up(self, asked: w.GateAsk) -> None:
-        """Wait until this node's copy knows the attempt that asks: its pass was given before."""
+        """Wait until the replica has the requesting attempt, and so any pass given before it."""
         try:
             async with asyncio.timeout(_CATCH_UP_S):
                 while not self._knows(asked):
                     self._applied.clear()
                     await self._applied.wait()
         except TimeoutError:
-            raise Unavailable("this node's copy of the state is behind") from None
+            raise Unavailable("this node's replica of the state is behind the leader") from None
 
     def _knows(self, asked: w.GateAsk) -> bool:
         execution = self._state().executions.get(ExecutionId(asked.execution))
         return execution is not None and execution.token >= asked.token
 
-    # ---- permits
+    # ---- Rate-limit permits
 
     async def _permit(
         self, connection: Connection, asking: _Asking, execution: ExecutionId
     ) -> _Permit | None:
-        """One for this call; None when the next one is too far off."""
+        """Return a permit for this call, or None if the next one is too far in the future."""
         future: asyncio.Future[_Permit | None] = asyncio.get_running_loop().create_future()
         asking.waiting.append((execution, future))
         try:
@@ -190,7 +195,7 @@ class Gates(Reports):
         return future.result()
 
     async def _take(self, connection: Connection, asking: _Asking) -> None:
-        """Ask for all that wait now, the longest waiting first, those let through before others."""
+        """Request permits for all waiters: those with an admission pass first, then by arrival."""
         passes = connection.passes
         batch = sorted(asking.waiting, key=lambda one: one[0] not in passes)
         command = c.TakePermits(
@@ -204,7 +209,7 @@ class Gates(Reports):
         outcome = await self._commit(c.Command(version=1, take_permits=command))
         answered_us = boottime_us()
         if not isinstance(outcome, Applied):
-            raise Unavailable(f"no permits: {outcome.reason}")
+            raise Unavailable(f"the request for rate-limit permits was rejected: {outcome.reason}")
         facts = {name: int(value) for name, value in outcome.facts.items()}
         self._clock.hear(
             epoch=self._state().epoch,
@@ -231,7 +236,7 @@ class Gates(Reports):
                 future.set_result(permit)
         asking.lead_us = 2 * (answered_us - asked_us) if is_late else 0
         if is_late:
-            raise Unavailable("the permits came too late")
+            raise Unavailable("the rate-limit permits expired before they arrived")
         for _, future in batch[len(instants) :]:
             if not future.done():
                 future.set_result(None)

@@ -1,7 +1,7 @@
-"""What a node does before a planned end: it gives back its work, then its leadership.
+"""Prepare a node for a planned shutdown: release its work, then transfer its leadership.
 
-What stays true: it is bounded, and whatever is still here afterwards moves like the work of a node
-that died.
+Invariant: every wait has a time limit. Work that remains afterwards fails over as if the node had
+crashed.
 """
 
 import asyncio
@@ -17,40 +17,43 @@ from molecule.wire.v1 import commands_pb2 as c
 
 _PAUSE_S = 0.1
 _ASKED_S_MAX = 4.0
-"""A supervisor waits for the drain and little more."""
+"""The longest time to retry the drain command, since the supervisor waits little longer than the
+drain.
+"""
 _LAST_WORDS_S = 1.0
-"""After executions were told to stop at once."""
+"""Extra time for executions to acknowledge an immediate stop."""
 
 
 class Leadership(Protocol):
-    """The part of the Raft driver that is needed here."""
+    """The part of the Raft driver that the shutdown needs."""
 
     @property
     def is_leader(self) -> bool:
-        """Whether this node is Raft's leader now."""
+        """Whether this node is currently the Raft leader."""
         ...
 
     def transfer(self) -> None:
-        """Ask another voter to campaign at once."""
+        """Ask another voter to start an election immediately."""
         ...
 
     def hears_leader(self) -> bool:
-        """Whether somebody leads who gives signs of life."""
+        """Return whether this node is in contact with a leader."""
         ...
 
 
 class Emptied(Protocol):
-    """Returns when nothing is at work here."""
+    """Waits until this node has no work left."""
 
     async def __call__(self, *, is_free: bool) -> None:
-        """`is_free`: the log says that this node drains and that nothing is assigned to it.
+        """Wait until the node is drained.
 
-        The leader may end, too, before it can say so.
+        `is_free` means that the log already shows the node as draining with nothing assigned. The
+        leader may also be shutting down, and may never confirm this in a heartbeat reply.
         """
 
 
 class HandOver:
-    """One per life of the node process."""
+    """Drains this node and transfers its leadership before it stops."""
 
     def __init__(
         self,
@@ -69,18 +72,18 @@ class HandOver:
         self._leadership = leadership
         self._limits = limits
         self.follows = asyncio.Event()
-        """Set while another node leads, or none."""
+        """An event that is set while this node is not the leader."""
         self.follows.set()
 
     def role_changed(self, *, is_leader: bool) -> None:
-        """Whether this node leads now."""
+        """Record whether this node is now the leader."""
         if is_leader:
             self.follows.clear()
         else:
             self.follows.set()
 
     async def run(self) -> None:
-        """Returns when the node may end."""
+        """Drain the node and transfer leadership. Returns when the node may stop."""
         await self._give_work_back()
         if self._leadership.is_leader:
             self._leadership.transfer()
@@ -104,7 +107,10 @@ class HandOver:
                 await self._emptied(is_free=is_free)
 
     async def _insisted(self, command: c.Command) -> GroupResult:
-        """Longer while somebody leads: a busy cluster needs its time, one that ends is silent."""
+        """Propose `command`, retrying for longer while a leader is reachable.
+
+        A busy cluster needs more time, whereas a cluster that is shutting down has no leader.
+        """
         clock, limits = asyncio.get_running_loop().time, self._limits
         until_s = clock() + min(limits.stop_drain_ms_max / 2_000, _ASKED_S_MAX)
         while True:

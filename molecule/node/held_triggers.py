@@ -1,7 +1,8 @@
-"""The triggers that this node runs: which worker has each, and how it says that they fare.
+"""Track the triggers assigned to this node, with the worker and the health of each.
 
-Pure, and owned by `AgentRounds`; everybody else only reads. What must stay true: a trigger runs in
-one worker at a time, under the newest token that the leader named.
+This module is pure. Only `AgentCore` modifies the assignments.
+
+Invariant: a trigger runs in one worker at a time, with the newest fencing token from the leader.
 """
 
 from collections.abc import Iterable
@@ -15,16 +16,16 @@ from molecule.wire.v1 import worker_pb2 as w
 
 @dataclass(slots=True)
 class HeldTrigger:
-    """A trigger that this node was told to run."""
+    """A trigger that the leader assigned to this node."""
 
     run: w.RunTrigger
     worker: str | None = None
     health: w.TriggerHealth | None = None
-    """As its worker told it last; of this assignment, whichever worker ran it."""
+    """The health last reported for this assignment, by any worker that has run it."""
 
 
 class HeldTriggers:
-    """By environment and process: a process has one trigger."""
+    """The triggers assigned to this node, keyed by environment and process."""
 
     def __init__(self, seats: Seats) -> None:
         self._seats = seats
@@ -34,12 +35,12 @@ class HeldTriggers:
         return len(self._held)
 
     def order_of(self, environment: str, process: str) -> w.RunTrigger | None:
-        """By which the trigger of this process runs here; None: it does not."""
+        """Return the run message of a process's trigger, or None if it is not assigned here."""
         held = self._held.get((environment, process))
         return held.run if held is not None else None
 
     def take(self, run: w.RunTrigger, out: AgentOutbox) -> None:
-        """The leader wants it to run here; one with an older token is stopped first."""
+        """Accept a trigger from the leader, first stopping one with an older fencing token."""
         held = self._held.get((run.environment, run.process))
         if held is not None:
             if held.run.token >= run.token:
@@ -48,13 +49,13 @@ class HeldTriggers:
         self._held[run.environment, run.process] = HeldTrigger(run)
 
     def drop(self, stop: w.StopTrigger, out: AgentOutbox) -> None:
-        """The leader wants it to run here no more."""
+        """Stop a trigger that the leader has unassigned from this node."""
         held = self._held.get((stop.environment, stop.process))
         if held is not None and held.run.token <= stop.token:
             self._stop(held, out)
 
     def lose(self, out: AgentOutbox) -> None:
-        """The cluster has taken all of them from this node, and may have given them to others."""
+        """Stop all triggers, because the cluster may have reassigned them to other nodes."""
         for held in list(self._held.values()):
             self._stop(held, out)
 
@@ -67,19 +68,19 @@ class HeldTriggers:
             out.to_workers.append((held.worker, w.ToWorker(stop_trigger=stop)))
 
     def undelivered(self, run: w.RunTrigger) -> None:
-        """No worker was told to run it, so it is not held."""
+        """Drop a trigger whose run message never reached a worker."""
         held = self.order_of(run.environment, run.process)
         if held is not None and held.token == run.token:
             del self._held[run.environment, run.process]
 
     def worker_died(self, worker: str) -> None:
-        """What it ran waits for the next worker."""
+        """Mark the triggers of a dead worker as waiting for another worker."""
         for held in self._held.values():
             if held.worker == worker:
                 held.worker = None
 
     def seat_waiting(self, out: AgentOutbox) -> None:
-        """Give those that no worker has to a shared one that is ready."""
+        """Give each trigger without a worker to a ready shared worker."""
         for held in self._held.values():
             seat = self._seats.choose(("", 0), alone=False) if held.worker is None else None
             if seat is not None:
@@ -87,9 +88,9 @@ class HeldTriggers:
                 out.to_workers.append((seat.worker, w.ToWorker(run_trigger=held.run)))
 
     def note(self, worker: str, told: Iterable[w.TriggerStatus]) -> None:
-        """Keep what a worker tells of the triggers it was given.
+        """Record the health that a worker reports for its triggers.
 
-        A worker that has just begun knows less than the one before it told.
+        The last success and error are carried over, because a new worker does not know them.
         """
         for status in told:
             held = self._held.get((status.environment, status.process))
@@ -102,7 +103,7 @@ class HeldTriggers:
             held.health = health
 
     def for_leader(self) -> list[p.Heartbeat.HeldTrigger]:
-        """As a heartbeat names them."""
+        """Return the triggers as they are listed in a heartbeat."""
         return [
             p.Heartbeat.HeldTrigger(
                 environment=environment, process=process, token=held.run.token, health=held.health

@@ -1,7 +1,8 @@
-"""Which voters hold the documents that the state refers to.
+"""Find out which voters store the documents that the replicated state refers to.
 
-Asked of the voters themselves, because no log says it. What must stay true: a voter that does not
-answer counts as one that has nothing.
+The log does not record this, so the voters are queried directly.
+
+Invariant: a voter that does not respond counts as storing no documents.
 """
 
 import asyncio
@@ -15,12 +16,12 @@ from molecule.rpc.documents import MissingDocuments
 MissingAt = Callable[[str, int], Awaitable[MissingDocuments]]
 
 _ASKS_FOR_S: Final = 5.0
-"""How long voters are asked again; never more than half of the call's own time."""
+"""How long the voters are polled. Polling never takes more than half of the caller's timeout."""
 
 
 @dataclass(frozen=True, slots=True)
 class Holdings:
-    """What the voters said. `missing` holds only voters that answered."""
+    """The documents that each voter lacks. `missing` contains only voters that responded."""
 
     voters: tuple[str, ...]
     referenced: int
@@ -28,18 +29,19 @@ class Holdings:
 
     @property
     def silent(self) -> list[str]:
-        """Voters that did not answer."""
+        """The voters that did not respond."""
         return [voter for voter in self.voters if voter not in self.missing]
 
     def endangered_without(self, leaving: str) -> int:
-        """How many documents a majority would no longer hold if this voter had gone."""
+        """Return how many documents would no longer be on a majority without voter `leaving`."""
         named = self.named_without(leaving)
         return self.referenced if named is None else len(named)
 
     def named_without(self, leaving: str) -> frozenset[str] | None:
-        """The digests of those; none at all where they cannot be named, and all are meant.
+        """Return the digests of the documents that would lose their majority without `leaving`.
 
-        The majority of the voters as they are now: whoever goes may come back or be replaced.
+        None means that they cannot be listed, so all documents count as at risk. The majority is
+        that of the current voters, because the leaving voter may return or be replaced.
         """
         if not self.referenced:
             return frozenset()
@@ -49,7 +51,7 @@ class Holdings:
         if not staying or len(answered) < needed:
             return None
         if any(told.count > len(told.digests) for told in answered):
-            return None  # they lack so much that they could not name it
+            return None  # A voter lacks more documents than its reply could list.
         lacked = frozenset[str]().union(*(told.digests for told in answered))
         return frozenset(
             digest
@@ -59,7 +61,7 @@ class Holdings:
 
 
 class Holders:
-    """Asks the voters."""
+    """Queries the voters for the documents that they lack."""
 
     def __init__(
         self,
@@ -76,14 +78,17 @@ class Holders:
         self._missing_at = missing_at
         self._missing_here = missing_here
         self._referenced = referenced
-        """Log index of this node's state, and how many documents it refers to."""
+        """Returns the log index of this node's state and the number of documents that it
+        refers to.
+        """
         self._pause_s = pause_s
 
     async def endangered_without(self, leaving: str, *, within_s: float) -> tuple[Holdings, int]:
-        """How many documents stay endangered if this voter goes, and what was said last.
+        """Return the last report and the number of documents at risk if `leaving` is removed.
 
-        Under load some document is always on its way to the voters. So they are asked again for a
-        while: what a majority of the others held once does not count any more.
+        Under load, some document is always still being replicated. The voters are therefore polled
+        for a while, and a document no longer counts once it has been seen on a majority without
+        `leaving`.
         """
         clock = asyncio.get_running_loop().time
         asked_until = clock() + min(_ASKS_FOR_S, within_s / 2)
@@ -99,10 +104,10 @@ class Holders:
         return told, 0
 
     async def ask(self, *, always: bool = False) -> Holdings:
-        """What every voter lacks, in a state as new as this node's or newer.
+        """Ask each voter which documents it lacks, as of this node's log index or later.
 
-        Nobody is asked when there is no document, unless `always`: then an answer tells at least
-        that the voter is as far as this node.
+        If the state refers to no documents, no voter is asked unless `always` is true. A response
+        then shows at least that the voter has caught up with this node.
         """
         index, count = self._referenced()
         voters = tuple(self._voters())

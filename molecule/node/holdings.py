@@ -1,4 +1,4 @@
-"""What an agent holds, and what it asks its shell to do. Values of `agent_rounds.py`."""
+"""Define the agent's records of its assignments, and the actions that its core returns."""
 
 from collections import OrderedDict
 from dataclasses import dataclass, field
@@ -13,18 +13,18 @@ from molecule.wire.v1 import worker_pb2 as w
 
 @dataclass(slots=True)
 class Held:
-    """An assignment of this node; `worker` is None while none is ready."""
+    """An execution assigned to this node. `worker` is None until a worker is ready for it."""
 
     run: w.RunExecution
     taken_us: int
-    """When the leader's order came, by the agent's clock."""
+    """When the assignment arrived from the leader, by the agent's clock."""
     worker: str | None = None
     running_step: str = ""
     is_cut_off: bool = False
-    """Its worker was told to give it back at once."""
+    """Whether the worker was already asked to release the execution immediately."""
 
     def give(self, worker: str, *, now_us: int) -> None:
-        """Let a worker have it now; the time that it waited for one has passed for it, too."""
+        """Give the execution to `worker`, adjusting its times for the wait on this node."""
         self.worker = worker
         waited_ms = (now_us - self.taken_us) // 1_000
         self.run.cluster_time_ms += waited_ms
@@ -33,32 +33,32 @@ class Held:
 
 
 class PastAssignments:
-    """What ended here last: copies of its delivery may still be on their way."""
+    """Assignments that recently ended here, kept so that late duplicate deliveries are ignored."""
 
     def __init__(self, limits: Limits) -> None:
         self._tokens: OrderedDict[str, int] = OrderedDict()
-        # No more than these can be under way to a node.
+        # A session cannot queue more deliveries than this.
         self._kept_max = limits.session_messages_max
 
     def note(self, execution: str, token: int) -> None:
-        """Whatever it began here is done."""
+        """Record that an assignment has ended on this node."""
         self._tokens[execution] = token
         self._tokens.move_to_end(execution)
         if len(self._tokens) > self._kept_max:
             self._tokens.popitem(last=False)
 
     def forget(self, run: w.RunExecution) -> None:
-        """It never began; a later assignment may have, and ended."""
+        """Forget an assignment that never started, unless a later one has replaced its record."""
         if self._tokens.get(run.execution) == run.token:
             del self._tokens[run.execution]
 
     def has(self, run: w.RunExecution) -> bool:
-        """True for a delivery that came too late."""
+        """Return whether `run` is a late delivery of an assignment that has already ended."""
         return self._tokens.get(run.execution, 0) >= run.token
 
 
 def lease_message(until_us: int, cluster_time_ms: int, said: p.HeartbeatReply) -> w.ToWorker:
-    """What tells a worker until when it may work, and what people want, as the leader said last."""
+    """Return a worker's lease renewal, with the operator overrides from the leader's reply."""
     renewal = w.LeaseRenewal(
         until_boottime_us=until_us,
         cluster_time_ms=cluster_time_ms,
@@ -70,25 +70,28 @@ def lease_message(until_us: int, cluster_time_ms: int, said: p.HeartbeatReply) -
 
 @dataclass(slots=True)
 class AgentOutbox:
-    """What the shell must do now, in this order."""
+    """The actions that the agent must perform now, in field order."""
 
     start_workers: list[tuple[str, int]] = field(default_factory=list)
-    """Each with the bytes of memory it may have."""
+    """The workers to start, each with its memory limit in bytes."""
     kill_workers: list[str] = field(default_factory=list)
     to_workers: list[tuple[str, w.ToWorker]] = field(default_factory=list)
     groups: list[list[c.Command]] = field(default_factory=list)
-    """Each to be proposed until it has an outcome."""
+    """Groups of commands to propose, each retried until it has an outcome."""
     register: bool = False
     fatal: str | None = None
 
 
 def death_report(seat: Seat, lost: list[Held], *, charges: bool) -> c.ReportWorkerDeath:
-    """What a worker that died, or lost something, takes with it; with steps if they are charged."""
+    """Return the report of the executions that a worker lost, by dying or otherwise.
+
+    The running steps are included only if the loss counts against the crash budget.
+    """
     report = c.ReportWorkerDeath(
         worker=seat.worker, cause=seat.cause, memory_bytes=seat.memory_bytes
     )
     for held in lost:
-        # In a worker of its own nothing else can be to blame, also between two steps.
+        # In a dedicated worker the execution is the only suspect, even between two steps.
         step = held.running_step or ("" if seat.is_shared else BETWEEN_STEPS)
         report.held.add(
             execution=held.run.execution,

@@ -1,4 +1,4 @@
-"""Who is asking: a bearer token becomes an actor. The token itself is kept nowhere."""
+"""Authenticate a bearer token as an actor. The token itself is never stored."""
 
 import hashlib
 import hmac
@@ -9,14 +9,14 @@ from molecule.model.errors import InvalidConfig, Unauthenticated
 
 
 class Identifier:
-    """Knows the sha256 of the admin token."""
+    """Checks bearer tokens against the SHA-256 digest of the admin token."""
 
     def __init__(self, admin_token_sha256: str) -> None:
         self._admin = admin_token_sha256
 
     @classmethod
     def from_file(cls, path: Path) -> "Identifier":
-        """From `admin_token_file`: 64 hex digits. `InvalidConfig` when it holds anything else."""
+        """Load the digest from `admin_token_file`; raise `InvalidConfig` unless it is valid."""
         try:
             digest = path.read_text(encoding="ascii").strip().lower()
         except (OSError, UnicodeDecodeError) as error:
@@ -29,10 +29,13 @@ class Identifier:
         return cls(digest)
 
     def actor(self, bearer: str) -> Actor:
-        """The actor behind a token. None is anonymous; a wrong one is refused, never ignored."""
+        """Return the actor for a token: anonymous if it is empty, or the admin.
+
+        Raises `Unauthenticated` for a wrong token, which is never treated as anonymous.
+        """
         if not bearer:
             return ANONYMOUS
         told = hashlib.sha256(bearer.encode()).hexdigest()
         if hmac.compare_digest(told, self._admin):
             return ADMIN
-        raise Unauthenticated("the token is not known here")
+        raise Unauthenticated("the API token is not valid for this cluster")

@@ -1,4 +1,4 @@
-"""How much less often a node speaks and looks while it has nothing to do. Pure."""
+"""Compute how much less often an idle node sends heartbeats and polls."""
 
 from typing import Final
 
@@ -7,7 +7,7 @@ _BEATS_PER_LEASE: Final = 5
 
 
 def beat_every_s(heartbeat_s: float, *, lease_us: int, is_idle: bool) -> float:
-    """How long until the next heartbeat; longer on an idle node, if a lease outlasts several."""
+    """Return the heartbeat interval, which is longer when idle if the lease is long enough."""
     if not is_idle:
         return heartbeat_s
     lasting_s = lease_us / 1_000_000 / _BEATS_PER_LEASE

@@ -1,4 +1,4 @@
-"""Calls about members that must reach the leader: a newcomer's own, and what people ask for."""
+"""Send membership requests to the leader: a node's own join, and changes by operators."""
 
 import contextlib
 from collections.abc import Awaitable, Callable
@@ -14,23 +14,23 @@ _log = structlog.get_logger()
 
 
 class MemberClients(Protocol):
-    """The calls to other nodes that are needed here."""
+    """The membership RPCs to other nodes."""
 
     async def join(self, node: str, *, birth: str, address: str) -> int:
-        """Ask the leader `node` to let a newcomer receive the log."""
+        """Ask the leader `node` to add this node as a learner."""
         ...
 
     async def members(self, node: str) -> p.MembersReply:
-        """Who leads and who votes, as `node` knows it."""
+        """Return the leader and the voters as known to `node`."""
         ...
 
     async def change(self, node: str, request: p.ChangeRequest) -> int:
-        """Ask the leader `node` for a change of members."""
+        """Ask the leader `node` for a membership change."""
         ...
 
 
 class Joining:
-    """One per life of a node: asks the members it has heard of, one by one, to let it in."""
+    """Asks the known members, one by one, to admit this node to the cluster."""
 
     def __init__(
         self,
@@ -42,9 +42,9 @@ class Joining:
         address: str,
     ) -> None:
         self.is_wanted = is_wanted
-        """False on a node that was there from the beginning."""
+        """Whether this node has to join. False on a founding member."""
         self.birth = birth
-        """Of its data folder."""
+        """The ID of this node's data directory."""
         self._addresses = addresses
         self._clients = clients
         self._address = address
@@ -52,7 +52,7 @@ class Joining:
         self._heard_of: set[str] = set()
 
     async def once(self) -> None:
-        """Ask until the leader among them has answered."""
+        """Ask each known member in turn until the leader accepts the request."""
         for member in sorted({*self._addresses.voters, *self._heard_of}):
             try:
                 await self._clients.join(member, birth=self.birth, address=self._address)
@@ -67,7 +67,7 @@ class Joining:
             return
 
     async def _hear_of_others(self, member: str) -> None:
-        """The leader may be one that joined after this node was told who votes."""
+        """Learn more voters from `member`, since the leader may have joined recently."""
         with contextlib.suppress(MoleculeError):
             for voter in (await self._clients.members(member)).voters:
                 if voter.address:
@@ -76,12 +76,12 @@ class Joining:
 
     @property
     def reason(self) -> str:
-        """What the last member said that did not let this node in; empty when none did."""
+        """The message of the latest rejection by a member, or an empty string."""
         return self._told
 
 
 class LeaderCalls:
-    """What people ask of any node, carried to the leader."""
+    """Forwards an operator's membership change from any node to the leader."""
 
     def __init__(
         self,
@@ -97,10 +97,10 @@ class LeaderCalls:
         self._clients = clients
 
     async def change(self, request: p.ChangeRequest) -> int:
-        """Once, now; raises what the leader raised."""
+        """Send the change to the leader once, and raise any error that the leader raises."""
         leader = self._leader()
         if leader is None:
-            raise NoLeader("no node leads at the moment")
+            raise NoLeader("the cluster has no leader at the moment")
         if leader == self._me:
             return await self._here(request)
         return await self._clients.change(leader, request)

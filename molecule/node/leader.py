@@ -1,8 +1,10 @@
-"""The shell around `LeaderRounds`: what runs only while this node leads, begun and ended together.
+"""Run the tasks of the leader: heartbeat replies, scheduling and assignment delivery.
 
-Winning an election is not leadership, a committed claim is: nothing is planned, renewed or
-delivered before it. What must stay true: a heartbeat is answered only after a majority round begun
-after it arrived, so that a leader cut off from the others renews no lease.
+This is the I/O shell around the pure `LeaderCore`. Leadership starts when the claim commits, not
+when the election is won: nothing is planned, renewed or delivered before that.
+
+Invariant: a heartbeat is answered only after a quorum round that started after it arrived, so a
+partitioned leader renews no lease.
 """
 
 import asyncio
@@ -42,22 +44,24 @@ _log = structlog.get_logger()
 
 _DELIVERED_AT_ONCE = 64
 _ROUND_S = 0.1
-"""Time alone brings work too: a lease that ran out, a wait that is due."""
+"""The longest wait between planning passes, since expired leases and due waits create work without
+any event.
+"""
 
 Write = Callable[[Sequence[p.ToAgent]], Awaitable[None]]
-"""Sends what is ready at the same time together."""
+"""Sends a batch of messages to an agent."""
 
 
 class Barrier(Protocol):
-    """Returns once a majority round that began after the call confirmed this leader."""
+    """Confirms leadership with a quorum round that starts after the call."""
 
     def __call__(self, *, at_once: bool = True) -> Awaitable[int]:
-        """Not `at_once`: after the round that is due next anyway."""
+        """Wait for the confirmation. If `at_once` is false, use the next regular round."""
         ...
 
 
 class Session:
-    """An agent's open session: what is to be sent to it, until it ends."""
+    """An agent's open session with the leader, and its queue of outgoing messages."""
 
     def __init__(self, node: NodeId, limits: Limits) -> None:
         self.node = node
@@ -65,9 +69,10 @@ class Session:
         self._outgoing: MessageQueue[p.ToAgent] = MessageQueue(limits)
 
     def say(self, message: p.ToAgent) -> None:
-        """Queue a message. An agent that takes none any more loses its session instead.
+        """Queue a message, or end the session if the agent has stopped reading.
 
-        It opens another, and is told what it misses in answer to its first heartbeat there.
+        The agent then opens a new session, and the reply to its first heartbeat supplies what it
+        missed.
         """
         if len(self._outgoing) >= self._messages_max:
             self._outgoing.clear()
@@ -76,11 +81,11 @@ class Session:
         self._outgoing.put(message)
 
     def end(self) -> None:
-        """Send what is queued, then end."""
+        """End the session after the queued messages have been sent."""
         self._outgoing.end()
 
     async def outgoing(self) -> AsyncIterator[Sequence[p.ToAgent]]:
-        """Messages in order, until the end."""
+        """Yield batches of queued messages in order until the session ends."""
         while messages := await self._outgoing.take():
             yield messages
 
@@ -93,7 +98,10 @@ class _Arrived:
 
 
 class Leader:
-    """On every node; active on the one whose claim committed."""
+    """The leader role.
+
+    It exists on every voter and is active once the node's claim has committed.
+    """
 
     def __init__(
         self,
@@ -113,7 +121,7 @@ class Leader:
     ) -> None:
         self._measured = measured
         self.hears: Callable[[str, p.Heartbeat], None] = lambda _node, _beat: None
-        """Called with each heartbeat that has readings."""
+        """Called with each heartbeat that contains readings."""
         self._node = node
         self._life = life
         self._replica = replica
@@ -137,32 +145,32 @@ class Leader:
         self._sessions: dict[NodeId, Session] = {}
         self._tests = ConnectionTests(limits)
         self._arrived: dict[NodeId, _Arrived] = {}
-        """By node, its newest heartbeat without an answer: it says all that older ones said."""
+        """The newest unanswered heartbeat of each node, which supersedes the older ones."""
         self._beats = asyncio.Event()
         self._plan_now = asyncio.Event()
         self._to_deliver: dict[ExecutionId, Token] = {}
-        """In order; at most one per execution, so it is bounded by what is assigned."""
+        """The pending deliveries in order. There is at most one per assigned execution."""
         self._deliver_now = asyncio.Event()
         replica.listen(self._entry_applied)
 
-    # ---- gaining and losing
+    # ---- Gaining and losing leadership
 
     def role_changed(self, term: int | None) -> None:
-        """`term` while this node is Raft's leader, None while it is not."""
+        """Record a Raft role change. `term` is None unless this node is the Raft leader."""
         if term == self._term:
             return
-        # At once: sessions that are opened from now on belong to the new term.
+        # Step down immediately, so that sessions opened from now on belong to the new term.
         self._lose()
         self._term = term
         self._role_changed.set()
 
     @property
     def epoch(self) -> Epoch | None:
-        """The epoch in which this node leads; None while it does not."""
+        """The epoch of this node's leadership, or None if it is not the leader."""
         return self._rounds.epoch if self._rounds is not None else None
 
     async def run(self) -> None:
-        """Lead whenever elected, until cancelled."""
+        """Run the leader tasks whenever this node is elected, until cancelled."""
         while True:
             self._role_changed.clear()
             term = self._term
@@ -194,19 +202,22 @@ class Leader:
 
     @property
     def disks(self) -> Mapping[NodeId, DiskReport]:
-        """What nodes reported of their disks to this leader; empty elsewhere."""
+        """The latest disk report of each node. Empty unless this node is the leader."""
         return self._rounds.disks if self._rounds is not None else {}
 
     def triggers(self) -> p.TriggersReply:
-        """How triggers fare, as their nodes told this leader. `NoLeader` elsewhere."""
+        """Return the trigger health that the nodes reported. Raises `NoLeader` on a follower."""
         if self._rounds is None:
-            raise NoLeader(f"node {self._node} does not lead")
+            raise NoLeader(f"node {self._node} is not the leader")
         return trigger_health.told(self._rounds.triggers)
 
     async def test_connection(self, order: w.TestConnection) -> p.TestReply:
-        """What nodes with a session saw of a target, or of a delivery. `NoLeader` elsewhere."""
+        """Run a connection test or deliver a notification through the connected nodes.
+
+        Raises `NoLeader` on a follower.
+        """
         if self._rounds is None:
-            raise NoLeader(f"node {self._node} does not lead")
+            raise NoLeader(f"node {self._node} is not the leader")
         if order.HasField("delivery"):
             return await self._tests.deliver(self._sessions, order, first=self._node)
         return await self._tests.ask(self._sessions, order)
@@ -233,7 +244,7 @@ class Leader:
             bounds=leader_rounds.bounds(self._timing, self._limits),
         )
         while self._term == term:
-            # What is applied behind the barrier includes every entry of earlier leaders.
+            # After the barrier, all entries of earlier leaders have been applied.
             with contextlib.suppress(MoleculeError):
                 await self._barrier()
                 claim.rules_version = since.claimed(self._replica.state)
@@ -247,12 +258,12 @@ class Leader:
             await asyncio.sleep(_ROUND_S / 10)
         return None
 
-    # ---- sessions
+    # ---- Sessions
 
     async def serve(self, node: str, incoming: AsyncIterator[p.FromAgent], write: Write) -> None:
-        """Carry one agent's session until either side ends it. `NoLeader` elsewhere."""
+        """Serve an agent's session until either side ends it. Raises `NoLeader` on a follower."""
         if self._term is None:
-            raise NoLeader(f"node {self._node} does not lead")
+            raise NoLeader(f"node {self._node} is not the leader")
         session = Session(NodeId(node), self._limits)
         former = self._sessions.get(session.node)
         if former is not None:
@@ -276,11 +287,11 @@ class Leader:
                 self._tests.told(session.node, message.tested)
                 continue
             if message.heartbeat.HasField("measured"):
-                # Each one: only the newest heartbeat is answered.
+                # Record metrics from every heartbeat here, because only the newest one is answered.
                 self._measured(session.node, message.heartbeat.measured)
             if message.heartbeat.readings:
                 self.hears(session.node, message.heartbeat)
-            # A session that was replaced may still have words under way; they are old.
+            # Ignore heartbeats that still arrive on a replaced session.
             if self._sessions.get(session.node) is session:
                 self._arrived[session.node] = _Arrived(session, message.heartbeat, boottime_us())
                 self._beats.set()
@@ -293,12 +304,14 @@ class Leader:
                 await self._beats.wait()
             batch = list(self._arrived.values())
             self._arrived.clear()
-            # A lease outlasts many keep-alives: to renew it needs no round of its own.
+            # A lease lasts many keep-alive intervals, so a plain renewal can wait for the next
+            # regular round.
             can_wait = all(rounds.only_renews(each.session.node, each.beat) for each in batch)
             try:
                 await self._barrier(at_once=not can_wait)
             except MoleculeError:
-                # Not confirmed by a majority: no lease is renewed; the role change ends this task.
+                # No quorum confirmed this leader, so renew no lease. The role change will cancel
+                # this task.
                 await asyncio.sleep(_ROUND_S)
                 continue
             for arrived in batch:
@@ -321,7 +334,7 @@ class Leader:
             session.say(message)
         self._queue(answer.deliver)
 
-    # ---- planning
+    # ---- Planning
 
     def _entry_applied(self, result: EntryResult) -> None:
         if self._rounds is None:
@@ -351,14 +364,15 @@ class Leader:
             if planned:
                 with contextlib.suppress(MoleculeError), rounds.proposed(planned) as commands:
                     result = await self._proposer.propose(commands)
-                    # Where all is refused, the same would be planned and written again at once.
+                    # Plan again immediately only after progress. Otherwise the same rejected plan
+                    # would be written in a tight loop.
                     if any(isinstance(outcome, Applied) for outcome in result.outcomes):
                         continue
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(_ROUND_S):
                     await self._plan_now.wait()
 
-    # ---- delivery
+    # ---- Delivering assignments
 
     def _queue(self, asked: Iterable[Delivery]) -> None:
         for delivery in asked:
@@ -375,13 +389,14 @@ class Leader:
             names = [name for _, execution in batch for name in deliveries.needed(execution)]
             found, read = await self._rows.payloads(names), set(names)
             for delivery, _ in batch:
-                # It may have been taken away, or moved, while its rows were read.
+                # The execution may have been unassigned or moved while its rows were read.
                 execution = leader_rounds.deliverable(state, delivery)
                 session = self._sessions.get(execution.node) if execution is not None else None
                 if execution is None or session is None or not rounds.reaches(state, session.node):
                     continue
                 if not read.issuperset(deliveries.needed(execution)):
-                    # It was told something meanwhile: without its row that would arrive empty.
+                    # A signal arrived in the meantime. Requeue the delivery so that its payload is
+                    # read too.
                     self._queue([delivery])
                     continue
                 run = deliveries.run_message(state, found, execution)
@@ -389,7 +404,7 @@ class Leader:
                 session.say(p.ToAgent(run=run))
 
     def _next_deliveries(self, state: ClusterState) -> list[tuple[Delivery, Execution]]:
-        """Those whose rows are read together, in order; what nobody waits for any more is left."""
+        """Dequeue the next batch of deliveries, dropping stale ones and those without a session."""
         batch = []
         for execution_id in list(islice(self._to_deliver, _DELIVERED_AT_ONCE)):
             delivery = Delivery(execution_id, self._to_deliver.pop(execution_id))

@@ -1,8 +1,10 @@
-"""What a leader decides from heartbeats and applied entries: answers, stops and deliveries.
+"""Decide the leader's replies, stops and deliveries from heartbeats and applied entries.
 
-Pure: the state, messages and instants come in, values go out; `leader.py` carries them out, and
-`scheduler` makes the plans. What must stay true: nothing here is the only way to anything, so that
-a message that is lost or dropped is made good by the comparison with the node's next heartbeat.
+This module is pure: it takes the state, messages and times, and returns values. `LeaderService`
+acts on them, and the scheduler makes the plans.
+
+Invariant: no message is essential. If one is lost, the comparison with the node's next heartbeat
+repairs the difference.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -34,14 +36,16 @@ _ENDED_BY_HOLDER = frozenset(
 )
 
 _REPEAT_HEARTBEATS = 2
-"""So long a delivery may be on its way before a heartbeat without it means that it was lost."""
+"""The number of heartbeat intervals after which an unacknowledged delivery counts as lost."""
 
 _DEAF_HEARTBEATS = 4
-"""So long heartbeats may go on without a word that an answer arrived."""
+"""The number of heartbeat intervals for which a node may fail to acknowledge the leader's
+replies.
+"""
 
 
 class Delivery(NamedTuple):
-    """An assignment to be made known to its node; stale once the execution has another token."""
+    """An assignment to announce to its node. It is stale once the fencing token changes."""
 
     execution: ExecutionId
     token: Token
@@ -49,7 +53,7 @@ class Delivery(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """What follows from one heartbeat: messages to its node, in order, and deliveries."""
+    """The response to a heartbeat: ordered messages for its node, and assignments to deliver."""
 
     messages: list[p.ToAgent]
     deliver: list[Delivery]
@@ -57,7 +61,7 @@ class Answer:
 
 @dataclass(frozen=True, slots=True)
 class Consequences:
-    """What follows from one applied entry."""
+    """The actions that the leader takes after an entry is applied."""
 
     plan_now: bool
     deliver: list[Delivery]
@@ -65,10 +69,10 @@ class Consequences:
 
 
 class LeaderRounds:
-    """One leadership, from its committed claim to its loss. Only `leader.py` calls it.
+    """The decision state of one leadership, from its committed claim until it is lost.
 
-    Its liveness begins empty: a new leader has heard nobody yet, and each node gets one full lease
-    before it can be lost.
+    Liveness tracking starts empty, so after an election each node gets one full lease before it can
+    be declared lost.
     """
 
     def __init__(
@@ -77,33 +81,38 @@ class LeaderRounds:
         self.epoch = epoch
         self._headroom = headroom_settings or Headroom()
         self.disks: dict[NodeId, DiskReport] = {}
-        """The last report of each node in this leadership; a missing one counts as senseless."""
+        """The latest disk report of each node in this leadership. A missing report counts as an
+        invalid one.
+        """
         self.triggers: dict[NodeId, Sequence[p.Heartbeat.HeldTrigger]] = {}
-        """What each node told last of the triggers that it runs."""
+        """The triggers that each node listed in its latest heartbeat."""
         self.liveness = Liveness()
         self._lease_ms = timing.lease_ms
         self._repeat_us = timing.heartbeat_ms * _REPEAT_HEARTBEATS * 1000
         self._deaf_us = timing.heartbeat_ms * _DEAF_HEARTBEATS * 1000
         self._heard: dict[NodeId, tuple[int, int]] = {}
-        """By node: the last answer that it says it heard, and when it said so first."""
+        """For each node, the last reply that it acknowledged and when it first did so."""
         self._leased: dict[NodeId, int] = {}
-        """Incarnations that have a lease of this leader, given on the session that is open."""
+        """The incarnation of each node that this leader has given a lease on its current
+        session.
+        """
         self._called_lost: dict[NodeId, int] = {}
-        """Incarnations whose end this leader has proposed."""
+        """The incarnation of each node that this leader has proposed to declare lost."""
         self._delivered: dict[NodeId, dict[ExecutionId, tuple[Token, int]]] = {}
-        """By node: the token and the instant of the last delivery of each execution."""
+        """For each node, the fencing token and time of the last delivery of each execution."""
 
     def session_opened(self, node: NodeId) -> None:
-        """Nothing sent on an earlier session counts as delivered."""
+        """Reset the node's session state, so that earlier messages do not count as delivered."""
         self._leased.pop(node, None)
         self._heard.pop(node, None)
         self._delivered.pop(node, None)
 
     @contextmanager
     def proposed(self, planned: Iterable[Planned]) -> Iterator[list[c.Command]]:
-        """The commands, which go into the log inside: who is called lost gets no lease any more.
+        """Yield the commands to propose, and stop renewing the leases of nodes that they expire.
 
-        It may be heard again before that is committed, and its work goes elsewhere all the same.
+        Such a node may send another heartbeat before the command commits, but its work moves
+        regardless.
         """
         commands = [each.command for each in planned]
         verdicts = [each.expire_node for each in commands if each.HasField("expire_node")]
@@ -111,14 +120,14 @@ class LeaderRounds:
         try:
             yield commands
         except MoleculeError as error:
-            if error.definite:  # nothing of it is in the log
+            if error.definite:  # Nothing was written to the log.
                 for lost in verdicts:
-                    # It may have been removed from the cluster meanwhile.
+                    # The node may have been removed from the cluster in the meantime.
                     self._called_lost.pop(NodeId(lost.node), None)
             raise
 
     def only_renews(self, node: NodeId, beat: p.Heartbeat) -> bool:
-        """Whether nobody waits for the answer: it comes in time a keep-alive later, too."""
+        """Return whether the heartbeat only renews a lease, so that its reply is not urgent."""
         return beat.incarnation != 0 and self._leased.get(node) == beat.incarnation
 
     def hear(
@@ -131,10 +140,10 @@ class LeaderRounds:
         cluster_time_ms: int,
         set_forward_ms: int = 0,
     ) -> Answer:
-        """Answer a heartbeat that arrived at `at_us`; a majority has confirmed the leader since.
+        """Answer a heartbeat that arrived at `at_us`, after a quorum has confirmed this leader.
 
-        A life that is not registered, or not any more, learns only that: it gets no lease, and
-        nothing is compared with what it holds. `set_forward_ms`: as entries are stamped with it.
+        An incarnation that is not currently registered learns only that: it gets no lease, and its
+        work is not compared with the state. `set_forward_ms` is the value written into log entries.
         """
         known = state.nodes.get(node)
         is_current = known is not None and known.life == beat.life and known.is_up
@@ -181,10 +190,11 @@ class LeaderRounds:
         return answer
 
     def _is_heard_by(self, node: NodeId, beat: p.Heartbeat, *, at_us: int) -> bool:
-        """False when no answer reaches a node whose heartbeats go on.
+        """Return False if the node keeps sending heartbeats but receives no replies.
 
-        Its lease runs out although it is heard, and nobody could take over what it holds while the
-        link is cut one way. So it gets no other one, and counts as silent, until it hears again.
+        With such a one-way link, the node's lease expires while it still looks alive, so its work
+        would never move. The node therefore gets no renewals and counts as silent until it receives
+        replies again.
         """
         if not beat.HasField("heard"):
             return True
@@ -202,7 +212,7 @@ class LeaderRounds:
         return token == execution.token and at_us - sent_us <= self._repeat_us
 
     def applied(self, state: ClusterState, changes: Changes) -> Consequences:
-        """Look at what an entry changed; `state` is the state behind it."""
+        """Return the actions that follow from an entry. `state` is the state after that entry."""
         told = Consequences(
             plan_now=bool(
                 changes.touched
@@ -216,7 +226,8 @@ class LeaderRounds:
         )
         for node in changes.nodes:
             if node not in state.nodes:
-                # Pods come and go under new names for as long as one leadership lasts.
+                # Forget removed nodes, because pods may come and go under new names during one
+                # leadership.
                 self.session_opened(node)
                 self.disks.pop(node, None)
                 self.triggers.pop(node, None)
@@ -232,7 +243,8 @@ class LeaderRounds:
                 stops = list(self._taken(transition.execution, transition.target))
                 late = state.stragglers.get(transition.execution)
                 if late is not None and late.node:
-                    # Also to a node that was never told of it: only its word frees the key.
+                    # Send this even if the node never received the assignment, because only its
+                    # acknowledgement releases the concurrency key.
                     stops = [(late.node, deliveries.last_word(late))]
                 told.stops.extend(stops)
         return told
@@ -240,7 +252,7 @@ class LeaderRounds:
     def _taken(
         self, execution: ExecutionId, target: ExecutionState
     ) -> Iterator[tuple[NodeId, p.ToAgent]]:
-        """Stops for a holder whose work was taken away; its next heartbeat would bring them too."""
+        """Yield stops for the former owner of an execution, ahead of its next heartbeat."""
         for node, delivered in self._delivered.items():
             sent = delivered.pop(execution, None)
             if sent is None or target in _ENDED_BY_HOLDER:
@@ -251,22 +263,22 @@ class LeaderRounds:
             yield node, p.ToAgent(stop=stop)
 
     def reaches(self, state: ClusterState, node: NodeId) -> bool:
-        """Whether its session is known to be of the life that is registered.
+        """Return whether the node's session is known to belong to its registered incarnation.
 
-        Else it may be of the next one, which must not get what the last was given. What is left
-        out for that is delivered with the answer to a heartbeat.
+        Otherwise the session may belong to the next incarnation, which must not receive the work of
+        the previous one. Skipped deliveries are repeated in reply to a heartbeat.
         """
         return self._leased.get(node) == state.nodes[node].incarnation
 
     def delivered(self, node: NodeId, delivery: Delivery, *, now_us: int) -> None:
-        """The delivery is on its way to its node."""
+        """Record that a delivery was sent to `node`."""
         self._delivered.setdefault(node, {})[delivery.execution] = (delivery.token, now_us)
 
 
 def _frozen(
     state: ClusterState, name: tuple[str, ProcessName]
 ) -> Iterator[tuple[NodeId, p.ToAgent]]:
-    """Asks the holders of what runs of a process; their next heartbeats would bring it, too."""
+    """Yield release requests for a frozen process's executions, ahead of the next heartbeats."""
     for node in state.nodes.values():
         for execution in map(state.executions.__getitem__, node.held):
             is_meant = (execution.environment, execution.process) == name
@@ -275,7 +287,7 @@ def _frozen(
 
 
 def disk_report(beat: p.Heartbeat) -> DiskReport:
-    """The disk as a heartbeat tells it."""
+    """Return the disk report contained in a heartbeat."""
     disk = beat.disk
     return DiskReport(
         total_bytes=disk.total_bytes,
@@ -287,7 +299,7 @@ def disk_report(beat: p.Heartbeat) -> DiskReport:
 
 
 def deliverable(state: ClusterState, delivery: Delivery) -> Execution | None:
-    """The execution, if it is still assigned under this token."""
+    """Return the execution if it is still assigned with the delivery's fencing token."""
     execution = state.executions.get(delivery.execution)
     if execution is None or execution.token != delivery.token:
         return None
@@ -295,5 +307,5 @@ def deliverable(state: ClusterState, delivery: Delivery) -> Execution | None:
 
 
 def bounds(timing: Timing, limits: Limits) -> c.Bounds:
-    """The numbers that all voters must share, as a claim carries them into the state."""
+    """Return the limits that all voters must share, which the claim writes into the state."""
     return cluster_bounds.to_wire(limits, timing)

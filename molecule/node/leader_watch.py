@@ -1,7 +1,7 @@
-"""Who leads, asked of the voters by a node that hears no log.
+"""Find the leader by polling the voters, for a node that does not receive the log.
 
-What stays true: an answer is only a hint where to ask; whoever is asked as leader and does not lead
-says so.
+Invariant: a reply is only a hint. A node that is wrongly addressed as the leader rejects the
+request.
 """
 
 import asyncio
@@ -15,21 +15,25 @@ from molecule.wire.v1 import peer_pb2 as p
 
 _EVERY_S = 1.0
 _DOUBTED_S = 0.5
-"""While others alone say that it leads: it may be gone, or busy, and then many would ask it."""
+"""The poll interval while only other voters name the leader. The leader may be down, or it may be
+overloaded and should not be polled faster.
+"""
 _SOON_S = 0.1
 _PATIENCE_S = 0.3
-"""So long nobody else is asked. One that is frozen answers never, and a lease lasts 2.5 seconds."""
+"""How long to wait for a voter before also asking the next. A frozen voter never replies, and a
+lease lasts only 2.5 seconds.
+"""
 
 
 class _Told(NamedTuple):
-    """Who leads, by the word of a voter; empty: it knows of nobody."""
+    """The leader according to one voter. `leader` is empty if that voter knows none."""
 
     voter: str
     leader: str
 
 
 class LeaderWatch:
-    """On worker nodes only."""
+    """Tracks the current leader on a worker node."""
 
     def __init__(
         self,
@@ -44,9 +48,9 @@ class LeaderWatch:
         self.leader: str | None = None
 
     async def run(self) -> None:
-        """Ask the leader once a second, and more often while it does not answer.
+        """Poll the leader once a second, and more often while it does not respond.
 
-        Without one this node works only as long as its lease lasts.
+        Without a leader, this node can work only until its lease expires.
         """
         while True:
             told = await self._find()
@@ -60,8 +64,8 @@ class LeaderWatch:
                 await asyncio.sleep(_EVERY_S if told.voter == told.leader else _DOUBTED_S)
 
     async def _find(self) -> _Told | None:
-        """What the first voter says that knows a leader."""
-        # The one that led a moment ago knows best whether it still does.
+        """Return the first reply that names a leader, or None."""
+        # Ask the last known leader first, because it knows best whether it still leads.
         left = sorted(self._addresses.voters, key=lambda voter: voter != self.leader)
         found: _Told | None = None
         has_answer = False
@@ -79,13 +83,13 @@ class LeaderWatch:
                 found = next((told for told in answers if told.leader), None)
                 has_answer = has_answer or bool(answers)
                 if not (done or left):
-                    break  # who is silent is no reason to ask the others later
+                    break  # Do not let a silent voter delay the next poll of the others.
             for one in asked:
                 one.cancel()
         return found
 
     async def _told(self, voter: str) -> _Told | None:
-        """None when it does not answer."""
+        """Ask `voter` for the leader and update the members. Return None if it does not respond."""
         try:
             told = await self._ask(voter)
         except MoleculeError:

@@ -1,7 +1,9 @@
-"""Requests that came to a listener: whose rules hold, who the caller is, which key it has.
+"""Resolve the listener, the caller and the idempotency key of a request to an HTTP listener.
 
-The gateway only matched a path in what it learned a moment ago. What must stay true: the listener's
-rules are those of the version that is active here, so an old gateway lets nobody in by old ones.
+The gateway only matches the path against a cached route table.
+
+Invariant: the rules of the version that is active on this node apply, so a gateway with a stale
+table cannot admit a caller under old rules.
 """
 
 import hashlib
@@ -34,7 +36,10 @@ _KEY_LENGTH_MAX: Final = 200
 
 
 def of(state: ClusterState, request: d.SubmitRequest) -> Listener | None:
-    """The listener that a request came to; None: it came to none. `NotFound` when it is gone."""
+    """Return the listener that received `request`, or None for a direct submission.
+
+    Raises `NotFound` if the listener no longer exists.
+    """
     if not request.listener:
         return None
     deployment = state.deployments.get((request.environment, ProcessName(request.process)))
@@ -42,18 +47,21 @@ def of(state: ClusterState, request: d.SubmitRequest) -> Listener | None:
     if deployment is not None and deployment.trigger_on:
         found = state.versions[deployment.process, deployment.version].listener
     if found is None or f"{found.method} {found.path}" != request.listener:
-        raise NotFound("nothing listens there", listener=request.listener)
+        raise NotFound("there is no listener for this method and path", listener=request.listener)
     return found
 
 
 def gives_keys(state: ClusterState, request: d.SubmitRequest) -> bool:
-    """True when a worker may make the keys: until it has looked nobody knows what is new."""
+    """Return whether a worker may derive the idempotency keys, which are unknown until then."""
     found = of(state, request)
     return found is not None and found.checked
 
 
 def refusal(state: ClusterState, request: d.SubmitRequest) -> InMaintenance | None:
-    """Why a listener takes nothing new now; what it took before keeps its answer."""
+    """Return the error for new requests to a paused listener, or None if it is not paused.
+
+    Requests that were accepted before the pause still get their original response.
+    """
     name = (request.environment, ProcessName(request.process))
     paused = state.steering.triggers.get(name) if request.listener else None
     if paused is None:
@@ -63,13 +71,16 @@ def refusal(state: ClusterState, request: d.SubmitRequest) -> InMaintenance | No
 
 
 def actor(state: ClusterState, request: d.SubmitRequest, identifier: Identifier) -> Actor:
-    """Who submits: behind a listener that asks for no token it is the listener itself."""
+    """Return the submitting actor. For a listener without token auth, that is the trigger."""
     found = of(state, request)
     if found is None or found.auth == "token":
         return identifier.actor(request.credentials.bearer)
     if found.auth not in ("none", request.admitted):
-        # The gateway knew the rules of the version before, so it must learn these.
-        raise NotFound("the listener has changed since", listener=request.listener)
+        # The gateway applied the rules of an earlier version and must refresh its routes.
+        raise NotFound(
+            "the listener was changed while the request was being handled",
+            listener=request.listener,
+        )
     return Actor(ActorKind.TRIGGER, f"{request.environment}/{request.process}")
 
 
@@ -78,17 +89,19 @@ async def admit(
     request: d.ActRequest,
     ask_worker: Callable[[w.WorkerRequest], Awaitable[w.WorkerReply]],
 ) -> None:
-    """Return when the caller of a listener has its key, as the version says that is active here.
+    """Verify the caller's credentials against the listener of the active version.
 
-    Raises `Unauthenticated`, or `NotFound` when no listener with a key is there any more. Only
-    workers read secrets, so one of them looks.
+    A worker does the check, because only workers read secrets. Raises `Unauthenticated`, or
+    `NotFound` if the listener no longer exists or no longer uses a key.
     """
     told = orjson.loads(request.json)
     environment, process = told["environment"], request.id
     asked = d.SubmitRequest(environment=environment, process=process, listener=told["listener"])
     found = of(state, asked)
     if found is None or found.auth not in CHECKED_AUTHS:
-        raise NotFound("the listener has changed since", listener=asked.listener)
+        raise NotFound(
+            "the listener was changed while the request was being handled", listener=asked.listener
+        )
     door = w.EvaluateDoor(
         version=state.deployments[environment, ProcessName(process)].version,
         process=process,
@@ -99,29 +112,32 @@ async def admit(
     if reply.code == Unauthenticated.code:
         raise Unauthenticated(reply.message, auth=found.auth)
     if reply.code in (NotFound.code, Unavailable.code):
-        raise Unavailable("the process cannot be read here now")
+        raise Unavailable("this node cannot load the process at the moment")
     if reply.code:
-        # Told to those who run the cluster: the caller can do nothing about it.
+        # Log the details for operators, because the caller cannot fix this.
         _log.error(
             "listener_without_key", environment=environment, process=process, error=reply.message
         )
-        raise MoleculeError("the listener cannot tell who calls it: its key cannot be read")
+        raise MoleculeError(
+            "the listener cannot authenticate callers because its key cannot be read"
+        )
 
 
 def key_of_caller(request: d.SubmitRequest, actor: Actor, key: str) -> str:
-    """The key under which a submission counts.
+    """Return the effective idempotency key of a submission.
 
-    Who needs no token of the cluster chooses among the keys of the listener alone. Else anybody
-    could use up the key of a scheduled run, or of another's request, before that begins.
+    The key of a caller without an API token is scoped to the listener. Otherwise any caller could
+    use up the key of a scheduled run or of another caller's request in advance.
     """
     is_stranger = bool(request.listener) and actor.kind is ActorKind.TRIGGER
-    if not is_stranger or made_at_ms(key) is not None:  # those hold their time, and much chance
+    # Generated keys contain a timestamp and are too random to guess.
+    if not is_stranger or made_at_ms(key) is not None:
         return key
     return own_key(request.environment, request.process, key)
 
 
 def own_key(environment: str, process: str, value: str) -> str:
-    """The idempotency key that `dedup` gives: no two processes get in each other's way."""
+    """Return an idempotency key that is scoped to one process, as `dedup` requires."""
     key = f"{environment}/{process}/{value}"
     if len(key) <= _KEY_LENGTH_MAX and key.isascii() and key.isprintable() and " " not in key:
         return key

@@ -1,4 +1,4 @@
-"""The documents that the replicated state refers to, compared with what lies on this voter."""
+"""Compare the documents that the replicated state refers to with those on this voter."""
 
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Final
@@ -8,11 +8,13 @@ from molecule.node.replica import Replica
 from molecule.storage.documents import DocumentStore
 
 _AGE_S_MAX: Final = 60.0
-"""Far below the time for which a document is kept that nothing refers to yet."""
+"""The oldest replica that may declare a document unreferenced. This is far below the grace period
+for a new document that nothing refers to yet.
+"""
 
 
 class LiveDocuments:
-    """One per voter."""
+    """Reports which documents are still referenced, and which of them this voter lacks."""
 
     def __init__(
         self,
@@ -23,7 +25,10 @@ class LiveDocuments:
         on_lacking: Callable[[], None] = lambda: None,
         age_s: Callable[[], float | None] = lambda: 0.0,
     ) -> None:
-        """`age_s`: how old the replica may be; None while nobody knows."""
+        """Create the tracker.
+
+        `age_s` returns the replica's maximum staleness, or None if unknown.
+        """
         self._replica = replica
         self._store = store
         self._until_applied = until_applied
@@ -31,25 +36,25 @@ class LiveDocuments:
         self._age_s = age_s
 
     def is_referenced(self, digest: str) -> bool:
-        """True while something refers to it, or may do so behind what this copy knows."""
+        """Return whether the document is referenced, or the replica is too stale to know."""
         if Digest(digest) in self._replica.state.documents:
             return True
         age_s = self._age_s()
         return age_s is None or age_s > _AGE_S_MAX
 
     def referenced(self) -> tuple[int, int]:
-        """Log index of the state, and how many documents it refers to."""
+        """Return the log index of the state and the number of documents that it refers to."""
         return self._replica.state.index, len(self._replica.state.documents)
 
     async def lacking(self) -> Sequence[Digest]:
-        """Those that are referred to and are not here."""
+        """Return the referenced documents that this voter does not have."""
         known = list(self._replica.state.documents)
         return [Digest(digest) for digest in await self._store.missing(known)]
 
     async def lacking_at(self, index: int) -> tuple[int, Sequence[Digest]]:
-        """The same in a state of this log index or a later one, with that index.
+        """Wait until `index` is applied, then return the applied index and the missing documents.
 
-        Who asks for it waits for what is lacking: `on_lacking` is called.
+        The caller is waiting for those documents, so `on_missing` is called if there are any.
         """
         await self._until_applied(index)
         at = self._replica.state.index

@@ -1,4 +1,4 @@
-"""The agent's session with a leader in the same process: the same words, without a network."""
+"""Connect the agent to a leader in the same process, using queues instead of the network."""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
@@ -13,7 +13,7 @@ Serve = Callable[
 
 
 class LocalSession:
-    """An `agent.LeaderSession`; `carry` is the leader's side of it."""
+    """An in-process `LeaderSession`. Its `run` method executes the leader's side."""
 
     def __init__(self, node: str, serve: Serve) -> None:
         self._node = node
@@ -22,16 +22,16 @@ class LocalSession:
         self._to_agent: asyncio.Queue[p.ToAgent] = asyncio.Queue()
 
     async def send(self, message: p.FromAgent) -> None:
-        """Never blocks."""
+        """Queue a message for the leader without blocking."""
         self._to_leader.put_nowait(message)
 
     async def incoming(self) -> AsyncIterator[p.ToAgent]:
-        """What the leader says; its end is seen by `carry`."""
+        """Yield the leader's messages. The end of the session is raised by `run` instead."""
         while True:
             yield await self._to_agent.get()
 
     async def carry(self) -> None:
-        """Until the leader ends it, which is an error of the tree."""
+        """Serve the session until the leader ends it, then raise `Unavailable`."""
         await self._serve(self._node, self._words(), self._write)
         raise Unavailable(f"{self._node} ended the session")
 
@@ -44,4 +44,4 @@ class LocalSession:
             self._to_agent.put_nowait(message)
 
     def close(self) -> None:
-        """Nothing to give back."""
+        """Do nothing, because a local session has no stream to release."""

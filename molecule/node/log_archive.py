@@ -1,8 +1,9 @@
-"""The log between two backups, copied piece by piece to where they are.
+"""Copy the Raft log to the backup destination in segments, for point-in-time restore.
 
-One voter does it, the same that backups fall to; when it does not, the next one does. What must
-stay true: what the state calls archived lies there without a gap. When the log has gone before
-anybody could copy it, the archive begins anew, and a backup with it.
+The voter that writes backups also archives the log, and the next voter steps in if it fails to.
+
+Invariant: the range that the state records as archived is stored without gaps. If the log is
+truncated before it was copied, a new archive is started together with a new backup.
 """
 
 import asyncio
@@ -34,34 +35,34 @@ _log = structlog.get_logger()
 
 _LOOK_S: Final = 1.0
 _PIECE_BYTES: Final = 8 * 1024 * 1024
-"""A piece ends with the entries that pass this size, and is due with them."""
+"""The target size of a segment. A segment is also due as soon as this much log is unarchived."""
 _TURN_S: Final = 15.0
-"""So much later the next voter does what the one before should have done."""
+"""The delay before the next voter steps in for one that did not archive."""
 _AGAIN_S: Final = 15.0
 _GAP_MS: Final = 600_000
-"""No backup sooner than this for a gap, however slow the place is to which the log is brought."""
+"""The minimum interval between backups caused by a gap, however slow the destination is."""
 
 
 class Group(Protocol):
-    """The part of consensus that is needed here."""
+    """The part of the Raft driver that the archive needs."""
 
     @property
     def past(self) -> Past:
-        """The committed entries that are still there."""
+        """The committed entries that are still available."""
         ...
 
     @property
     def applied_index(self) -> int:
-        """The last entry that is applied here."""
+        """The index of the last entry applied on this node."""
         ...
 
     def hears_leader(self) -> bool:
-        """Whether somebody could be told."""
+        """Return whether this node is in contact with a leader."""
         ...
 
 
 class LogArchive:
-    """One per voter."""
+    """Archives the Raft log on a voter."""
 
     def __init__(
         self,
@@ -73,7 +74,7 @@ class LogArchive:
         forwarder: Forwarder,
         metrics: BackupMetrics,
     ) -> None:
-        """`document`: from here or from another voter."""
+        """Create the archive. `read_document` reads a document locally or from another voter."""
         self._config, self._settings = config, config.backup
         self._replica, self._group = replica, group
         self._document, self._forwarder = document, forwarder
@@ -84,29 +85,32 @@ class LogArchive:
 
     @property
     def is_on(self) -> bool:
-        """Whether the log is archived, by the settings and the rules of the cluster."""
+        """Whether the settings enable archiving and the cluster's rules version supports it."""
         every_ms = self._settings.log_every_ms if self._settings is not None else 0
         return bool(every_ms) and self._replica.state.rules_version >= RULES
 
     async def run(self) -> None:
-        """Copy what is due on this node, until cancelled."""
-        self._look()  # before the first snapshot lets go what the life before this one has kept
+        """Write each segment that is due on this node, until cancelled."""
+        # Do this before the first snapshot truncates the entries that were retained before the
+        # restart.
+        self._look()
         while self._settings is not None and self._settings.log_every_ms:
             await asyncio.sleep(_LOOK_S)
             self._look()
-            # Who is cut off would bring the same again and again: nobody hears that it is there.
+            # A partitioned node cannot record a segment, so it would write the same one repeatedly.
             if not self._is_due() or not self._group.hears_leader():
                 continue
             try:
                 await self._copy(self._settings)
-            except Exception as error:  # noqa: BLE001  # boundary: no copy is worth a voter
+            # boundary: a failed copy must not stop a voter
+            except Exception as error:  # noqa: BLE001
                 self._metrics.log_failed.inc()
                 _log.error("log_not_archived", reason=str(error), to=self._settings.to)
                 await asyncio.sleep(_AGAIN_S)
         self._group.past.want(None)
 
     def through_ms(self) -> int:
-        """Nothing that was committed up to then would be lost; 0: the log is not archived."""
+        """Return the time up to which all commits are restorable, or 0 without an archive."""
         known = self._replica.state.archived
         if not self.is_on or not known.index:
             return 0
@@ -115,19 +119,20 @@ class LogArchive:
         return max(wall_ms(), known.through_ms) if self._is_idle() else known.through_ms
 
     def backup_every_ms(self, settings: BackupSettings) -> int:
-        """How long behind the last backup the next one is due.
+        """Return the interval between the last backup and the next one.
 
-        Earlier than usual when the last one cannot be brought forward: the archive has a gap, or
-        there is none since a restore.
+        The interval is shortened if the last backup cannot be rolled forward, because the archive
+        has a gap or none was started after a restore.
         """
         if not self.is_on or (self._is_joined() and not self._is_lost()):
             return settings.every_ms
         return min(settings.every_ms, _GAP_MS) if self._replica.state.archived.index else 0
 
     async def begin(self) -> int:
-        """Before a backup: begin an archive unless there is one; the entry it begins with, or 0.
+        """Start a new archive before a backup, unless an intact one exists.
 
-        A backup of that entry or a later one can be brought forward.
+        Returns the log index at which the new archive starts, or 0. A backup at that index or later
+        can be rolled forward.
         """
         if not self.is_on or not self._is_lost():
             return 0
@@ -136,7 +141,7 @@ class LogArchive:
             _log.error("log_archive_gap", archived_index=known.index, through_ms=known.through_ms)
         return await self._say(c.RecordArchived(node=self._config.id))
 
-    # ---- when
+    # ---- Scheduling
 
     def _look(self) -> None:
         known = self._replica.state.archived
@@ -147,25 +152,26 @@ class LogArchive:
             self._waiting_since_s = time.monotonic()
 
     def _is_idle(self) -> bool:
-        """True when nothing happened since, but that somebody told how far the archive goes."""
+        """Return whether the log has no new entry other than the archive's own progress record."""
         index, past = self._replica.state.archived.index, self._group.past
         behind = self._group.applied_index - index
         if behind > 1:
             return False
         if not past.reaches(index):
-            return True  # it came with a snapshot: whoever has that one entry sees to it
+            # The entry arrived in a snapshot, so leave it to a voter that has it.
+            return True
         entries = past.behind(index, until=index + behind)
         return all(_tells_of_archive(entry.data) for entry in entries)
 
     def _is_joined(self) -> bool:
-        """Whether there is a backup that the archive can bring forward."""
+        """Return whether the archive can roll the latest backup forward."""
         state = self._replica.state
         return state.backup.index >= state.archived.since_index
 
     def _is_lost(self) -> bool:
-        """True when there is no archive, or nobody has the log behind it any more.
+        """Return whether there is no archive, or no voter has the entries that continue it.
 
-        Another voter may have what is gone here: all of them had their turn before.
+        Another voter may have entries that were truncated here, so all voters get their turn first.
         """
         known = self._replica.state.archived
         if not known.index:
@@ -191,14 +197,15 @@ class LogArchive:
     def _waited_s(self) -> float:
         return time.monotonic() - self._waiting_since_s
 
-    # ---- a piece
+    # ---- Writing a segment
 
     async def _copy(self, settings: BackupSettings) -> None:
         state, began_ms = self._replica.state, wall_ms()
         above = state.archived.index
         entries, rolling_hash = await self._taken(above)
         named, through_ms = await asyncio.to_thread(_read, entries)
-        # What was referred to before and ever since is in a backup, or in a piece before this one.
+        # Documents referenced continuously since before this segment are in a backup or an earlier
+        # segment.
         new = [
             digest
             for digest in named
@@ -228,13 +235,15 @@ class LogArchive:
         _log.info("log_archived", name=name, size_bytes=size, documents=len(new), took_ms=took_ms)
 
     async def _taken(self, above: int) -> tuple[list[Committed], str]:
-        """The next entries, and the rolling hash behind them when they are the last ones."""
+        """Return the next entries after `above`, and the rolling hash if no more entries follow."""
         past = self._group.past
         found: list[Committed] = []
         index, size_bytes = above, 0
         while size_bytes < _PIECE_BYTES:
             if not past.reaches(index):
-                raise Unavailable(f"the log behind entry {index} is gone here")
+                raise Unavailable(
+                    f"the log after entry {index} is no longer available on this node"
+                )
             part = past.behind(index, until=self._group.applied_index)
             if not part:
                 return found, self._replica.rolling_hash.hex()
@@ -249,14 +258,14 @@ class LogArchive:
             try:
                 yield digest, await self._document(digest)
             except (NotFound, Unavailable):
-                # Nobody needs it any more, and a majority had it for an hour: the archive was that
-                # late, or it is older, and in a backup. A voter that is down must not hold up the
-                # log for that.
+                # Skip a document that is no longer referenced. A majority kept it for an hour, so
+                # either the archive is that far behind, or the document is older and already in a
+                # backup. A voter that is down must not block archiving because of it.
                 if digest in self._replica.state.documents:
                     raise
 
     async def _say(self, said: c.RecordArchived) -> int:
-        """Up to which entry the log is archived now; 0 when another archive began meanwhile."""
+        """Record progress and return the archived index, or 0 if another archive has started."""
         within_s = self._config.limits.report_ms_max / 1000
         command = c.Command(version=1, record_archived=said)
         outcome = (await self._forwarder.insist([command], within_s=within_s)).outcomes[0]
@@ -269,7 +278,7 @@ def _tells_of_archive(entry: bytes) -> bool:
 
 
 def _read(entries: Sequence[Committed]) -> tuple[list[Digest], int]:
-    """The documents that they name, and the cluster time of the last one."""
+    """Return the documents that `entries` refer to, and the cluster time of the last entry."""
     named = dict.fromkeys(digest for entry in entries for digest in documents.named(entry.data))
     last = next((entry.data for entry in reversed(entries) if entry.data), b"")
     return list(named), c.Entry.FromString(last).at_ms

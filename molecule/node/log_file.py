@@ -1,12 +1,14 @@
-"""What is in a piece of the archive: committed entries in a row, and the documents they brought.
+"""Write and read log segments: consecutive committed entries and the documents they added.
 
-With a backup and the pieces behind it the cluster is known at each instant between. Sealed as a
-backup is. What must stay true: a piece needs no other one to be read, only to be joined.
+A backup and the segments after it can restore the cluster to any time that they cover. Segments are
+encrypted in the same way as backups.
+
+Invariant: a segment can be read on its own. Other segments are needed only for a replay.
 
     A   the manifest, JSON
-    D   a document: its digest, 32 bytes, then its bytes
-    L   entries: index, term and size (8, 8 and 4 bytes), then the bytes, again and again
-    E   the end, JSON: how many documents and entries
+    D   a document: its 32-byte digest, then its content
+    L   entries, each as index, term and size (8, 8 and 4 bytes) followed by the data
+    E   the end record, JSON: the number of documents and entries
 """
 
 import asyncio
@@ -35,19 +37,19 @@ _NAME: Final = re.compile(rf"(.+)-(\d{{8}}T\d{{6}}Z)-(\d+)-(\d+)-(\d+){re.escape
 
 @dataclass(frozen=True, slots=True, order=True)
 class PieceName:
-    """What the name of a file tells: which entries of which log."""
+    """The parsed file name of a segment, which identifies the log and the range of entries."""
 
     cluster: str
     at: str
-    """When it was made, by the clock of who made it; sorts by time."""
+    """The creation time by the writer's clock, in a format that sorts chronologically."""
     generation: int
     above: int
     index: int
-    """It has the entries behind `above` up to this one."""
+    """The last log index in the segment. The first one is `above + 1`."""
 
     @classmethod
     def of(cls, name: str) -> Self | None:
-        """None for any other file."""
+        """Parse a file name, or return None if it is not the name of a segment."""
         found = _NAME.fullmatch(name)
         if found is None:
             return None
@@ -59,13 +61,13 @@ class PieceName:
 
 
 def stamp(at_ms: int) -> str:
-    """An instant as names have it."""
+    """Format a time for use in backup and segment file names."""
     return f"{datetime.fromtimestamp(at_ms / 1000, UTC):%Y%m%dT%H%M%SZ}"
 
 
 @dataclass(frozen=True, slots=True)
 class LogManifest:
-    """What a replay needs to know before the entries."""
+    """The metadata at the start of a segment."""
 
     cluster: str
     node: str
@@ -74,9 +76,9 @@ class LogManifest:
     above: int
     index: int
     hash: str
-    """The replica's rolling hash behind the last entry, hex; empty: not known."""
+    """The replica's rolling hash after the last entry, in hex. Empty if it is unknown."""
     members: tuple[tuple[str, str], ...]
-    """As in a backup."""
+    """The members with their data directory IDs, as in a backup manifest."""
 
 
 async def sealed(
@@ -86,7 +88,7 @@ async def sealed(
     *,
     master_key: MasterKey,
 ) -> AsyncGenerator[bytes]:
-    """The bytes of a piece."""
+    """Yield the encrypted bytes of a segment."""
     told = {"cluster": manifest.cluster, "above": manifest.above, "index": manifest.index}
     sealer = Sealer(told, master_key)
     yield sealer.head
@@ -117,20 +119,23 @@ def _chunks(entries: Sequence[Committed]) -> Iterator[bytes]:
 
 @dataclass(slots=True)
 class Read:
-    """A piece as it is read: all documents first, one at a time; then `entries` are there."""
+    """A segment that is open for reading. Iterate over `documents` before using `entries`."""
 
     manifest: LogManifest
     documents: Iterator[tuple[Digest, bytes]]
     entries: list[Committed]
-    """Complete and whole once `documents` have ended; as large as one piece."""
+    """The entries of the segment, complete and verified once `documents` is exhausted."""
 
 
 def opened(file: IO[bytes], keys: Sequence[MasterKey]) -> Read:
-    """Begin to read. Raises `DamagedData` and `CredentialUnavailable`, also from `documents`."""
+    """Open a segment and read its manifest.
+
+    Raises `DamagedData` or `CredentialUnavailable`, as does iterating over the documents.
+    """
     pieces = backup_file.pieces_of(file, keys)
     kind, content = next(pieces)
     if kind != _MANIFEST:
-        raise DamagedData("this is no piece of a log")
+        raise DamagedData("the file is not a log segment")
     entries: list[Committed] = []
     manifest = LogManifest(**backup_file.fields_of(LogManifest, content))
     return Read(manifest, _documents(pieces, entries), entries)
@@ -150,7 +155,10 @@ def _documents(
         elif kind == END:
             end = json.loads(content)
     if (end["documents"], end["entries"]) != (count, len(entries)):
-        raise DamagedData(f"it lacks something: it has {count} and {len(entries)}, should {end}")
+        raise DamagedData(
+            f"the log segment is incomplete: it contains {count} documents and {len(entries)} "
+            f"entries, but its end record lists {end}"
+        )
 
 
 def _entries(chunk: bytes) -> Iterator[Committed]:

@@ -1,7 +1,7 @@
-"""What the workers of a node without a port counted, on its way to the leader with heartbeats.
+"""Relay worker metrics to the leader in heartbeats, for nodes without a metrics port.
 
-What was under way when a session broke is lost: at a change of leader the counts of up to one
-heartbeat. What waits takes no more room the longer nobody leads.
+Metrics in flight when a session breaks are lost, so a leader change loses up to one heartbeat's
+counts. Pending metrics are aggregated, so memory does not grow while there is no leader.
 """
 
 from collections.abc import AsyncIterator
@@ -15,16 +15,16 @@ _Key = tuple[str, tuple[str, ...]]
 
 
 class MeasuredRelay:
-    """Implements `worker_links.Measured`."""
+    """Aggregates worker metrics until the next heartbeat. Implements `MetricsSink`."""
 
     def __init__(self) -> None:
         self._counts: dict[_Key, w.Measured.Series] = {}
         self._gauges: dict[str, list[w.Measured.Series]] = {}
-        """By worker, as it told them last."""
+        """The latest gauges of each worker."""
         self._has_new_gauges = False
 
     def add(self, worker: str, measured: w.Measured) -> None:
-        """A worker counted this since it told last."""
+        """Add the metrics that a worker has collected since its last report."""
         if measured.gauges:
             self._gauges[worker] = []
             self._has_new_gauges = True
@@ -44,12 +44,12 @@ class MeasuredRelay:
             known.trace, known.traced_value = series.trace, series.traced_value
 
     def gone(self, worker: str) -> None:
-        """It ended, and its gauges with it."""
+        """Drop the gauges of a worker that has exited."""
         if self._gauges.pop(worker, None):
             self._has_new_gauges = True
 
     def take(self) -> w.Measured | None:
-        """All that was not taken yet; None when there is nothing."""
+        """Remove and return the pending metrics, or None if there are none."""
         if not self._counts and not self._has_new_gauges:
             return None
         told = w.Measured(series=self._counts.values(), gauges=self._has_new_gauges)
@@ -60,18 +60,18 @@ class MeasuredRelay:
         return told
 
     def give_back(self, measured: w.Measured) -> None:
-        """It did not leave."""
+        """Restore the counters of a report that could not be sent."""
         for series in measured.series:
             if not series.is_gauge:
                 self._count(series)
 
     def new_session(self) -> None:
-        """Another leader knows nothing of the gauges; the same one may not know that some went."""
+        """Resend all gauges, because the leader may be new or may have missed an update."""
         self._has_new_gauges = True
 
 
 class MeasuringSession:
-    """A session whose heartbeats bring along what was counted."""
+    """A leader session that attaches the pending worker metrics to each heartbeat."""
 
     def __init__(self, session: LeaderSession, relay: MeasuredRelay) -> None:
         self._session = session
@@ -79,7 +79,7 @@ class MeasuringSession:
         relay.new_session()
 
     async def send(self, message: p.FromAgent) -> None:
-        """Raises an error of the tree when the session is broken."""
+        """Send a message to the leader, or raise `MoleculeError` if the session is broken."""
         measured = self._relay.take() if message.HasField("heartbeat") else None
         if measured is not None:
             message.heartbeat.measured.CopyFrom(measured)
@@ -91,13 +91,13 @@ class MeasuringSession:
             raise
 
     def incoming(self) -> AsyncIterator[p.ToAgent]:
-        """What the leader says, until the session breaks."""
+        """Yield the leader's messages until the session breaks."""
         return self._session.incoming()
 
     async def carry(self) -> None:
-        """As long as the session is open."""
+        """Drive the underlying session while it is open."""
         await self._session.carry()
 
     def close(self) -> None:
-        """Give the stream back."""
+        """Release the stream."""
         self._session.close()

@@ -1,8 +1,9 @@
-"""How members come and go: newcomers are admitted, learners become voters, members are removed.
+"""Admit joining nodes, promote learners to voters, and remove members.
 
-The consensus group judges each change by its log; here is what it cannot know: who was let in by a
-token, and whether every live document is there. What must stay true: a learner is promoted only
-when it lacks no document.
+Raft validates each change against its log. This module checks what Raft cannot know: whether a node
+was admitted with a join token, and whether it has every referenced document.
+
+Invariant: a learner is promoted only when it lacks no document.
 """
 
 import asyncio
@@ -27,56 +28,56 @@ _ROUND_S = 0.5
 
 
 class Group(Protocol):
-    """The part of the Raft driver that changes members."""
+    """The part of the Raft driver that changes the membership."""
 
     @property
     def is_leader(self) -> bool:
-        """Whether this node is Raft's leader now."""
+        """Whether this node is currently the Raft leader."""
         ...
 
     @property
     def is_formed(self) -> bool:
-        """Whether this node takes part."""
+        """Whether this node takes part in a Raft group."""
         ...
 
     @property
     def applied_index(self) -> int:
-        """Log index of this node's state."""
+        """The index of the last entry applied on this node."""
         ...
 
     @property
     def configuration(self) -> Configuration:
-        """Who takes part, as in force here."""
+        """The membership configuration in effect on this node."""
         ...
 
     @property
     def is_change_committed(self) -> bool:
-        """Whether that configuration is known to be committed."""
+        """Whether the current configuration is known to be committed."""
         ...
 
     def learners(self) -> tuple[LearnerProgress, ...]:
-        """How far each learner is."""
+        """Return the replication progress of each learner."""
         ...
 
     async def add_learner(self, learner: Member) -> Configuration:
-        """Let a newcomer receive everything."""
+        """Add a joining node as a learner, which replicates the log but does not vote."""
         ...
 
     async def promote(self, node: str) -> Configuration:
-        """Let a learner vote."""
+        """Promote a learner to voter."""
         ...
 
     async def remove(self, node: str) -> Configuration:
-        """Take a member out."""
+        """Remove a member."""
         ...
 
     def transfer(self, to: str | None = None) -> None:
-        """Let another voter lead."""
+        """Transfer leadership to another voter."""
         ...
 
 
 class Membership:
-    """On every voter and learner; acts on the leader only, but for `join`."""
+    """Manages the membership. Apart from joining, it acts only while this node is the leader."""
 
     def __init__(
         self,
@@ -95,38 +96,41 @@ class Membership:
         self._missing_at = missing_at
         self._limits = limits
         self.lacking: dict[str, int] = {}
-        """On the leader: by learner, how many live documents it lacked when it was asked last."""
+        """On the leader, the number of referenced documents that each learner lacked when last
+        asked.
+        """
 
-    # ---- asked by others, on the leader
+    # ---- Requests handled by the leader
 
     async def admit(self, node: str, *, birth: str, address: str) -> int:
-        """A newcomer wants to receive the log. `Forbidden` when no token let it in."""
+        """Add a joining node as a learner, or raise `Forbidden` if no join token admitted it."""
         self._lead()
         known = self._state().admissions.get(NodeId(node))
         is_founder = self._group.configuration.member(node) is not None
         if not is_founder and (known is None or known.gone or known.role != "voter"):
             raise Forbidden(
-                f"{node} was not let in as a voter: join with a token of `molecule cluster token`"
+                f"{node} was not admitted as a voter: join with a token from `molecule "
+                "cluster token`"
             )
         changed = await self._group.add_learner(Member(node, address, birth))
         return changed.index
 
     def check_door(self, node: str) -> None:
-        """Raise when `node` may not say what people asked it for.
+        """Raise if `node` may not forward API requests.
 
-        `Forbidden`: it has no door, so nobody can have asked it. `Draining`: it left; until it is
-        stopped its door is open, and whoever came to it is served by the other nodes.
+        Raises `Forbidden` for a worker node, which has no API. Raises `Draining` for a node that
+        has left: its API stays open until it is stopped, and its callers should use another node.
         """
         self._lead()
         known = self._state().admissions.get(NodeId(node))
         if known is not None and known.role != "voter":
-            raise Forbidden(f"{node} is a worker node: it does not speak for people")
+            raise Forbidden(f"{node} is a worker node and may not send operator commands")
         is_let_in = known is not None and not known.gone
         if not is_let_in and self._group.configuration.member(node) is None:
-            raise Draining(f"{node} is no member of this cluster any more: ask another node")
+            raise Draining(f"{node} is no longer a member of this cluster: use another node")
 
     async def remove(self, node: str) -> int:
-        """Take a member out of the group; one that is not in it any more is out already."""
+        """Remove a member. Removing a node that is not a member succeeds without a change."""
         self._lead()
         configuration = self._group.configuration
         if configuration.member(node) is None:
@@ -134,21 +138,23 @@ class Membership:
         return (await self._group.remove(node)).index
 
     def transfer(self, to: str) -> int:
-        """Let another voter lead."""
+        """Transfer leadership to voter `to`, or to any other voter if `to` is empty."""
         self._lead()
         if to and not self._group.configuration.is_voter(to):
-            raise NotFound(f"{to} is no voter: {', '.join(self._addresses.voters)} are")
+            raise NotFound(
+                f"{to} is not a voter; the voters are {', '.join(self._addresses.voters)}"
+            )
         self._group.transfer(to or None)
         return self._group.configuration.index
 
     def _lead(self) -> None:
         if not self._group.is_leader:
-            raise NoLeader(f"node {self._me} does not lead")
+            raise NoLeader(f"node {self._me} is not the leader")
 
-    # ---- what goes on by itself
+    # ---- Background work
 
     async def run(self, joining: Joining) -> None:
-        """Promote learners while this node leads, for ever; first get this node itself in."""
+        """Join the cluster if needed, then promote learners whenever this node leads."""
         while joining.is_wanted and not self._is_in(joining.birth):
             await joining.once()
             await asyncio.sleep(_ROUND_S)
@@ -162,12 +168,16 @@ class Membership:
                     await self._promote_if_complete(learner.node)
 
     def _is_in(self, birth: str) -> bool:
-        """For good: the entry by which a leader took this node in may be lost with that leader."""
+        """Return whether this node has joined permanently.
+
+        An uncommitted entry that added this node may be lost together with its leader.
+        """
         group = self._group
         known = group.configuration.member(self._me)
         if not group.is_formed or known is None or known.birth not in ("", birth):
             return False
-        # Nobody is promoted before the entry is committed that made a learner of it.
+        # A voter has joined permanently, because promotion requires the learner entry to be
+        # committed.
         return group.is_change_committed or group.configuration.is_voter(self._me)
 
     async def _promote_if_complete(self, node: str) -> None:
@@ -184,18 +194,19 @@ class Membership:
             _log.info("learner_promoted", node=node)
 
     def role(self, *, wants_in: bool, birth: str) -> str:
-        """What this node is now, with the data folder of that birth: voter, learner or newcomer."""
+        """Return this node's role: voter, learner, or the role name of a node still joining."""
         if wants_in and not self._group.is_formed:
             return "newcomer"
-        # A copy from before this node was let in names it nowhere, or names the voter that it
-        # replaces: it votes when it is said to.
+        # A configuration from before this node joined omits it, or lists the voter that it
+        # replaces. The node is a voter only once a configuration lists it with its own data
+        # directory ID.
         known = self._group.configuration.member(self._me)
         if wants_in and (known is None or known.birth not in ("", birth)):
             return "learner"
         return "voter" if self._me in self._addresses.voters else "learner"
 
     def view(self) -> Mapping[str, Any]:
-        """Voters, and learners with how far they are; numbers only on the leader."""
+        """Return the voters and the learners. Learner progress is known only on the leader."""
         progress = {each.node: each for each in self._group.learners()}
         return {
             "voters": list(self._addresses.voters),

@@ -1,4 +1,4 @@
-"""What the kernel tells of the memory of processes: from `/proc`, and 0 where it tells nothing."""
+"""Read process memory usage and OOM kill counts from `/proc`, using 0 when unavailable."""
 
 import os
 from typing import Final
@@ -8,7 +8,7 @@ _KILLS: Final = b"\noom_kill "
 
 
 def resident_bytes(pid: int) -> int:
-    """Memory of a process that is not swapped out; 0 when it has ended or cannot be looked at."""
+    """Return the resident memory of a process, or 0 if it has exited or cannot be read."""
     try:
         with open(f"/proc/{pid}/statm", encoding="ascii") as file:  # noqa: PTH123
             return int(file.read().split()[1]) * _PAGE_BYTES
@@ -17,17 +17,17 @@ def resident_bytes(pid: int) -> int:
 
 
 class KernelKills:
-    """How often the kernel ended processes of this machine because there was no memory left."""
+    """Tracks how many processes the kernel's OOM killer has killed on this machine."""
 
     def __init__(self) -> None:
         self._known = self._former = _count()
 
     def note_kills(self) -> None:
-        """Look from time to time, so that an old kill explains no later death."""
+        """Sample the count. Call this regularly, so that an old kill cannot explain a new death."""
         self._former, self._known = self._known, _count()
 
     def kernel_killed(self) -> bool:
-        """True when it has ended one since the look before the last one."""
+        """Return whether the kernel has killed a process since the second-to-last sample."""
         return _count() > self._former
 
 

@@ -1,8 +1,8 @@
-"""Commands that came with a new version, while the cluster still follows the rules of an old one.
+"""Keep commands of a new release out of the log until the upgrade is finalized.
 
-What must stay true: software that does not know a command never meets it in the log, because it
-would have to stop. The leader refuses such commands (`check`); where an older one leads, which has
-no such check, it refuses what it does not know, and `Forwarder` sends such groups alone.
+Invariant: a node never finds a command in the log that its software does not know, because it would
+have to stop. A current leader rejects such commands in `check_commands`. An older leader lacks that
+check but rejects unknown commands, so the forwarder sends such groups on their own.
 """
 
 from collections.abc import Sequence
@@ -18,7 +18,7 @@ COMMAND: Final = "molecule upgrade finalize"
 
 
 def check(state: ClusterState, commands: Sequence[c.Command]) -> None:
-    """Raise `NeedsFinalize` for the first command that the state does not follow yet."""
+    """Raise `NeedsFinalize` for the first command that needs a newer rules version."""
     if state.rules_version >= RULES_VERSION or not state.epoch:
         return
     for command in commands:
@@ -32,7 +32,7 @@ def check(state: ClusterState, commands: Sequence[c.Command]) -> None:
 
 
 def check_components(state: ClusterState, versions: Sequence[w.BuiltVersion]) -> None:
-    """Raise `NeedsFinalize` for a process that nodes of the version before could not run."""
+    """Raise `NeedsFinalize` if a process uses a component that needs a newer rules version."""
     for built in versions:
         for name in built.components:
             needed = since.COMPONENTS.get(name, 0)
@@ -41,17 +41,17 @@ def check_components(state: ClusterState, versions: Sequence[w.BuiltVersion]) ->
 
 
 def refusal(kind: str, old: Sequence[str]) -> NeedsFinalize:
-    """What is asked for, which nodes stand against it, and what to do."""
+    """Return an error that names the feature, the nodes to upgrade and the command to run."""
     first = f"upgrade {', '.join(old)} first, then run" if old else "run"
     if kind == "finalize_upgrade":
         message = f"not all nodes run the new version: upgrade {', '.join(old)} first"
     else:
-        message = f"{kind} came with the new version: {first} `{COMMAND}`"
+        message = f"{kind} is available only after the upgrade is finalized: {first} `{COMMAND}`"
     return NeedsFinalize(message, command=COMMAND, kind=kind, old_nodes=list(old))
 
 
 def newest(commands: Sequence[c.Command]) -> str:
-    """The kind of a command here that the version before this one does not know; else empty."""
+    """Return the kind of the first command that the previous release does not know, or ''."""
     for command in commands:
         if since.needed(command) >= RULES_VERSION:
             return command.WhichOneof("kind") or ""
@@ -59,5 +59,5 @@ def newest(commands: Sequence[c.Command]) -> str:
 
 
 def understood(error: MoleculeError, kind: str, leader: str) -> MoleculeError:
-    """What an older leader meant when it refused this kind as one that it does not know."""
+    """Convert an older leader's rejection of an unknown command to `NeedsFinalize`."""
     return refusal(kind, (leader,)) if kind and type(error) is InvalidInput else error

@@ -1,4 +1,4 @@
-"""Which packages a worker needs before it can do what it is told, wherever they are read from."""
+"""Load and cache the process packages, settings and credentials that a worker needs."""
 
 import asyncio
 import hashlib
@@ -23,20 +23,22 @@ _SEALED: Final = "sealed"
 _CREDENTIALS: Final = "credentials:"
 
 _MEANWHILE_S: Final = 0.5
-"""So long others are asked for what the log brings anyway: later orders wait behind this one."""
+"""The timeout for fetching from peers what the log will deliver anyway. It is short because later
+messages to the worker queue behind the fetch.
+"""
 _REST_S: Final = 5.0
-"""So long nobody is asked for that when it was in vain."""
+"""How long such fetches are skipped after one has timed out."""
 
 _Asked = (
     w.RunExecution | w.RunTrigger | w.RunVolatile | w.DryRun | w.EvaluateDoor | w.TestConnection
 )
 
 ReadPackage = Callable[[str, str], Awaitable[bytes]]
-"""The bytes in a slot of a version or environment."""
+"""Reads the content of one slot of a process version or an environment."""
 
 
 class StoredPackages:
-    """What lies in this voter's own store, or is a document of the voters."""
+    """Reads packages from this voter's state store or from the replicated document store."""
 
     def __init__(
         self, *, state: Callable[[], ClusterState], store: StateStore, payloads: Payloads
@@ -46,30 +48,30 @@ class StoredPackages:
         self._payloads = payloads
 
     async def read(self, owner: str, slot: str) -> bytes:
-        """The bytes; `NotFound` while this copy is behind."""
+        """Return the content of a slot, or raise `NotFound` if it is not replicated yet."""
         if slot == _SEALED:
             environment = owner.removeprefix(_CREDENTIALS)
             return credential_views.sealed(self._state(), environment).SerializeToString()
         row = await self._store.payload(owner, slot)
         if row is None:
-            raise NotFound(f"{owner} is not in this node's copy of the state yet")
+            raise NotFound(f"{owner} has not been replicated to this node yet")
         return await self._payloads.kept(row)
 
     def environment_digest(self, name: str) -> str:
-        """Of the environment's settings now; empty when nobody knows it."""
+        """Return the digest of the environment's current settings, or '' if it is unknown."""
         environment = self._state().environments.get(name)
         return environment.digest if environment is not None else ""
 
     def credentials_version(self) -> int:
-        """Of the newest change of any credential that this copy knows."""
+        """Return the version of the latest credential change that this replica has applied."""
         return self._state().credentials_version
 
 
 def or_elsewhere(here: ReadPackage, elsewhere: ReadPackage) -> ReadPackage:
-    """Reads here, and asks the other voters for what is damaged on this disk.
+    """Return a reader that falls back to the other voters if the local copy is damaged.
 
-    Without it whatever needs it would be delivered to this node again and again, and never begin.
-    Raises what is wrong here when nobody else has it.
+    Without the fallback, work that needs the package would be delivered to this node repeatedly and
+    never start. The reader raises the local error if no other voter has the package.
     """
 
     async def read(owner: str, slot: str) -> bytes:
@@ -86,9 +88,10 @@ def or_elsewhere(here: ReadPackage, elsewhere: ReadPackage) -> ReadPackage:
 
 
 class Meanwhile:
-    """Asks the other voters for what this copy of the log does not have yet.
+    """Fetches packages from other voters while this replica is still catching up.
 
-    Without it work that a newcomer is given stands still until it has read the whole log.
+    Without it, work assigned to a joining node would stall until that node had applied the whole
+    log.
     """
 
     def __init__(self, elsewhere: ReadPackage) -> None:
@@ -96,7 +99,7 @@ class Meanwhile:
         self._not_before_s = float("-inf")
 
     async def read(self, owner: str, slot: str) -> bytes | None:
-        """The bytes; None when nobody gives them at once."""
+        """Return the content of a slot, or None if no voter provides it promptly."""
         loop = asyncio.get_running_loop()
         if loop.time() < self._not_before_s:
             return None
@@ -111,7 +114,7 @@ class Meanwhile:
 
 
 class Packages:
-    """Built once; keeps the newest packages in memory, because every execution needs one."""
+    """An in-memory cache of recently loaded packages, since every execution needs one."""
 
     def __init__(
         self,
@@ -133,7 +136,7 @@ class Packages:
     def of(
         cls, stored: StoredPackages, limits: Limits, elsewhere: ReadPackage | None = None
     ) -> "Packages":
-        """Those of a voter. `elsewhere`: from the others."""
+        """Create the cache of a voter. `read_remote` reads from the other voters."""
         return cls(
             read=or_elsewhere(stored.read, elsewhere) if elsewhere is not None else stored.read,
             environment_digest=stored.environment_digest,
@@ -143,7 +146,7 @@ class Packages:
         )
 
     async def needed_by(self, message: w.ToWorker) -> list[w.PutPackage]:
-        """The version, settings and credentials that `message` refers to, if it does."""
+        """Return the process package, settings and credentials that `message` refers to."""
         asked = _asked(message)
         if asked is None:
             return []
@@ -151,7 +154,7 @@ class Packages:
             self._stamp(asked)
         place = asked.environment
         needed = []
-        if asked.version:  # a delivery by a route is of no process
+        if asked.version:  # A notification delivery belongs to no process.
             package = await self._content(
                 f"version/{asked.process}/{asked.version}", "package", asked.version
             )
@@ -165,7 +168,7 @@ class Packages:
         return needed
 
     def _stamp(self, asked: _Asked) -> None:
-        """What is asked for here is done with what counts now; other nodes have said it before."""
+        """Fill in the current settings and credentials versions, unless the sender has set them."""
         if not asked.environment_digest:
             asked.environment_digest = self._environment_digest(asked.environment)
         needs_secrets = not isinstance(asked, w.EvaluateDoor) or asked.HasField("came")
@@ -173,21 +176,21 @@ class Packages:
             asked.credentials_version = self._credentials_version()
 
     async def _content(self, owner: str, slot: str, digest: str) -> bytes:
-        """The bytes, cached by what they are: the digest or the version that was asked for."""
+        """Return the content of a slot, cached under the requested digest or version."""
         key = (owner, digest)
         if key in self._cached:
             return self._cached[key]
         try:
             content = await self._read(owner, slot)
         except NotFound:
-            # Without a digest nobody has said what counts, and this copy does not know it either.
+            # Without a digest, a peer's copy could not be verified as the current one.
             found = await self._meanwhile.read(owner, slot) if self._meanwhile and digest else None
             if found is None:
                 raise
             content = found
         if _is_behind(slot, digest, content):
-            # Kept under this name, what a copy that is behind has would be used from now on.
-            raise NotFound(f"{owner} is not here as the leader knows it")
+            # Do not cache stale content, or it would be used for this digest from now on.
+            raise NotFound(f"this node's copy of {owner} does not match the leader's")
         while len(self._cached) >= self._cached_max:
             self._cached.pop(next(iter(self._cached)))
         self._cached[key] = content
@@ -195,7 +198,7 @@ class Packages:
 
 
 def _asked(message: w.ToWorker) -> _Asked | None:
-    """The part of a message that names a version and an environment."""
+    """Return the part of `message` that names a process version and an environment, if any."""
     match message.WhichOneof("kind"):
         case "run":
             return message.run
@@ -216,7 +219,7 @@ def _asked(message: w.ToWorker) -> _Asked | None:
 
 
 def _is_behind(slot: str, asked: str, content: bytes) -> bool:
-    """True for what is not what the leader meant, or not as new."""
+    """Return whether `content` is older than, or different from, the requested version."""
     if slot == _SEALED:
         return w.SealedCredentials.FromString(content).version < int(asked)
     return slot == _SETTINGS and asked not in ("", hashlib.sha256(content).hexdigest())

@@ -1,7 +1,7 @@
-"""Payloads on their way into the log: small ones ride along, large ones go to a majority first.
+"""Store payloads: small ones inline in the log, large ones as documents on a majority.
 
-What must stay true: an entry that names a document is proposed only after a majority of voters has
-the document on disk, or a crash could leave an accepted execution without its input.
+Invariant: an entry that refers to a document is proposed only after a majority of voters has the
+document on disk. Otherwise a crash could leave an accepted execution without its input.
 """
 
 import asyncio
@@ -29,13 +29,15 @@ from molecule.wire.v1 import commands_pb2 as c
 _log = structlog.get_logger()
 
 _HASHED_HERE_BYTES: Final = 1024 * 1024
-"""Less than a millisecond."""
+"""The largest document that is hashed on the event loop, which takes under a millisecond."""
 
 _COLLECT_SCARCE_S: Final = 30.0
 _CURRENT_S: Final = 2.0
-"""A copy of the log of this age tells who votes; an election makes none older."""
+"""A replica that is at most this stale knows the current voters. An election does not exceed it."""
 _CURRENT_KEEPALIVES: Final = 4
-"""Or of so many keep-alives, where they are rare: an idle follower's is one to two of them old."""
+"""The same limit in keep-alive intervals, used if that is longer. The replica of an idle follower
+is one to two intervals old.
+"""
 _LOOK_S: Final = 0.05
 
 
@@ -43,40 +45,42 @@ class Documents(Protocol):
     """The document store of this node."""
 
     async def put(self, content: bytes) -> DocumentRef:
-        """On disk when this returns."""
+        """Store `content`, and return once it is on disk."""
         ...
 
     async def get(self, digest: Digest) -> bytes | None:
-        """The verified bytes, or None when they are not here."""
+        """Return the verified content, or None if this node does not have it."""
         ...
 
     async def collect(self, is_referenced: Callable[[str], bool]) -> int:
-        """Delete what nothing refers to and nobody touched for an hour; how many."""
+        """Delete unreferenced documents that were not used for an hour, and return their number."""
         ...
 
 
 class KeptBytes(Protocol):
-    """A row that holds bytes, or the digest of the document that does."""
+    """A row that holds a payload either inline or as the digest of a document."""
 
     @property
     def inline(self) -> bytes | None:
-        """The bytes, when they are small."""
+        """The content of a small payload, or None."""
         ...
 
     @property
     def digest(self) -> str | None:
-        """The document's, when they are not."""
+        """The digest of the document that holds a large payload, or None."""
         ...
 
 
 PutAt = Callable[[str, bytes, str, int], Awaitable[None]]
-"""Put content at another voter, in the name of (execution, token); raises errors of the tree."""
+"""Stores content on another voter for (execution, fencing token). Raises `MoleculeError` on
+failure.
+"""
 
 GetFrom = Callable[[str, Digest], Awaitable[bytes | None]]
 
 
 class Payloads:
-    """Puts, finds and repairs documents over all voters."""
+    """Stores, fetches and repairs documents across all voters."""
 
     def __init__(
         self,
@@ -92,9 +96,11 @@ class Payloads:
         age_s: Callable[[], float | None] = float,
         keepalive_ms: int = 0,
     ) -> None:
-        """`on_full`: what an execution wants to keep finds no room on this disk.
+        """Create the store.
 
-        `age_s`: how old the copy may be that names the `voters`; None: nobody knows.
+        `on_full` is called when a document of an execution does not fit on the local disk. `age_s`
+        returns the maximum staleness of the replica that supplies `voters`, or None if it is
+        unknown.
         """
         self._age_s = age_s
         self._current_s = max(_CURRENT_S, _CURRENT_KEEPALIVES * keepalive_ms / 1000)
@@ -107,13 +113,15 @@ class Payloads:
         self._get_from = get_from
         self._limits = limits
         self.missing = 0
-        """Referenced documents that this node lacks, as of the last repair round."""
+        """The number of referenced documents that this node lacked in the last repair pass."""
         self._hurry = asyncio.Event()
         self._silent: set[str] = set()
-        """Voters that did not answer last. One that is frozen costs all of the time for it."""
+        """The voters whose last fetch failed. They are tried last, because a frozen one costs a
+        full timeout.
+        """
 
     async def payload(self, content: bytes, *, execution: str = "", token: int = 0) -> c.Payload:
-        """The content as it goes into a command."""
+        """Return `content` as a command payload, first storing it as a document if it is large."""
         if len(content) <= self._limits.payload_inline_bytes_max:
             return c.Payload(inline=content)
         reference = await self.put(content, execution=execution, token=token)
@@ -122,7 +130,7 @@ class Payloads:
         )
 
     async def put(self, content: bytes, *, execution: str = "", token: int = 0) -> DocumentRef:
-        """Keep the content on a majority. `Unavailable` when no majority took it in time."""
+        """Store `content` on a majority of voters, or raise `Unavailable` on timeout."""
         limit = self._limits.document_bytes_max
         if len(content) > limit:
             raise LimitExceeded(limit="document_bytes_max", allowed=limit, asked=len(content))
@@ -141,15 +149,19 @@ class Payloads:
         return reference
 
     async def _until_current(self) -> None:
-        """A node that is behind counts voters that have left, a newcomer even its own namesake."""
+        """Wait until the replica is recent enough for its list of voters to be trusted.
+
+        A stale replica may list voters that have left. On a joining node it may even list an
+        earlier node of the same name.
+        """
         try:
             async with asyncio.timeout(self._limits.document_put_ms_max / 1000):
                 while (age_s := self._age_s()) is None or age_s > self._current_s:  # noqa: ASYNC110
                     await asyncio.sleep(_LOOK_S)
         except TimeoutError:
             raise Unavailable(
-                "this node is behind or hears no leader: it cannot tell which voters must have "
-                "the document"
+                "cannot determine which voters must store the document: this node is "
+                "behind or has no contact with a leader"
             ) from None
 
     async def _put_at_majority(
@@ -174,17 +186,17 @@ class Payloads:
                 tasks = [group.create_task(put_at(voter)) for voter in others]
                 while taken < needed <= len(others) - len(refusals):
                     taken += await answered.get()
-                # A slow third voter fetches the document by the repair loop.
+                # A slower voter fetches the document later in its repair loop.
                 for task in tasks:
                     task.cancel()
         if taken < needed:
             raise _not_taken(refusals)
 
     async def _tell_learners(self, content: bytes, execution: str, token: int) -> None:
-        """Give it to those who want to become voters too, for a moment and without a promise.
+        """Copy the document to the learners, as a best effort with a short timeout.
 
-        Under load something new is referred to all the time: a learner that only ever fetched
-        what it lacks would never lack nothing, and so never vote.
+        Under load, new documents appear constantly. A learner that relied on repair alone would
+        always lack some, and would never be promoted to voter.
         """
         learners = [learner for learner in self._learners() if learner != self._me]
         if not learners:
@@ -203,19 +215,20 @@ class Payloads:
                     group.create_task(tell(learner))
 
     async def kept(self, row: KeptBytes) -> bytes:
-        """The content behind a row of the state store."""
+        """Return the content of a state store row, fetching its document if it is not inline."""
         return row.inline if row.inline is not None else await self.get(Digest(row.digest or ""))
 
     async def get(self, digest: Digest) -> bytes:
-        """The document from here or another voter, verified.
+        """Return the verified document, from this node or from another voter.
 
-        `Unavailable` while a voter that may have it could not be asked, `NotFound` when none has.
+        Raises `Unavailable` if a voter that may have it is unreachable, and `NotFound` if no voter
+        has it.
         """
         unread = []
         try:
             content = await self._documents.get(digest)
         except DiskFailed as error:
-            # One bad sector, it may be; what the others have is whole.
+            # This may be a single bad sector, so try the copies on the other voters.
             _log.error("document_unreadable", digest=digest, reason=error.message)
             content, unread = None, [self._me]
         if content is None:
@@ -223,19 +236,20 @@ class Payloads:
             silent = unread + silent
             if content is None and silent:
                 raise Unavailable(
-                    f"the document {digest} is not here, and {', '.join(silent)} cannot be asked"
+                    f"the document {digest} is not available on this node, and could not "
+                    f"be read from {', '.join(silent)}"
                 )
         if content is None:
             raise NotFound(f"no voter has the document {digest}")
         return content
 
     async def _fetch(self, digest: Digest) -> tuple[bytes | None, list[str]]:
-        """The document from another voter, and those that did not answer before it was found."""
+        """Return the document from another voter, or None, and the unresponsive voters."""
         silent = []
         others = [voter for voter in self._voters() if voter != self._me]
         for voter in sorted(others, key=self._silent.__contains__):
             try:
-                # A frozen one must not be waited for while another has the document.
+                # Do not wait for a frozen voter when another one may have the document.
                 async with asyncio.timeout(self._limits.document_get_ms_max / 1000):
                     content = await self._get_from(voter, digest)
             except (MoleculeError, TimeoutError):
@@ -250,9 +264,10 @@ class Payloads:
     async def collect(
         self, is_referenced: Callable[[str], bool], is_scarce: Callable[[], bool] = lambda: False
     ) -> None:
-        """Delete here what nothing refers to any more, for ever; often while room is scarce.
+        """Delete unreferenced local documents periodically, and more often when disk space is low.
 
-        Else an early purge would go on and on before it shows on the disk.
+        Without the shorter interval, an early purge would keep deleting records long before it
+        freed any space.
         """
         every_s, waited_s = self._limits.document_collect_every_ms / 1000, 0.0
         while True:
@@ -268,23 +283,25 @@ class Payloads:
                 _log.info("documents_collected", count=deleted)
 
     def hurry(self) -> None:
-        """Let the next round of repair begin now: somebody waits for what is lacking here."""
+        """Start the next repair pass now, because a caller is waiting for the missing documents."""
         self._hurry.set()
 
     async def repair(self, lacking: Callable[[], Awaitable[Sequence[Digest]]]) -> None:
-        """Fetch each referenced document that is not here, for ever."""
+        """Fetch the referenced documents that this node lacks, periodically until cancelled."""
 
         async def mend(left: Iterator[Digest]) -> None:
-            # A voter that comes back lacks a hundred thousand: a task each would be no bound.
+            # A returning voter may lack 100,000 documents, so a fixed number of tasks share the
+            # iterator.
             for digest in left:
                 content, _ = await self._fetch(digest)
                 if content is not None:
-                    # A full disk keeps this node from mending, not from voting.
+                    # A full disk prevents the repair, but must not stop this node from voting.
                     with contextlib.suppress(StorageFull, Overloaded):
                         await self._documents.put(content)
 
         while True:
-            # Whoever wants to vote is waited for, and lacks everything at first.
+            # Repair more often on a learner, which starts with no documents and cannot be promoted
+            # without them.
             hurries = self._me in self._learners()
             every_ms = self._limits.document_repair_every_ms
             self._hurry.clear()
@@ -305,19 +322,19 @@ class Payloads:
 async def _has_digest(content: bytes, digest: Digest) -> bool:
     if len(content) <= _HASHED_HERE_BYTES:
         return digest_of(content) == digest
-    # A large one takes as long as a follower waits for its leader's next sign of life.
+    # Hash in a thread, because a large document could block the loop for an election timeout.
     return await asyncio.to_thread(digest_of, content) == digest
 
 
 def digest_of(content: bytes) -> Digest:
-    """The name of a document: the sha256 of its bytes, hex."""
+    """Return the ID of a document: the SHA-256 of its content, in hex."""
     return Digest(hashlib.sha256(content).hexdigest())
 
 
 def _not_taken(refusals: Mapping[str, MoleculeError]) -> Unavailable:
     reasons = [f"{voter}: {error.message}" for voter, error in refusals.items()]
-    told = "; ".join(reasons) or "they did not answer in time"
-    message = f"no majority of voters took the document: {told}"
+    told = "; ".join(reasons) or "they did not respond in time"
+    message = f"the document could not be stored on a majority of voters: {told}"
     if any(isinstance(error, StorageFull) for error in refusals.values()):
         return StorageFull(message)
     return Unavailable(message)

@@ -1,7 +1,7 @@
-"""The leader's way into the log: groups of commands from everywhere become few entries.
+"""Batch groups of commands into Raft log entries on the leader (group commit).
 
-Group commit: while one entry is on its way, arriving groups gather into the next. A group is never
-split, so what a caller said together commits together.
+While one entry is being committed, arriving groups are collected for the next one. A group is never
+split, so its commands commit together.
 """
 
 import asyncio
@@ -16,25 +16,25 @@ from molecule.model.errors import LimitExceeded, MoleculeError, NoLeader, Outcom
 from molecule.wire.v1 import commands_pb2 as c
 
 _ENTRY_BYTES: Final = 24
-"""What an entry takes beside its commands: its time, and what consensus puts before it."""
+"""The size of an entry apart from its commands: the timestamp and the Raft header."""
 
 
 Admit = Callable[[Sequence[c.Command]], None]
 
 
 class Clock(Protocol):
-    """The cluster's time as this node would tell it, were it the leader."""
+    """The source of the cluster time that this node writes into entries when it leads."""
 
     def now_ms(self) -> int:
-        """The instant of an entry."""
+        """Return the timestamp for a new entry."""
 
     def set_forward_ms(self) -> int:
-        """How much of it did not pass since this leader's claim, but was set."""
+        """Return the total of the clock's forward jumps since this leader's claim."""
 
 
 @dataclass(frozen=True, slots=True)
 class GroupResult:
-    """What became of one group: the index of its entry, and an outcome per command."""
+    """The result of a committed group: the index of its log entry and one outcome per command."""
 
     index: int
     outcomes: tuple[Outcome, ...]
@@ -52,7 +52,7 @@ def _needs_time(command: c.Command) -> bool:
 
 
 def check_size(commands: Sequence[c.Command], limits: Limits) -> int:
-    """The bytes that a group takes in an entry; `LimitExceeded` when no entry can hold it."""
+    """Return a group's size in an entry; raise `LimitExceeded` if no entry can hold it."""
     if len(commands) > limits.entry_commands_max:
         raise LimitExceeded(
             limit="entry_commands_max", allowed=limits.entry_commands_max, asked=len(commands)
@@ -64,7 +64,7 @@ def check_size(commands: Sequence[c.Command], limits: Limits) -> int:
 
 
 class Proposer:
-    """Used on every node, effective on the leader: elsewhere `commit` raises `NoLeader`."""
+    """Batches commands into log entries. On a follower, every proposal raises `NoLeader`."""
 
     def __init__(
         self,
@@ -74,9 +74,10 @@ class Proposer:
         limits: Limits,
         admit: Admit = lambda _commands: None,
     ) -> None:
-        """`has_time`: whether the cluster's time has begun, which the first claim of all begins.
+        """Create a proposer.
 
-        `admit` raises for commands that must not enter the log now.
+        `has_time` returns whether cluster time has started, which happens with the cluster's first
+        leadership claim. `admit` raises for commands that must not enter the log yet.
         """
         self._commit = commit
         self._clock = clock
@@ -88,13 +89,14 @@ class Proposer:
         self._wake = asyncio.Event()
 
     async def propose(self, commands: Sequence[c.Command]) -> GroupResult:
-        """Commit the commands in one entry. Raises `NoLeader`, `OutcomeUnknown`, `Overloaded`."""
+        """Commit `commands` in one entry, or raise `NoLeader`, `OutcomeUnknown` or `Overloaded`."""
         return await self._enqueue(commands)
 
     async def propose_all(self, groups: Sequence[Sequence[c.Command]]) -> list[GroupResult]:
-        """Many groups at once, each whole; a definite error only when it is true of all of them.
+        """Commit several groups, each atomically, in one or more entries.
 
-        They may need several entries. `OutcomeUnknown` when some committed and some did not.
+        A definite error is raised only if no group was committed. Raises `OutcomeUnknown` if only
+        some were.
         """
         for group in groups:
             check_size(group, self._limits)
@@ -108,21 +110,26 @@ class Proposer:
         if not failed:
             return done
         if done and isinstance(failed[0], MoleculeError):
-            raise OutcomeUnknown("a part of what was said together committed") from failed[0]
-        # Of several ends the unknown one is the truth about all.
+            raise OutcomeUnknown(
+                "only some of the command groups in the batch were committed"
+            ) from failed[0]
+        # If any outcome is unknown, the outcome of the whole batch is unknown.
         raise min(failed, key=lambda end: isinstance(end, MoleculeError) and end.definite)
 
     def _check_room(self, count: int) -> None:
         if self._queued + count > self._limits.proposals_queued_max:
-            raise Overloaded("more commands wait for the log than proposals_queued_max allows")
+            raise Overloaded(
+                "too many commands are waiting to be written to the log (limit: "
+                "proposals_queued_max)"
+            )
 
     def _enqueue(self, commands: Sequence[c.Command]) -> asyncio.Future[GroupResult]:
         size = check_size(commands, self._limits)
         self._check_room(len(commands))
         self._admit(commands)
         if not self._has_time() and any(_needs_time(command) for command in commands):
-            # What is stamped before would stand in the log as of 1970.
-            raise NoLeader("the first leader of this cluster has not begun to lead yet")
+            # Entries proposed before cluster time starts would be dated 1970.
+            raise NoLeader("the cluster's first leader has not claimed leadership yet")
         waiting = _Waiting(commands, size, asyncio.get_running_loop().create_future())
         self._queue.append(waiting)
         self._queued += len(commands)
@@ -130,7 +137,7 @@ class Proposer:
         return waiting.result
 
     async def run(self) -> None:
-        """Send entries until cancelled, one at a time: the next gathers meanwhile."""
+        """Commit one entry at a time until cancelled, batching groups that arrive meanwhile."""
         while True:
             while not self._queue:
                 self._wake.clear()
@@ -139,7 +146,7 @@ class Proposer:
 
     def _next_batch(self) -> list[_Waiting]:
         limits = self._limits
-        # An entry is applied in one go on every voter, and nothing else runs there meanwhile.
+        # Keep entries small, because applying one blocks the event loop of every voter.
         together_max = min(limits.entry_commands_gathered_max, limits.entry_commands_max)
         batch: list[_Waiting] = []
         count = size = 0

@@ -1,7 +1,10 @@
-"""What the leader purges: horizons from ages, sizes and the need for room, committed in slices.
+"""Advance the retention cutoffs on the leader, based on age, size and free disk space.
 
-It decides and proposes; apply takes back references, each voter's `sweeper.py` deletes rows. What
-stays true: a horizon moves only over what is there, so an idle cluster writes nothing to its log.
+This module only chooses cutoffs and proposes them, in slices. The state machine drops the
+references, and each voter's sweeper deletes the rows.
+
+Invariant: a cutoff advances only if that purges something, so an idle cluster writes nothing to its
+log.
 """
 
 import asyncio
@@ -30,32 +33,37 @@ EARLY: Final = (
     RetentionClass.FAILED_DOCUMENTS,
     RetentionClass.TIMELINES,
 )
-"""What an early purge may take, in this order; history is small and is kept its whole time."""
+"""The classes that an early purge may delete, in order. History is small and is never
+purged early.
+"""
 _OF_LETTERS: Final = RetentionClass.FAILED_DOCUMENTS
-"""By whose horizon settled dead letters are purged."""
+"""The retention class whose cutoff also applies to resolved dead letters."""
 _TENTH: Final = 10
-"""A class that is too large loses so much of itself in one round."""
+"""A class that exceeds its size limit loses one in this many of its rows per pass."""
 
 Horizons = dict[RetentionClass, int]
 Propose = Callable[[Sequence[c.Command]], Awaitable[Sequence[Outcome]]]
 
 
 class Store(Protocol):
-    """What is asked of the leader's own state store."""
+    """The queries that the purger runs against the leader's state store."""
 
     async def oldest(
         self, name: RetentionClass, *, from_ms: int, before_ms: int, count: int, process: str = ""
     ) -> int | None:
-        """When the last of the `count` oldest, perhaps of one process, ended in between."""
+        """Return the finish time of the last of the `count` oldest executions in the time range.
+
+        If `process` is given, only its executions count. Returns None if the range is empty.
+        """
         ...
 
     async def usage(self) -> Sequence[Usage]:
-        """What each class takes."""
+        """Return the storage used by each retention class."""
         ...
 
 
 class Purges:
-    """One per node process, at work while it leads."""
+    """Measures storage usage, and proposes purges while this node is the leader."""
 
     def __init__(
         self,
@@ -68,7 +76,7 @@ class Purges:
         limits: Limits,
         is_swept: Callable[[], bool] = lambda: True,
     ) -> None:
-        """`is_swept`: no row that was purged is still in the store."""
+        """Create the purger. `is_swept` returns whether all purged rows have been deleted."""
         self._state = state
         self._store = store
         self._propose = propose
@@ -76,16 +84,19 @@ class Purges:
         self._settings = settings
         self._limits = limits
         self.usage: Sequence[Usage] = ()
-        """What the classes take here, as measured last."""
+        """The storage used by each retention class on this node, as last measured."""
         self._is_swept = is_swept
         self._is_new = True
-        """`usage` has not yet said that a class is too large: after that its rows go first."""
+        """Whether `usage` may trigger a size-based purge. After one, this is false until the rows
+        have been swept and usage has been measured again.
+        """
         self._too_large = 0
 
     async def measure(self) -> None:
-        """Count what each class takes on this node, for ever."""
+        """Measure the storage used by each retention class, periodically until cancelled."""
         while True:
-            # It may need a file to sort in. A full disk must not end the node for a figure.
+            # The query may need a temporary file. A full disk must not stop the node over a
+            # statistic.
             with contextlib.suppress(StorageFull):
                 is_swept, too_large = self._is_swept(), self._too_large
                 self.usage = await self._store.usage()
@@ -93,7 +104,7 @@ class Purges:
             await asyncio.sleep(self._settings.measure_every_ms / 1000)
 
     async def lead(self, epoch: int, *, level: Callable[[], Level]) -> None:
-        """Purge until cancelled: every `every_ms`, each second while the room is scarce."""
+        """Purge every `every_ms`, or every second when disk space is low, until cancelled."""
         while True:
             is_scarce = level() >= Level.PURGE_EARLY
             pause_ms = min(1_000, self._settings.every_ms) if is_scarce else self._settings.every_ms
@@ -105,11 +116,11 @@ class Purges:
                     command = c.PurgeEnded(epoch=epoch, processes=processes)
                     await self.carry_out(command, horizons)
             except MoleculeError as error:
-                # No leader any more, or a full disk: the next round begins anew.
+                # Leadership was lost or the disk is full. The next pass tries again.
                 _log.info("purge_put_off", reason=error.message)
 
     async def due(self, level: Level) -> Horizons:
-        """The horizons that are to move now, each with something behind it."""
+        """Return the cutoffs that should advance now. Each of them purges something."""
         now_ms, settings = self._now_ms(), self._settings
         wanted = {name: now_ms - settings.kept_ms(name) for name in RetentionClass}
         floor_ms = now_ms - settings.early_floor_ms
@@ -136,7 +147,7 @@ class Purges:
         return moved
 
     async def due_of_processes(self) -> list[c.ProcessHorizon]:
-        """The horizons of processes that say `retain`, where something ended before them."""
+        """Return the cutoffs that should advance for processes with their own `retain` setting."""
         state, moved = self._state(), []
         floor_ms = self._settings.early_floor_ms
         wanted = retaining.horizons(state, now_ms=self._now_ms(), floor_ms=floor_ms)
@@ -158,9 +169,10 @@ class Purges:
         return moved
 
     async def carry_out(self, command: c.PurgeEnded, horizons: Horizons) -> int:
-        """Propose until nothing is left behind the horizons; how many executions lost documents.
+        """Propose purge slices until nothing remains before the cutoffs.
 
-        No error is definite once the first part of it committed.
+        Returns the number of executions whose documents were released. Once the first slice has
+        committed, any error is raised as `OutcomeUnknown`.
         """
         command.slice_max = self._limits.purge_command_executions_max
         for name, before_ms in horizons.items():
@@ -173,7 +185,9 @@ class Purges:
             except MoleculeError as error:
                 if not has_begun:
                     raise
-                raise OutcomeUnknown(f"a part of it is purged; then: {error.message}") from error
+                raise OutcomeUnknown(
+                    f"the purge was interrupted after some data had been purged: {error.message}"
+                ) from error
             has_begun = True
             if not isinstance(outcome, Applied):
                 return released
@@ -187,7 +201,7 @@ class Purges:
     async def _reach(
         self, wanted: Horizons, name: RetentionClass, before_ms: int, count: int
     ) -> bool:
-        """Let the horizon reach over so many of the oldest; False when there is none."""
+        """Advance the cutoff past the `count` oldest executions; return False if there are none."""
         from_ms = retention.horizon_ms(self._state(), name)
         at_ms = await self._oldest(name, from_ms, before_ms, count)
         if at_ms is None:

@@ -1,7 +1,9 @@
-"""What the replicated state refuses, as an error of the tree: one table for every door.
+"""Translate rejections by the state machine into Molecule errors.
 
-Who asks translates an outcome by `applied` and says what it was about. What stays true: a code of
-`cluster.apply_*` that people can meet has its line here, and one error whichever door it comes by.
+Callers pass a result to `require_applied`, along with the values that the message needs.
+
+Invariant: every rejection reason that a user can encounter has an entry in `ERRORS`, so it produces
+the same error at every entry point.
 """
 
 from collections.abc import Mapping
@@ -30,153 +32,194 @@ from molecule.model.errors import (
 from molecule.node.proposer import GroupResult
 
 _AHEAD: Final = "ahead"
-"""Of a key that holds a time; not a code of its own, because it is as invalid as others."""
+"""The table key for an idempotency key with a future timestamp, which the state machine rejects as
+`invalid`.
+"""
 
 ERRORS: Final[Mapping[str, tuple[type[MoleculeError], str]]] = {
-    # whatever it is about
+    # General
     "invalid": (InvalidInput, "{field} is invalid"),
-    "limit": (Conflict, "{execution} has as much as {limit} allows"),
-    # a submission
-    "key_conflict": (KeyConflict, "the idempotency key {key} was used before with another body"),
+    "limit": (Conflict, "{execution} has reached the limit {limit}"),
+    # Submissions
+    "key_conflict": (
+        KeyConflict,
+        "the idempotency key {key} was already used with a different body",
+    ),
     "too_old": (TooOld, "the idempotency key {key} is older than the dedup window"),
-    # A new leader learns the time from the others' clocks a moment after its election.
+    # A new leader learns the time from the other voters' clocks shortly after its election.
     _AHEAD: (
         Unavailable,
-        "the idempotency key {key} holds a time that is ahead of the cluster's clock",
+        "the timestamp in the idempotency key {key} is ahead of the cluster's clock",
     ),
-    "already_exists": (Unavailable, "another execution has the id {execution}: submit again"),
-    "overloaded": (Overloaded, "as many executions are open as {limit} allows"),
-    "overlap": (Overlap, "{process} skips what overlaps, and {execution} is not over"),
+    "already_exists": (
+        Unavailable,
+        "another execution already has the ID {execution}: submit again",
+    ),
+    "overloaded": (Overloaded, "the number of open executions has reached the limit {limit}"),
+    "overlap": (
+        Overlap,
+        "{process} skips overlapping executions, and {execution} has not finished",
+    ),
     "stale_token": (StaleToken, "the trigger was moved to another node"),
-    "expired": (InvalidInput, "expires is over already: the execution would never begin"),
-    "decided": (Decided, "{approval} was decided already: {choice}, by {by}, {at}"),
-    "not_asked": (NotFound, "no approval {approval} waits for a decision: {execution} is {state}"),
+    "expired": (InvalidInput, "expires is in the past, so the execution would never start"),
+    "decided": (Decided, "{approval} was already decided: {choice}, by {by}, {at}"),
+    "not_asked": (
+        NotFound,
+        "no approval {approval} is waiting for a decision: {execution} is {state}",
+    ),
     "waits_for_itself": (
         Conflict,
-        "{process} needs the concurrency key {concurrency_key}, which who waits for it holds",
+        (
+            "dispatching {process} would deadlock: it needs concurrency key "
+            "{concurrency_key}, which is held by an execution that would wait for it"
+        ),
     ),
     "maintenance": (
         InMaintenance,
-        "the cluster is in maintenance and accepts nothing new{because}",
+        "the cluster is in maintenance and accepts no new work{because}",
     ),
-    "item_taken": (Conflict, "another execution took this item out of the queue {queue}"),
-    # a process
-    "unknown_process": (NotFound, "no process {process} is deployed there: apply it first"),
+    "item_taken": (Conflict, "another execution already took this item from the queue {queue}"),
+    # Processes
+    "unknown_process": (
+        NotFound,
+        "process {process} is not deployed in this environment: apply it first",
+    ),
     "unknown_connection": (
         NotFound,
-        "no deployed process uses a connection {connection} there; a guard is named guard:NAME",
+        (
+            "no process deployed in this environment uses the connection {connection}; to "
+            "refer to a guard, write guard:NAME"
+        ),
     ),
     "unknown_environment": (NotFound, "there is no environment {environment}: apply it first"),
-    "unknown_version": (NotFound, "the version of {process} is not there any more: apply it again"),
+    "unknown_version": (NotFound, "this version of {process} no longer exists: apply it again"),
     "overtaken": (
         Conflict,
-        "version {active} of {process} became active meanwhile: look again and decide anew",
+        (
+            "version {active} of {process} became active in the meantime: review it and "
+            "retry if needed"
+        ),
     ),
-    "key_not_held": (NotFound, "{process} has no such key that is held for dead letters"),
+    "key_not_held": (NotFound, "{process} has no such key on hold for dead letters"),
     "path_taken": (
         Conflict,
         (
-            "{path} is taken by process {process} in this environment: use another path, or switch "
-            "the trigger of {process} off first"
+            "{path} is already used by process {process} in this environment: use "
+            "another path, or disable the trigger of {process} first"
         ),
     ),
-    # a trigger or a queue
-    "no_trigger": (Conflict, "{process} has no trigger: it runs when somebody submits to it"),
-    "trigger_off": (Conflict, "the trigger of {process} is switched off in its environment"),
+    # Triggers and queues
+    "no_trigger": (
+        Conflict,
+        "{process} has no trigger: it runs only when an execution is submitted",
+    ),
+    "trigger_off": (Conflict, "the trigger of {process} is disabled in its environment"),
     "trigger_paused": (
         Conflict,
         "the trigger of {process} is paused, or the cluster is in maintenance: resume it first",
     ),
-    "queue_collects": (Conflict, "{queue} is a list that a step collects, and is no queue"),
-    # an action for many
-    "bulks_running": (Conflict, "{limit} bulk actions run already: wait, or stop one"),
-    "unknown_bulk": (NotFound, "there is no bulk action {bulk}, or it is forgotten"),
-    # a row of a key table
-    "conflict": (Conflict, "row {key} of table {table} is not as `if` says: {detail}"),
+    "queue_collects": (Conflict, "{queue} is not a queue: it holds the items of a collect step"),
+    # Bulk actions
+    "bulks_running": (
+        Conflict,
+        "{limit} bulk actions are already running: wait for one to finish, or stop one",
+    ),
+    "unknown_bulk": (NotFound, "bulk action {bulk} does not exist or is no longer retained"),
+    # Key table rows
+    "conflict": (Conflict, "row {key} of table {table} does not meet the `if` condition: {detail}"),
     "taken": (Conflict, "row {key} of table {table} cannot be written: {detail}"),
-    # a credential
+    # Credentials
     "unknown_credential": (NotFound, "{environment} has no credential {credential}"),
-    "credentials_changed": (Unavailable, "somebody else changes credentials just now: ask again"),
+    "credentials_changed": (Unavailable, "the credentials were changed concurrently: try again"),
     "older_rules": (
         Conflict,
-        "the leader runs an earlier version, which knows no credentials: upgrade all nodes first",
+        (
+            "the leader runs an older version that does not support credentials: upgrade all "
+            "nodes first"
+        ),
     ),
-    # a dead letter
+    # Dead letters
     "letter_redriven": (
         Conflict,
-        "the letter was re-driven before, as {execution}, and not in the way that is asked for now",
+        "the dead letter was already redriven as {execution}, with different options",
     ),
-    "letter_discarded": (Conflict, "the letter was discarded by {by}"),
-    "stale_read": (Unavailable, "letters were purged since this one was read: ask again"),
-    # an execution
+    "letter_discarded": (Conflict, "the dead letter was discarded by {by}"),
+    "stale_read": (Unavailable, "dead letters were purged after this one was read: try again"),
+    # Executions
     "unknown_execution": (NotFound, "there is no execution {execution}"),
     "wrong_state": (WrongState, "execution {execution} is {state}"),
     "too_early": (
         Conflict,
         (
-            "the request of {effect} may still be under way: repeat this from {not_before_ms} "
-            "(ms since 1970) on"
+            "the request of {effect} may still be in flight: retry at or after "
+            "{not_before_ms} (ms since 1970)"
         ),
     ),
     "unknown_effect": (NotFound, "{effect} is not in doubt in {execution}"),
     "nobody_asks": (
         Conflict,
         (
-            "{execution} lost its node and has failover `fail`: no node runs it again, so nobody "
-            "can ask about {effect}; answer done, not_done or fail"
+            "{execution} lost its node and has failover `fail`, so it will not run again "
+            "and {effect} cannot be verified; resolve it as done, not_done or fail"
         ),
     ),
     "restored": (
         Conflict,
-        "a restore holds {process}: let it go as a whole (molecule cluster release)",
+        (
+            "{process} is on hold after a restore: release the whole process (molecule "
+            "cluster release)"
+        ),
     ),
-    # a node
+    # Nodes
     "unknown_node": (NotFound, "there is no node {node}"),
-    "node_lost": (WrongState, "node {node} is lost, so it holds nothing that it could give back"),
+    "node_lost": (WrongState, "node {node} is lost, so it has no work to release"),
     "no_other_node": (
         Conflict,
-        "no other node takes work now, so what {node} holds could go nowhere",
+        "no other node is accepting work, so the work on {node} cannot be moved",
     ),
     "node_stops": (
         WrongState,
-        "node {node} is about to stop and takes no work until it is back",
+        "node {node} is shutting down and accepts no work until it restarts",
     ),
-    "node_busy": (WrongState, "{node} still holds work: drain it first"),
+    "node_busy": (WrongState, "{node} still has work assigned: drain it first"),
     "node_exists": (
         AlreadyExists,
-        "there is a node {node} already; take another name, or let that one leave first",
+        ("node {node} already exists; choose another name, or remove the existing node first"),
     ),
     "old_nodes": (NeedsFinalize, "not all nodes run the new version: upgrade {nodes} first"),
     "software_too_old": (
         Conflict,
-        "{software} is too old: the cluster follows rules {rules}, so install a newer version",
+        (
+            "{software} is too old: the cluster uses rules version {rules}, so install a "
+            "newer version"
+        ),
     ),
-    # an alert
-    "unknown_alert": (NotFound, "no alert {alert} is known"),
-    "alert_over": (WrongState, "{alert} is over"),
-    "unknown_silence": (NotFound, "there is no silence {silence}, or it is over"),
+    # Alerts, silences and join tokens
+    "unknown_alert": (NotFound, "there is no alert {alert}"),
+    "alert_over": (WrongState, "{alert} is no longer active"),
+    "unknown_silence": (NotFound, "silence {silence} does not exist or has ended"),
     "unknown_token": (
         Unauthenticated,
-        "nobody made this join token, or it is over and forgotten",
+        "this join token does not exist, or it has expired and was deleted",
     ),
     "token_used": (
         Forbidden,
-        "this join token has let {by} in; each node needs one of its own",
+        "this join token was already used by {by}; each node needs its own token",
     ),
-    "token_expired": (Forbidden, "this join token has expired; make another one"),
-    "token_role": (Forbidden, "this join token is for a {role}"),
+    "token_expired": (Forbidden, "this join token has expired; create a new one"),
+    "token_role": (Forbidden, "this join token is valid only for a {role}"),
 }
 
 
 class _Known(dict[str, Any]):
-    """What is known of a refusal; a text that needs more shows that it is missing."""
+    """Values for a message template. A missing value is rendered as its name in parentheses."""
 
     def __missing__(self, name: str) -> str:
         return f"({name})"
 
 
 def applied(result: GroupResult, **about: str) -> Applied:
-    """The outcome of a command that was said alone; a refusal is raised, as `error_of` has it."""
+    """Return the outcome of a single-command group, or raise the error for its rejection."""
     (outcome,) = result.outcomes
     if isinstance(outcome, Rejected):
         raise error_of(outcome, otherwise=Conflict, **about)
@@ -186,14 +229,15 @@ def applied(result: GroupResult, **about: str) -> Applied:
 def error_of(
     rejected: Rejected, *, otherwise: type[MoleculeError] = Conflict, **about: str
 ) -> MoleculeError:
-    """The error of a refusal. `about` is what was asked for; the refusal's own facts win.
+    """Return the error that corresponds to a rejection.
 
-    `otherwise`: what a code is that is not in the table, as of newer software.
+    `context` supplies values for the message; the rejection's own facts take precedence.
+    `default_error` is used for a reason that is not in `ERRORS`, such as one from a newer release.
     """
     facts = dict(rejected.facts)
     reason = rejected.reason
     if reason == "invalid" and "made_at_ms" in facts:
         reason = _AHEAD
-    kind, text = ERRORS.get(reason, (otherwise, "the cluster refused: {reason}"))
+    kind, text = ERRORS.get(reason, (otherwise, "the cluster rejected the request: {reason}"))
     known = _Known({"reason": reason, **about, **facts})
     return kind(text.format_map(known), **facts)

@@ -1,7 +1,7 @@
-"""How a life of a node process takes the place of the one before it.
+"""Register a new incarnation of a node, replacing the previous one.
 
-What must stay true: the registration of a life that is over, however late it arrives, ends none
-that came after it. So each names the incarnation that it follows, which only the living can learn.
+Invariant: a delayed registration from a dead process never replaces a later incarnation. Each
+registration names the incarnation that it follows, which only a running process can learn.
 """
 
 from molecule.cluster.outcome import Outcome, Rejected
@@ -10,7 +10,10 @@ from molecule.wire.v1 import commands_pb2 as c
 
 
 async def register(forwarder: Forwarder, told: c.RegisterNode, *, within_s: float) -> Outcome:
-    """Applied with the incarnation of this life, or why not; raises as `Forwarder.insist`."""
+    """Register this process and return the outcome: its incarnation, or a rejection.
+
+    Raises the errors of `Forwarder.propose_with_retry`.
+    """
     follows = 0
     while True:
         command = c.Command(version=1, register_node=told)

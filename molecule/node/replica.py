@@ -1,9 +1,9 @@
-"""A node's copy of the cluster state: from a committed entry to what the voter keeps and tells.
+"""Apply committed log entries to this node's copy of the cluster state, and persist it.
 
-The Raft driver calls `apply` for each committed entry, in order. What changed is staged for storage
-at once and written soon, in one transaction with the index it is true for; that is the snapshot.
-Waiters and listeners are told after the entry took effect. Nothing here decides what an entry
-means.
+The Raft driver calls `Replica.apply` for each committed entry, in order. Changed rows are staged
+immediately and flushed shortly afterwards, in one transaction with their log index; that
+transaction is the snapshot. Waiters and listeners are notified after the entry has been applied.
+The meaning of an entry is decided by the state machine, not here.
 """
 
 import asyncio
@@ -39,14 +39,15 @@ _SETTLED = frozenset(
         ExecutionState.COMPENSATION_FAILED,
     }
 )
-"""States in which a caller who waits for the result gets an answer."""
+"""The states in which a caller that waits for the result receives a response."""
 
 
 class Settled(NamedTuple):
-    """How an execution stands when its caller gets an answer.
+    """The status of an execution at the moment when its waiting caller gets a response.
 
-    `view` is what history tells of it and `result` the row of its result, both as of the entry that
-    ended it: nobody needs to read them again. None: it is parked.
+    `view` is its history record and `result` is its result row, both taken from the entry that
+    finished it, so the caller need not read them from the store. Both are None if the execution has
+    not finished, for example because it is parked.
     """
 
     state: ExecutionState
@@ -58,27 +59,27 @@ class Store(Protocol):
     """The part of the state store that the replica needs."""
 
     def stage(self, batch: Batch) -> None:
-        """Make readable at once; on disk with the next flush."""
+        """Make `batch` readable immediately. The next flush writes it to disk."""
         ...
 
     async def flush(self) -> Mark | None:
-        """Write all that is staged up to the last mark, in one transaction; the mark, if any."""
+        """Write everything up to the last staged mark atomically; return that mark, if any."""
         ...
 
 
 class Replica:
-    """Owned by the loop of the node process."""
+    """The local copy of the replicated state. Use it only from the node's event loop."""
 
     def __init__(self, machine: StateMachine, store: Store, limits: Limits) -> None:
         self._machine = machine
         self._store = store
         self._limits = limits
         self.on_full: Callable[[], None] = lambda: None
-        """Called when a flush found the disk full; it is tried again."""
+        """Called when a flush fails because the disk is full. The flush is retried."""
         self.on_snapshot: Callable[[int, float], None] = lambda _index, _seconds: None
-        """Called when the snapshot goes up to an entry, and how many seconds that took."""
+        """Called after each snapshot with its log index and its duration in seconds."""
         self.slow_start = SlowStart()
-        """For whoever plans, and whoever explains what waits."""
+        """Slow-start tracking, used for scheduling and for explaining why work is waiting."""
         self._listeners: list[Listener] = []
         self._waiters: dict[str, list[asyncio.Future[Settled]]] = {}
         self._for_answers: set[asyncio.Future[Settled]] = set()
@@ -89,28 +90,28 @@ class Replica:
 
     @property
     def state(self) -> ClusterState:
-        """For reading, between two entries; nobody but apply changes it."""
+        """The current cluster state. Treat it as read-only: only `apply` changes it."""
         return self._machine.state
 
     @property
     def rolling_hash(self) -> bytes:
-        """Of all entries so far and what came of them: equal on all replicas at one index."""
+        """A hash of all applied entries and their results, equal on all replicas at one index."""
         return self._machine.rolling_hash
 
     def has_time(self) -> bool:
-        """Whether the time of the cluster has begun: with the first claim to lead it."""
+        """Return whether the first leadership claim has started cluster time."""
         return self._machine.state.time_ms > 0
 
     def admit(self, commands: Sequence[c.Command]) -> None:
-        """Raise `NeedsFinalize` for commands of rules that the state does not follow yet."""
+        """Raise `NeedsFinalize` for commands that need a newer rules version than the state has."""
         newer_commands.check(self._machine.state, commands)
 
     def listen(self, listener: Listener) -> None:
-        """Call `listener` after every entry that took effect, in order."""
+        """Register `listener` to be called after each applied entry, in log order."""
         self._listeners.append(listener)
 
     def apply(self, index: int, term: int, data: bytes) -> tuple[int, tuple[Outcome, ...]]:
-        """Apply one committed entry; empty data is a new leader's no-operation."""
+        """Apply one committed entry. Empty `data` is the no-op entry of a new leader."""
         result = self._machine.apply_entry(index, term, data)
         changes = result.changes
         staged = rows.batch(changes)
@@ -126,30 +127,34 @@ class Replica:
         return index, result.outcomes
 
     def check_writer(self, execution: str, token: int) -> None:
-        """Refuse a document of an old holder; what this copy does not know yet is let through.
+        """Raise `StaleToken` if a former owner of `execution` tries to store a document.
 
-        A document alone changes nothing: the command that names it is checked by its token again.
+        An execution or fencing token that this replica does not know yet is accepted. That is safe
+        because the command that refers to the document is checked against the fencing token again.
         """
         known = self.state.executions.get(ExecutionId(execution))
         if known is not None and not tokens.may_write(known, token):
             raise StaleToken(
-                f"token {token} of {execution} was superseded by {known.token}",
+                f"fencing token {token} of {execution} was superseded by {known.token}",
                 held=token,
                 current=known.token,
             )
 
-    # ---- waiting
+    # ---- Waiting for results
 
     @contextlib.contextmanager
     def waiter(
         self, execution: str, *, or_answered: bool = False
     ) -> Iterator[asyncio.Future[Settled]]:
-        """A future of how it stands when a caller gets an answer. `Overloaded` at the bound.
+        """Yield a future that resolves when `execution` finishes or is parked.
 
-        `or_answered`: done as well once the execution has answered its HTTP caller.
+        If `or_answered` is true, the future also resolves when the execution responds to its HTTP
+        caller. Raises `Overloaded` if `waiters_max` is reached.
         """
         if self._waiting >= self._limits.waiters_max:
-            raise Overloaded("more callers wait on this node than waiters_max allows")
+            raise Overloaded(
+                "too many callers are waiting for results on this node (limit: waiters_max)"
+            )
         future: asyncio.Future[Settled] = asyncio.get_running_loop().create_future()
         self._waiters.setdefault(execution, []).append(future)
         self._waiting += 1
@@ -191,10 +196,10 @@ class Replica:
                 if not future.done():
                     future.set_result(told)
 
-    # ---- the snapshot
+    # ---- Snapshots
 
     async def _flushed(self) -> Mark | None:
-        """Flush; on a full disk again and again: all of it stays staged, and nothing is lost."""
+        """Flush the store, retrying while the disk is full. Staged rows are kept meanwhile."""
         pause_s = self._limits.storage_full_pause_ms / 1000
         while True:
             try:
@@ -204,9 +209,10 @@ class Replica:
                 await asyncio.sleep(pause_s)
 
     async def _encoded_ahead(self) -> None:
-        """Encode what changed in slices, so that the loop turns between them.
+        """Encode changed objects in slices, yielding to the event loop between slices.
 
-        They grow, or entries that are applied meanwhile could keep it busy for ever.
+        The slices grow, so that entries applied in the meantime cannot keep this loop running
+        forever.
         """
         slice_rows = self._limits.flush_slice_rows
         while self._machine.dirty_count() > slice_rows:
@@ -215,7 +221,7 @@ class Replica:
             await asyncio.sleep(0)
 
     async def flushes(self) -> AsyncIterator[Mark]:
-        """Write what changed, again and again; yields each mark once it is durable."""
+        """Flush changes periodically, and yield each mark once it is durable."""
         interval_s = self._limits.flush_interval_ms / 1000
         flushed = self.state.index
         while True:
@@ -224,7 +230,7 @@ class Replica:
                     await self._flush_now.wait()
             self._flush_now.clear()
             if self.state.index == flushed:
-                # Idle: sleep until something is applied instead of looking ten times a second.
+                # The node is idle, so sleep until an entry is applied instead of polling.
                 self._applied.clear()
                 await self._applied.wait()
                 continue

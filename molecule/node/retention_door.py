@@ -1,4 +1,4 @@
-"""What people see of retention, and the purge that they ask for."""
+"""Serve the retention status and the purges that operators request."""
 
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
@@ -23,7 +23,7 @@ View = Mapping[str, Any]
 
 
 class RetentionDoor:
-    """Used by the gateway's door."""
+    """The retention operations behind the gateway service."""
 
     def __init__(
         self,
@@ -43,11 +43,11 @@ class RetentionDoor:
         self._settings = settings
 
     def admission(self) -> Admission:
-        """How full the fullest voter is, and which one that is."""
+        """Return the disk pressure level of the fullest voter, and that voter's ID."""
         return self._room.admission()
 
     async def show(self) -> View:
-        """Classes with their bounds, horizons and sizes here; disks as far as this node knows."""
+        """Return the limits, cutoff and local size of each class, and the known disk reports."""
         state = self._state()
         used = {usage.name: usage for usage in await self._store.usage()}
         classes = []
@@ -68,7 +68,7 @@ class RetentionDoor:
             for usage in used.values()
         ]
         level, node = self._room.admission()
-        # A node that left is remembered for a while by what it last said.
+        # Skip nodes that have left, whose last report is retained for a while.
         disks = {name: disk for name, disk in self._disks().items() if name in state.nodes}
         if self._room.disk is not None:
             disks.setdefault(self._room.node, self._room.disk)
@@ -81,7 +81,7 @@ class RetentionDoor:
         }
 
     async def purge(self, actor: Actor, fields: Mapping[str, Any]) -> View:
-        """Purge what ended longer ago than asked; with `plan` only count it."""
+        """Purge executions older than the requested age, or only count them if `plan` is set."""
         policy.check(actor, Action.PURGE)
         names = _classes(fields.get("classes", ()))
         older_ms = fields.get("older_than_ms")

@@ -1,8 +1,10 @@
-"""The disk of a node: measured again and again, reported to the leader, and asked at the door.
+"""Measure free disk space and reject submissions when any voter is nearly full.
 
-The leader tells with each heartbeat how the fullest voter stands; the worse of that and of this
-node's own disk counts here. What stays true: only submissions are refused; words of workers, what
-people resolve, purge and membership never are.
+Each node reports its disk in its heartbeat, and the leader replies with the disk pressure level of
+the fullest voter. The higher of that level and the local one applies.
+
+Invariant: only submissions are rejected. Worker commands, operator resolutions, purges and
+membership changes always pass.
 """
 
 import asyncio
@@ -23,11 +25,11 @@ from molecule.wire.v1 import peer_pb2 as p
 _log = structlog.get_logger()
 
 Heard = Callable[[], tuple[int, str]]
-"""The level that the leader told last, and the node that has it."""
+"""Returns the disk pressure level last reported by the leader, and the node that has it."""
 
 
 class Room:
-    """One per node process."""
+    """Monitors the disk of this node and the disk pressure level reported by the leader."""
 
     def __init__(
         self,
@@ -40,7 +42,10 @@ class Room:
         on_alarm: Callable[[], None],
         synced: Callable[[], tuple[int, float]] = lambda: (0, 0.0),
     ) -> None:
-        """`synced`: how many syncs of the journal there were, and their seconds together."""
+        """Create the monitor.
+
+        `sync_totals` returns the count and total seconds of journal syncs.
+        """
         self.node = NodeId(node)
         self._reserve = reserve
         self._settings = settings
@@ -52,13 +57,14 @@ class Room:
         self._syncs = SyncTimes()
         self._alarmed = Level.ROOMY
         self.disk: DiskReport | None = None
-        """As measured last; None while it cannot be."""
-        # Known before the first heartbeat: a report that is missing counts as a full disk.
+        """The latest measurement, or None while the disk cannot be measured."""
+        # Measure before the first heartbeat, because the leader treats a missing report as a full
+        # disk.
         with contextlib.suppress(OSError):
             self.disk = reserve.measure()
 
     async def run(self) -> None:
-        """Measure and keep the reserve until cancelled; at once when somebody met a full disk."""
+        """Measure the disk periodically, and immediately after a write finds it full."""
         while True:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(self._settings.measure_every_ms / 1000):
@@ -68,7 +74,7 @@ class Room:
             await self.measure(let_go=let_go)
 
     async def measure(self, *, let_go: bool) -> None:
-        """Once: look at the disk, keep the reserve or let go of some of it, alarm if need be."""
+        """Measure the disk, maintain or partly release the reserve, and alarm on a rising level."""
         self._syncs.note(*self._synced())
         work = self._reserve.let_go if let_go else self._reserve.keep
         try:
@@ -79,11 +85,11 @@ class Room:
         self._alarm()
 
     def on_full(self) -> None:
-        """Something that was accepted found no room: let go of a part of the reserve."""
+        """Release part of the reserve, because accepted work ran out of disk space."""
         self._is_full.set()
 
     def beat(self) -> p.Heartbeat.Disk | None:
-        """For the next heartbeat."""
+        """Return the disk report for the next heartbeat, or None if there is no measurement."""
         disk = self.disk
         if disk is None:
             return None
@@ -96,7 +102,7 @@ class Room:
         )
 
     def admission(self) -> headroom.Admission:
-        """The worse of what the leader told and of this node's own disk."""
+        """Return the higher of the local disk level and the level reported by the leader."""
         told, node = self._heard()
         own = Level.ROOMY
         if self.disk is not None:
@@ -107,11 +113,11 @@ class Room:
 
     @property
     def is_scarce(self) -> bool:
-        """True from the level on at which purge runs early."""
+        """Whether the disk pressure is high enough for early purging."""
         return self.admission().level >= Level.PURGE_EARLY
 
     def check(self, *, brings_documents: bool, door: str) -> None:
-        """Raise `StorageFull` when a submission may not enter."""
+        """Raise `StorageFull` if the disk pressure level forbids this submission."""
         level, node = self.admission()
         refused_at = Level.NO_DOCUMENTS if brings_documents else Level.NO_SUBMISSIONS
         if level < refused_at:
@@ -119,10 +125,11 @@ class Room:
         limit = headroom.LIMITS[level]
         self._on_refused(limit, door)
         only = level < Level.NO_SUBMISSIONS
-        what = "no submission that brings documents is" if only else "nothing new is"
+        what = "submissions with documents are" if only else "new submissions are"
         raise StorageFull(
-            f"the disk of node {node} is over {limit} ({getattr(self._settings, limit)} %): {what}"
-            " accepted until there is room; purge, or give it more disk",
+            f"the disk of node {node} exceeds {limit} ({getattr(self._settings, limit)} "
+            f"%): {what} rejected until space is freed; run `molecule retention purge` or "
+            "enlarge the disk",
             limit=limit,
             node=node,
         )
@@ -132,7 +139,7 @@ class Room:
         if level > self._alarmed:
             self._on_alarm()
         if level != self._alarmed:
-            # Not `level`: a line of the log has one of its own.
+            # The key is `now` because `level` is reserved for the log level.
             tell = _log.warning if level > self._alarmed else _log.info
             tell("disk_level", now=level.name.lower(), before=self._alarmed.name.lower(), node=node)
             self._alarmed = level

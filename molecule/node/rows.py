@@ -1,4 +1,4 @@
-"""From what an entry changed to the rows that a voter keeps. Pure translation, no decision."""
+"""Convert the changes made by a log entry into rows for the state store."""
 
 import orjson
 
@@ -9,7 +9,7 @@ from molecule.wire.v1 import commands_pb2 as c
 
 
 def batch(changes: cluster.Changes) -> storage.Batch:
-    """What one entry adds to timelines, history, payloads and dead letters."""
+    """Return the timeline, history, payload and dead letter rows that one entry produced."""
     return storage.Batch(
         timeline=tuple(_timeline(row) for row in changes.timeline),
         history=tuple(_history(row) for row in changes.history),
@@ -20,7 +20,7 @@ def batch(changes: cluster.Changes) -> storage.Batch:
 
 
 def snapshot(dirty: cluster.DirtyRows) -> storage.Batch:
-    """The changed objects at a flush point: with it, everything up to its index is the snapshot."""
+    """Return the changed objects as a batch that completes the snapshot at their log index."""
     return storage.Batch(
         mark=storage.Mark(dirty.index, dirty.term, dirty.rolling_hash),
         rows=tuple(

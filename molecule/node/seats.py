@@ -1,8 +1,9 @@
-"""The workers of a node as its agent sees them, and which of them are to be started or ended.
+"""Track a node's worker processes and decide which to start or kill.
 
-What runs in them is decided in `agent_rounds.py`. Pure. What stays true: shared workers and workers
-of one execution are counted apart, each kind within its bound; the latter end with their execution.
-No more of them start at the same time than there are processors.
+This module is pure. `AgentCore` decides what the workers run.
+
+Invariant: shared workers and dedicated (single-execution) workers have separate limits, and a
+dedicated worker exits with its execution. No more workers start at once than there are processors.
 """
 
 from collections import deque
@@ -12,55 +13,55 @@ from dataclasses import dataclass, field
 from molecule.config import Limits
 
 _SILENT_LEASES = 2
-"""After so many leases without a sign of life a worker is killed."""
+"""The number of lease periods without a message after which a worker is killed."""
 _END_ASKS = 5
-"""So often a supervisor is asked to end a worker, at least, before it is taken for stuck."""
+"""The minimum number of ignored kill requests before the supervisor counts as stuck."""
 _DIED_MAX = 64
-"""So many of the last dead ones are known: what they said before may come a moment later."""
+"""The number of dead workers to remember, because their messages may arrive after their death."""
 _START_BACKOFF_US = 200_000
 _START_BACKOFF_MAX_US = 5_000_000
 
 Assignment = tuple[str, int]
-"""An execution and its token."""
+"""An execution ID and its fencing token."""
 
 
 @dataclass(slots=True)
 class Seat:
-    """One worker, from the request to start it until its death."""
+    """The state of one worker process, from the start request until its death."""
 
     worker: str
     alone_for: Assignment | None = None
-    """The only one it runs; None: it is shared."""
+    """The only assignment that a dedicated worker runs, or None for a shared worker."""
     ready: bool = False
     heard_at_us: int = 0
-    """Last sign of life; until it is ready, when its start was asked for."""
+    """The time of the worker's last message, or of its start request until it is ready."""
     end_asked_at_us: int = 0
     end_asks: int = 0
     cause: str = ""
-    """Why the agent had it killed: `memory`, `silent`; empty: it did not."""
+    """Why the agent had the worker killed (`memory` or `silent`), or empty if it did not."""
     is_leaving: bool = False
-    """Its execution is over, or was taken away: nothing more is given to it."""
+    """Whether the worker's execution has ended or been unassigned. It then gets no more work."""
     memory_bytes: int = 0
-    """The most that was seen of it."""
+    """The highest memory usage observed."""
     leaving_at_us: int = 0
     executions: dict[str, int] = field(default_factory=dict)
-    """What it was given and when: instants of the agent's clock."""
+    """The executions given to the worker, each with the time by the agent's clock."""
     seen: set[Assignment] = field(default_factory=set)
-    """What it said it runs."""
+    """The assignments that the worker has reported as running."""
 
     def leave(self, *, now_us: int) -> None:
-        """Its execution is over."""
+        """Mark the worker as exiting because its execution has ended."""
         self.is_leaving = True
         self.leaving_at_us = now_us
 
     @property
     def is_shared(self) -> bool:
-        """True when it takes any execution."""
+        """Whether the worker accepts any execution, as opposed to being dedicated to one."""
         return self.alone_for is None
 
 
 class Seats:
-    """Owned by `AgentRounds`; nobody else calls it."""
+    """The worker slots of this node. Only `AgentCore` modifies them."""
 
     def __init__(
         self, *, shared_max: int, starting_max: int, lease_us: int, limits: Limits
@@ -80,18 +81,19 @@ class Seats:
         return iter(self._by_name.values())
 
     def get(self, worker: str | None) -> Seat | None:
-        """The seat of a worker that was asked for and has not died."""
+        """Return the slot of a worker that was requested and has not died, or None."""
         return self._by_name.get(worker) if worker is not None else None
 
     def has_shared(self, worker: str) -> bool:
-        """True when a worker may be asked for anything beside the executions it runs."""
+        """Return whether `worker` is a shared worker, and so may be sent requests."""
         seat = self.get(worker)
         return seat is not None and seat.is_shared
 
     def ready(self, worker: str, *, now_us: int) -> Seat | None:
-        """It opened its stream; None for one that is dead already, as a node may hear that first.
+        """Mark a worker as ready and return its slot, or None if it has already died.
 
-        With a seat again it would be silent, and nobody could end it.
+        The death may be reported before the stream opens. A new slot for that worker would stay
+        silent and could never be killed.
         """
         if worker in self._died:
             return None
@@ -101,7 +103,7 @@ class Seats:
         return seat
 
     def heard(self, worker: str, *, now_us: int) -> Seat | None:
-        """It gave a sign of life."""
+        """Record a message from a worker and return its slot, if it has one."""
         seat = self._by_name.get(worker)
         if seat is not None:
             seat.heard_at_us = now_us
@@ -109,7 +111,7 @@ class Seats:
         return seat
 
     def died(self, worker: str, *, now_us: int) -> Seat:
-        """It was reaped; one that was not asked to leave makes the next start wait for a while."""
+        """Remove a reaped worker. Repeated unexpected deaths delay the next start."""
         seat = self._by_name.pop(worker, None) or Seat(worker)
         self._died.append(worker)
         if seat.is_leaving:
@@ -120,7 +122,7 @@ class Seats:
         return seat
 
     def choose(self, assignment: Assignment, *, alone: bool) -> Seat | None:
-        """A ready worker for it: its own, or the least busy of the shared ones."""
+        """Return the assignment's dedicated worker or the least busy shared one, if ready."""
         if alone:
             own = (seat for seat in self if seat.ready and not seat.is_leaving)
             return next((seat for seat in own if seat.alone_for == assignment), None)
@@ -128,17 +130,18 @@ class Seats:
         return min(shared, key=_busyness, default=None)
 
     def own(self, execution: str, token: int) -> Seat | None:
-        """The worker that was started for this assignment alone, ready or not."""
+        """Return the dedicated worker of an assignment, whether or not it is ready."""
         return next((seat for seat in self if seat.alone_for == (execution, token)), None)
 
     def to_start(
         self, waiting_alone: Collection[Assignment], *, is_needed: bool, now_us: int
     ) -> list[str]:
-        """Workers to be started now: a shared one if needed, one for each that waits alone."""
+        """Add and return the workers to start now: a shared one if needed, and dedicated ones."""
         if now_us < self._start_not_before_us:
             return []
         started: list[str] = []
-        # A start takes a processor for a while: more at once would only make each of them late.
+        # Starting a worker occupies a processor, so more concurrent starts would only slow each one
+        # down.
         starting = sum(not (seat.ready or seat.is_leaving) for seat in self)
         room = self._starting_max - starting
         if room > 0 and is_needed and sum(seat.is_shared for seat in self) < self._shared_max:
@@ -162,9 +165,10 @@ class Seats:
     def gone(
         self, seat: Seat, runs: set[Assignment], tokens: Mapping[str, int], *, now_us: int
     ) -> list[str]:
-        """What it was given and does not run any more, now that it named all it runs.
+        """Remove and return the executions that are missing from a worker's full status.
 
-        One that it never named may still be on its way to it, behind its packages, for a while.
+        An execution that the worker has never reported gets a grace period, because it may still be
+        queued behind its packages.
         """
         given = list(seat.executions.items())
         gone = [
@@ -179,7 +183,7 @@ class Seats:
         return gone
 
     def measure(self, worker: str, memory_bytes: int, *, now_us: int) -> bool:
-        """Note its memory; True when it has just gone over its limit and must be killed, alone."""
+        """Record a worker's memory usage; return True the first time it exceeds its limit."""
         seat = self._by_name.get(worker)
         if seat is None:
             return False
@@ -191,14 +195,17 @@ class Seats:
         return True
 
     def memory_max(self, seat: Seat) -> int:
-        """How many bytes of memory it may have."""
+        """Return the worker's memory limit in bytes."""
         limits = self._limits
         if seat.is_shared:
             return limits.worker_memory_bytes_max
         return limits.own_worker_memory_bytes_max
 
     def silent(self, *, now_us: int) -> Iterator[Seat]:
-        """Stopped or stuck: it renews nothing, so its work would wait for it without end."""
+        """Yield the workers to kill because they are unresponsive or have failed to exit.
+
+        Their executions would otherwise wait for them forever.
+        """
         for seat in self:
             allowed_us = self._allowed_us if seat.ready else self._start_us
             stays = seat.is_leaving and now_us - seat.leaving_at_us > allowed_us
@@ -209,8 +216,9 @@ class Seats:
                 yield seat
 
     def outlives_its_end(self, seat: Seat, *, now_us: int) -> bool:
-        """True when the supervisor was asked to end it long ago and does not."""
-        # Time alone does not tell it: on a machine that was frozen the supervisor had none of it.
+        """Return whether the supervisor has ignored requests to kill the worker for too long."""
+        # Count requests as well as time, because the supervisor could not act while the machine was
+        # frozen.
         return seat.end_asks >= _END_ASKS and now_us - seat.end_asked_at_us > self._allowed_us
 
 

@@ -1,4 +1,4 @@
-"""The state store as Raft's snapshot port: what is saved can be streamed to a voter far behind."""
+"""Stream the state store to and from other voters as a Raft snapshot."""
 
 from collections.abc import AsyncIterator
 from contextlib import aclosing, asynccontextmanager
@@ -14,7 +14,7 @@ from molecule.wire.v1.peer_link_pb2 import SnapshotPart
 
 
 class DriverLinks:
-    """The Raft driver as `rpc.raft_link` tells it of links and snapshots."""
+    """Adapts the Raft driver to the link and snapshot callbacks of the RPC layer."""
 
     def __init__(self, driver: RaftDriver) -> None:
         self.link_up = driver.link_up
@@ -25,13 +25,13 @@ class DriverLinks:
     async def receive_snapshot(
         self, peer: str, first: SnapshotPart, chunks: AsyncIterator[bytes]
     ) -> bool:
-        """True when this node has that state, durably."""
+        """Install a snapshot from `peer`; return whether that state is now on disk here."""
         mark = SnapshotMark(first.index, first.term, decode_placed(first.configuration))
         return await self._driver.receive_snapshot(peer, mark, chunks)
 
 
 class Snapshots:
-    """Implements `raft.ports.SnapshotStore` over the state file in use."""
+    """Implements Raft's `SnapshotStore` protocol on top of the current state file."""
 
     def __init__(self, state_file: Path, limits: Limits) -> None:
         self._state_file = state_file
@@ -39,17 +39,17 @@ class Snapshots:
 
     @asynccontextmanager
     async def open_snapshot(self) -> AsyncIterator[tuple[SnapshotMark, AsyncIterator[bytes]]]:
-        """A consistent copy of the saved state and the index it stands for."""
+        """Yield the log position of the stored state and a consistent stream of its content."""
         reader = await SnapshotReader.open(self._state_file, self._limits)
         try:
             async with aclosing(reader.chunks()) as chunks:
                 yield SnapshotMark(reader.mark.index, reader.mark.term), chunks
         finally:
-            # An open one would keep SQLite from ever beginning its journal anew.
+            # An open reader would prevent SQLite from ever resetting its write-ahead log.
             await reader.close()
 
     async def fill(self, folder: str, mark: SnapshotMark, chunks: AsyncIterator[bytes]) -> None:
-        """Write the chunks as the state of a new generation; durable and checked on return."""
+        """Write `chunks` as the state of a new generation, then sync and verify it."""
         sink = SnapshotSink(Path(folder) / "state.db")
         try:
             async for chunk in chunks:
@@ -60,5 +60,6 @@ class Snapshots:
             raise
         if (filled.index, filled.term) != (mark.index, mark.term):
             raise DamagedData(
-                f"a snapshot of entry {mark.index} was offered, one of {filled.index} arrived"
+                f"expected a snapshot at log index {mark.index}, but received one at "
+                f"index {filled.index}"
             )

@@ -1,6 +1,7 @@
-"""Which commands a node may say to the leader: not the leader's own, nor those of another node.
+"""Decide which commands a node may send to the leader.
 
-Worker nodes run the code of others and have no door, so nobody asks them for what people ask for.
+No node may send leader-only commands or act in another node's name. Worker nodes run user code and
+have no API, so they may not send operator commands either.
 """
 
 from molecule.model.errors import Forbidden, InvalidInput
@@ -26,7 +27,9 @@ _ONLY_BY_LEADER = frozenset(
         "note_watchdog",
     }
 )
-"""Commands that a leader makes for itself: from a peer they are refused, whatever their epoch."""
+"""Commands that only the leader itself proposes. They are rejected from a peer, whatever their
+epoch.
+"""
 
 _ONLY_BY_PEOPLE = frozenset(
     {
@@ -72,31 +75,32 @@ _ONLY_BY_PEOPLE = frozenset(
         "record_volatile",
     }
 )
-"""Commands that come through a door, or from a voter by itself."""
+"""Commands that come from the API, or that a voter proposes on its own."""
 
 
 def check_speaker(node: str, command: c.Command) -> None:
-    """Refuse a command that `node` may not say: a leader's, or one in another node's name."""
+    """Reject a command that is unknown, leader-only, or sent in another node's name."""
     kind = command.WhichOneof("kind")
     if kind is None:
-        raise InvalidInput(f"{node} sent a command of a kind that this version does not know")
+        raise InvalidInput(f"{node} sent a command that this version does not support")
     if kind in _ONLY_BY_LEADER:
-        raise Forbidden(f"{kind} is the leader's to say, not {node}'s")
+        raise Forbidden(f"{node} may not send {kind}: only the leader may propose it")
     named = getattr(getattr(command, kind), "node", node)
     is_own = kind in ("register_node", "report_node_death", "report_worker_death")
-    # Drained for the end of a life, a node can only be by itself; people drain it by its name.
+    # Only a node itself may drain one specific incarnation. Operators drain a node by name.
     if (is_own or command.drain_node.life) and named != node:
-        raise Forbidden(f"{node} cannot say {kind} of {named}")
+        raise Forbidden(f"{node} may not send {kind} on behalf of {named}")
 
 
 def is_asked_by_people(node: str, command: c.Command) -> bool:
-    """Whether it comes through a door, which members alone have."""
+    """Return whether `command` is an API or operator command, which only members may send."""
     kind = command.WhichOneof("kind")
     if kind == "forget_node" and command.forget_node.node == node:
-        return False  # asked to leave by its own door, it is no member any more
+        # A node that was asked to leave through its own API is no longer a member.
+        return False
     if kind in ("submit_execution", "dispatch_execution"):
         is_plain = kind == "submit_execution"
         said = command.submit_execution if is_plain else command.dispatch_execution.submission
-        # To re-drive a dead letter settles it, whoever is said to have asked.
+        # A redrive resolves a dead letter, so it is an operator action whatever the actor is.
         return said.actor.kind == "token" or said.HasField("redrive")
     return kind in _ONLY_BY_PEOPLE or (kind == "drain_node" and not command.drain_node.life)

@@ -1,7 +1,9 @@
-"""Tells a worker that had no processor from one that is stuck: both miss the renewals of a lease.
+"""Distinguish a worker starved of CPU from a stuck one, since both miss lease renewals.
 
-What the kernel counts is read by `read`; `Starving` is pure. What stays true: nobody is taken for
-starved who used a processor for long, or waited for anything else.
+`read_cpu_times` reads the kernel's scheduler statistics, and `StarvationDetector` is pure.
+
+Invariant: a worker that used the CPU heavily, or was blocked on anything else, never counts as
+starved.
 """
 
 import os
@@ -10,27 +12,29 @@ from dataclasses import dataclass
 from typing import Final
 
 _WAITED_PART: Final = 2
-"""Starved is who waited for a processor for at least this part of the time looked at: one half,"""
+"""A starved worker waited for a CPU for at least half of the sampled period."""
 _RAN_PART: Final = 5
-"""and ran for at most one fifth of it."""
+"""A starved worker ran for at most a fifth of the sampled period."""
 _LOOKS: Final = 20
-"""In one lease."""
+"""The number of samples per lease period."""
 _LOOKS_IDLE: Final = 5
-"""The same while its node has nothing to do: as few as still tell of every second half of it."""
+"""The number of samples per lease period on an idle node: the fewest that still cover any half of
+it.
+"""
 _SEEN_PART: Final = 4
-"""Nothing is said of somebody who was seen for less than this part of a lease."""
+"""A worker that was sampled for less than a quarter of a lease period is not considered starved."""
 
 
 @dataclass(frozen=True, slots=True)
 class Times:
-    """How long the threads of a process ran, and how long they could have run and had to wait."""
+    """The total time that a process's threads spent running, and waiting for a CPU."""
 
     ran_us: int
     waited_us: int
 
 
 def read(pid: int) -> Times | None:
-    """None when the process has ended or the kernel does not count."""
+    """Return a process's CPU times, or None if it has exited or the kernel lacks them."""
     ran = waited = 0
     try:
         for thread in os.listdir(f"/proc/{pid}/task"):  # noqa: PTH208 - names, many times a second
@@ -44,26 +48,29 @@ def read(pid: int) -> Times | None:
 
 
 class Starving:
-    """Remembers for each worker what was counted during the last lease."""
+    """Keeps each worker's CPU time samples from the last lease period."""
 
     def __init__(self, *, lease_us: int) -> None:
         self._lease_us = lease_us
         self._looked: dict[str, deque[tuple[int, Times]]] = {}
 
     def is_due(self, worker: str, *, is_idle: bool, now_us: int) -> bool:
-        """Whether to look at it again: all its threads are counted, so not more than needed."""
+        """Return whether to sample the worker again. Sampling reads a file for every thread."""
         looked, looks = self._looked.get(worker), _LOOKS_IDLE if is_idle else _LOOKS
         return not looked or now_us - looked[-1][0] >= self._lease_us // looks
 
     def note(self, worker: str, times: Times, *, now_us: int) -> None:
-        """What was counted until now."""
+        """Add a sample and drop those older than one lease period."""
         looked = self._looked.setdefault(worker, deque())
         looked.append((now_us, times))
         while now_us - looked[0][0] > self._lease_us:
             looked.popleft()
 
     def take_out(self, worker: str, *, now_us: int) -> bool:
-        """It died: whether it was starved, or this process was, which could not even look."""
+        """Forget a dead worker and return whether it was starved.
+
+        It also counts as starved if the node process itself was too starved to take samples.
+        """
         looked = self._looked.pop(worker, None)
         if looked is None:
             return False

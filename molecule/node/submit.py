@@ -1,7 +1,8 @@
-"""The one door by which executions enter: every surface and every trigger comes here.
+"""Validate submissions and commit them to the log as new executions.
 
-Checks and stamps each submission, then proposes many in one entry. A caller gets an id only after
-the entry is committed; one whose outcome is unknown is told so, with the key to ask again.
+Each submission is checked and given its keys, and many are proposed in one entry. A caller receives
+an execution ID only after the entry has committed. If the outcome is unknown, the caller gets an
+error and can retry with the same idempotency key.
 """
 
 import asyncio
@@ -41,56 +42,56 @@ from molecule.wire.v1 import worker_pb2 as w
 AskWorker = Callable[[w.WorkerRequest], Awaitable[w.WorkerReply]]
 
 _STAMPED_AT_ONCE = 100
-"""Submissions of one call that are made into commands before the loop turns."""
+"""The number of submissions converted to commands before yielding to the event loop."""
 
 
 @dataclass(frozen=True, slots=True)
 class Accepted:
-    """What became of one submission."""
+    """The result of one submission: an execution ID or an error."""
 
     execution: str = ""
     repeated_key: bool = False
     idempotency_key: str = ""
-    """When the process gave it another one than its caller."""
+    """The idempotency key that the process derived, if it replaced the caller's key."""
     refusal: MoleculeError | None = None
 
 
 def new_execution_id(now_ms: int) -> str:
-    """Sorts by the time of submission; 50 random bits make it unique."""
+    """Return a new execution ID that sorts by submission time and has 50 random bits."""
     return execution_ids.made(now_ms, secrets.randbits(execution_ids.BITS))
 
 
 def deployed(state: ClusterState, process: ProcessName, environment: str) -> Deployment:
-    """The deployment that is meant; an empty `environment` means the only one there is."""
+    """Return the deployment of `process`. `environment` may be empty if there is only one."""
     if not environment:
         places = [name for name, process_name in state.deployments if process_name == process]
         if len(places) > 1:
             raise Conflict(
-                f"process {process} is deployed in {', '.join(sorted(places))}: "
-                "name the environment"
+                f"process {process} is deployed in {', '.join(sorted(places))}: specify "
+                "the environment"
             )
         environment = places[0] if places else ""
     found = state.deployments.get((environment, process))
     if found is None:
         where = f" in environment {environment}" if environment else ""
         raise NotFound(
-            f"no process {process} is deployed{where}: apply it first (one with trigger `called` "
-            "is a part of those that call it: submit one of them)"
+            f"process {process} is not deployed{where}: apply it first (a process with "
+            "trigger `called` is part of the processes that call it; submit one of those)"
         )
     return found
 
 
 def body_digest(environment: str, process: str, content: bytes) -> str:
-    """Names what was asked for: the same key with another digest is a conflict.
+    """Return the digest of a submission. Reusing a key with another digest is a conflict.
 
-    The version is no part of it: asked again after a deployment, a submission is still the same.
+    The digest excludes the process version, so a retry after a deployment is the same submission.
     """
     head = f"{environment}\0{process}\0\0".encode()
     return hashlib.sha256(head + content).hexdigest()
 
 
 class SubmitDoor:
-    """Used by the gateway's door and by the triggers of this node."""
+    """Admits submissions from the gateway service and the other entry points of this node."""
 
     def __init__(
         self,
@@ -114,9 +115,10 @@ class SubmitDoor:
     async def submit(
         self, actor: Actor, request: d.SubmitRequest, *, within_s: float
     ) -> tuple[list[Accepted], int]:
-        """Accept or refuse each submission, in order.
+        """Accept or reject each submission, and return the results in order with a log index.
 
-        Also gives the log index from which on they are known. Raises what refuses all of them.
+        The accepted executions are visible from that index on. An error that applies to all
+        submissions is raised.
         """
         policy.check(actor, Action.SUBMIT)
         self.check_sizes(request.submissions)
@@ -135,7 +137,8 @@ class SubmitDoor:
             key = own_keys.get(place) or listeners.key_of_caller(
                 request, actor, submission.idempotency_key
             )
-            # By the version of now it may be wrong what an earlier one has accepted.
+            # A known key keeps its original result, even if the current version would reject the
+            # input.
             refused = InvalidInput(stamp.message) if stamp.code else shut
             if refused is not None and key not in self._state().keys:
                 commands.append(None)
@@ -168,11 +171,11 @@ class SubmitDoor:
         return answers, index
 
     async def admit(self, request: d.ActRequest) -> None:
-        """Return when the caller of a listener with a key of its own has it; see `listeners`."""
+        """Verify the credentials of a caller of a listener that has its own key."""
         await listeners.admit(self._state(), request, self._ask_worker)
 
     async def command(self, actor: Actor, request: d.SubmitRequest) -> c.SubmitExecution:
-        """What would be said for the one submission of a request, for others to say."""
+        """Validate a request with a single submission and return its command, uncommitted."""
         policy.check(actor, Action.SUBMIT)
         self.check_sizes(request.submissions)
         if request.submissions[0].idempotency_key not in self._state().keys:
@@ -184,7 +187,7 @@ class SubmitDoor:
         return await self._command(actor, request.submissions[0], stamp, deployment, version)
 
     async def commit(self, said: c.SubmitExecution, *, within_s: float) -> Accepted:
-        """Accept one that was made from what is kept here, so its size is no question any more."""
+        """Commit a submission built from stored data, to which the size limits do not apply."""
         brings = said.input.WhichOneof("body") == "stored"
         self._room(brings_documents=brings, door=said.actor.kind)
         command = c.Command(version=1, submit_execution=said)
@@ -194,10 +197,11 @@ class SubmitDoor:
     async def _committed(
         self, said: Sequence[c.Command], *, within_s: float
     ) -> tuple[int, list[Accepted]]:
-        """Commit them in order, in entries that none of the voters needs long to apply.
+        """Commit the commands in order, in entries small enough to apply quickly.
 
-        Raises when the first entry fails; of a later one that fails each submission is told so.
-        Behind one that had no room nothing is accepted: it would come before it in their key.
+        Raises if the first entry fails. If a later entry fails, its submissions and all remaining
+        ones get that error. No further entry is proposed after an `Overloaded` rejection, because
+        its submissions could overtake the rejected one within their concurrency key.
         """
         loop = asyncio.get_running_loop()
         end_s = loop.time() + within_s
@@ -225,7 +229,7 @@ class SubmitDoor:
         return index, told
 
     def check_sizes(self, submissions: Sequence[d.Submission]) -> None:
-        """Refuse what is over a limit, whatever comes of it."""
+        """Raise if the batch is empty, lacks an idempotency key or exceeds a size limit."""
         limits = self._limits
         if not submissions:
             raise InvalidInput("there is nothing to submit")
@@ -256,10 +260,11 @@ class SubmitDoor:
                 )
 
     def _shut(self, actor: Actor, request: d.SubmitRequest) -> MoleculeError | None:
-        """Why nothing new is accepted now; raised when nothing of the request can be known.
+        """Return the error that currently blocks new submissions, or None.
 
-        A known key has its first answer whatever is refused, or who lost that answer would hear
-        for certain that nothing was accepted.
+        The error is raised instead if no submission in the request can be a repeat. A known key
+        must always get its original result; otherwise a caller that lost the response would wrongly
+        conclude that nothing was accepted.
         """
         state = self._state()
         closed = maintaining.refusal(state)
@@ -277,13 +282,13 @@ class SubmitDoor:
         raise shut
 
     def _check_room(self, actor: Actor, submissions: Sequence[d.Submission]) -> None:
-        """Refuse at a full disk before anything is written; the worst of them counts for all."""
+        """Reject the batch if disk space is too low for its largest submission."""
         inline_max = self._limits.payload_inline_bytes_max
         brings = any(len(submission.input) > inline_max for submission in submissions)
         self._room(brings_documents=brings, door=actor.kind.value)
 
     def deployment(self, request: d.SubmitRequest) -> tuple[Deployment, Version]:
-        """Where it is to run and what; `NotFound` when there is no such process or version."""
+        """Return the deployment and version for `request`, or raise `NotFound`."""
         state = self._state()
         process = ProcessName(request.process)
         deployment = deployed(state, process, request.environment)
@@ -296,9 +301,10 @@ class SubmitDoor:
     async def _stamps(
         self, request: d.SubmitRequest, deployment: Deployment, version: Version
     ) -> Sequence[w.DoorStamp]:
-        """Concurrency keys and business keys, evaluated by a worker: never in this loop."""
+        """Have a worker evaluate the concurrency and business keys, off this event loop."""
         if request.submissions[0].begins_at:
-            # It stands in the middle of its process, where keys are not made of documents.
+            # The execution starts in the middle of its process, so its keys are supplied, not
+            # derived from the input.
             return [
                 w.DoorStamp(concurrency_key=item.concurrency_key, track=item.track)
                 for item in request.submissions
@@ -315,7 +321,7 @@ class SubmitDoor:
         )
         reply = await self._ask_worker(w.WorkerRequest(door=door))
         if reply.code in (NotFound.code, Unavailable.code):
-            raise Unavailable(f"the process cannot be read here now: {reply.message}")
+            raise Unavailable(f"this node cannot load the process at the moment: {reply.message}")
         if reply.code:
             raise InvalidInput(reply.message)
         return reply.stamps
@@ -330,9 +336,11 @@ class SubmitDoor:
         *,
         is_known: bool = False,
     ) -> c.SubmitExecution:
-        """`is_known`: for its first answer alone, so its input needs no room.
+        """Build the command for one submission.
 
-        Should its key be forgotten just now, it must not begin: it is expired then.
+        If `is_repeat` is true, the command only retrieves the original result, so it omits the
+        input. It is also marked as expired, so that it cannot start if its key has just left the
+        dedup window.
         """
         return c.SubmitExecution(
             execution=new_execution_id(wall_ms()),
@@ -359,10 +367,11 @@ class SubmitDoor:
 
 
 def accepted(command: c.SubmitExecution, outcome: Outcome) -> Accepted:
-    """The answer to one submission from the outcome of its command."""
+    """Return the result of a submission, given the outcome of its command."""
     if isinstance(outcome, Applied):
         first = str(outcome.facts.get("execution", command.execution))
-        # A command that was said twice meets itself: only another execution's id is another answer.
+        # A retried proposal finds its own execution ID, so only a different ID means a repeated
+        # key.
         return Accepted(first, repeated_key=first != command.execution)
     refusal = refusals.error_of(
         outcome,

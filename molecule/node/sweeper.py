@@ -1,8 +1,11 @@
-"""Deletes the rows of this voter behind the committed horizons, in slices, beside all other work.
+"""Delete this voter's rows that are older than the committed retention cutoffs.
 
-Level, not edge: it compares the horizons of the state with the place it swept to, so a restart or a
-full disk loses nothing. What stays true: a horizon counts only once the entry that moved it, and so
-every end before it, is flushed.
+Rows are deleted in slices, concurrently with other work. The sweeper is level-triggered: it
+compares the cutoffs in the state with its own progress, so it misses nothing after a restart or a
+full disk.
+
+Invariant: a cutoff is used only after the entry that moved it has been flushed, and with it every
+earlier completion.
 """
 
 import asyncio
@@ -23,18 +26,18 @@ from molecule.storage.rows import Mark
 _log = structlog.get_logger()
 
 _PAUSE_S = 0.01
-"""Between two slices: flushes and readers come first."""
+"""The pause between slices, which lets flushes and readers go first."""
 _LOOK_S = 60.0
 _SPARE_PERCENT = 10
-"""Free pages of this part of the file are kept for what comes."""
+"""The share of the file that is kept as free pages for future writes."""
 
 
 class Store(Protocol):
-    """What is asked of the state store."""
+    """The operations that the sweeper needs from the state store."""
 
     @property
     def mark(self) -> Mark:
-        """The place in the log that is on disk."""
+        """The log position that has been flushed to disk."""
         ...
 
     async def sweep(
@@ -44,16 +47,16 @@ class Store(Protocol):
         *,
         limit: int,
     ) -> dict[str, int]:
-        """Delete one slice; how many executions it was about, by class."""
+        """Delete one slice and return the number of affected executions per class."""
         ...
 
     async def shrink(self, *, pages: int, keep_percent: int) -> bool:
-        """Give free pages back to the disk; True when more could be given."""
+        """Release free pages to the file system; return whether more could be released."""
         ...
 
 
 class Sweeper:
-    """One per voter. `entry_applied` wakes it, `run` works."""
+    """Deletes purged rows from this voter's state store in the background."""
 
     def __init__(
         self,
@@ -75,20 +78,20 @@ class Sweeper:
         self._moved.set()
         self._flushed = asyncio.Event()
         self.is_done = False
-        """Whether no row lies behind a horizon."""
+        """Whether all rows older than the cutoffs have been deleted."""
 
     def flushed(self) -> None:
-        """More of the log is on disk."""
+        """Notify the sweeper that more of the state has been flushed to disk."""
         self._flushed.set()
 
     def entry_applied(self, result: EntryResult) -> None:
-        """A listener of the replica."""
+        """Wake the sweeper if the applied entry moved a cutoff."""
         if result.changes.horizons_moved:
             self._moved.set()
             self.is_done = False
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Sweep whenever a cutoff moves, and at least once a minute, until cancelled."""
         while True:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(_LOOK_S):
@@ -102,7 +105,7 @@ class Sweeper:
                 self._moved.set()
 
     async def sweep(self) -> int:
-        """Delete all that is behind the horizons of now; about how many executions it was."""
+        """Delete all rows older than the current cutoffs; return the number of executions."""
         state = self._state()
         index = state.index
         horizons = {name: retention.horizon_ms(state, name) for name in RetentionClass}

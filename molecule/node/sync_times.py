@@ -1,26 +1,26 @@
-"""How long a sync of the journal takes nowadays, from totals that are looked at regularly. Pure."""
+"""Compute the recent average latency of journal syncs from periodic samples of the totals."""
 
 from collections import deque
 from typing import Final
 
 _LOOKS: Final = 10
 _SYNCS_MIN: Final = 5
-"""One sync that took long says little about a disk."""
+"""The fewest syncs that give a meaningful average. One slow sync says little about a disk."""
 
 
 class SyncTimes:
-    """The average over the last looks."""
+    """A moving average of the journal's sync latency over the last few samples."""
 
     def __init__(self) -> None:
         self._totals: deque[tuple[int, float]] = deque(maxlen=_LOOKS + 1)
 
     def note(self, count: int, seconds: float) -> None:
-        """The totals since the process started."""
+        """Add a sample of the sync count and duration since the process started."""
         self._totals.append((count, seconds))
 
     @property
     def average_us(self) -> int:
-        """0 when there were too few to tell."""
+        """The average sync latency in microseconds, or 0 if there were too few syncs."""
         if not self._totals:
             return 0
         (first, before_s), (last, after_s) = self._totals[0], self._totals[-1]

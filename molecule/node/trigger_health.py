@@ -1,7 +1,9 @@
-"""How triggers fare, for people: what their nodes told the leader, beside what the state says.
+"""Report trigger health by combining the nodes' heartbeats with the replicated state.
 
-Nothing of it is in the log, so that a trigger that fails for ever costs nothing there. What must
-stay true: a word under another token than that of the state is of an earlier assignment.
+Health is not written to the log, so a trigger that keeps failing adds no entries.
+
+Invariant: a report whose fencing token differs from the one in the state belongs to an earlier
+assignment and is ignored.
 """
 
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
@@ -15,11 +17,11 @@ from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
 
 Deployment = Mapping[str, Any]
-"""As `views.deployments` tells it."""
+"""The JSON view of a deployment."""
 
 
 class TriggerHealths:
-    """What the door of a voter asks the leader for, whichever node that is."""
+    """Fetches trigger health from the current leader for the gateway service."""
 
     def __init__(
         self,
@@ -35,7 +37,7 @@ class TriggerHealths:
     async def add_to(
         self, deployments: Sequence[Deployment], leader: str | None
     ) -> list[Deployment]:
-        """The same deployments, each with how its trigger fares as the leader knows it."""
+        """Return the deployments with the health of their triggers added."""
         heard: p.TriggersReply | None = None
         if leader is not None and any(one["trigger_node"] for one in deployments):
             heard = await self._heard(leader)
@@ -45,12 +47,13 @@ class TriggerHealths:
         try:
             return self._here() if leader == self._me else await self._ask(leader)
         except MoleculeError:
-            # It leads no more, or is older than this word. The rest of the answer is as good.
+            # The node is no longer the leader or is too old for this call. The rest of the response
+            # is still valid.
             return None
 
 
 def told(triggers: Mapping[NodeId, Sequence[p.Heartbeat.HeldTrigger]]) -> p.TriggersReply:
-    """What nodes said in their last heartbeats of this leadership, with whose word it is."""
+    """Return the trigger health from each node's latest heartbeat as a reply message."""
     reply = p.TriggersReply()
     for node, held in triggers.items():
         for one in held:
@@ -66,7 +69,7 @@ def told(triggers: Mapping[NodeId, Sequence[p.Heartbeat.HeldTrigger]]) -> p.Trig
 
 
 def shown(deployment: Deployment, heard: p.TriggersReply | None) -> dict[str, Any]:
-    """The part of a deployment's JSON that tells how its trigger fares; `heard` None: no leader."""
+    """Return a deployment's trigger health fields. `reports` is None without a leader."""
     found = _found(deployment, heard)
     health = found if found is not None else w.TriggerHealth()
     return {
@@ -80,7 +83,7 @@ def shown(deployment: Deployment, heard: p.TriggersReply | None) -> dict[str, An
 
 
 def seen(state: ClusterState, heard: p.TriggersReply, *, now_ms: int) -> Iterator[TriggerSeen]:
-    """All triggers, for metrics; `heard`: what their nodes told this leader."""
+    """Yield the metrics of every trigger, given the health that the nodes reported."""
     told = {
         (one.node, one.status.environment, one.status.process, one.status.token): one.status.health
         for one in heard.triggers
@@ -113,7 +116,7 @@ def seen(state: ClusterState, heard: p.TriggersReply, *, now_ms: int) -> Iterato
 
 
 def with_held(state: ClusterState, deployments: Sequence[Deployment]) -> list[Deployment]:
-    """The same deployments, each with whether a restore holds its trigger."""
+    """Return the deployments with `trigger_held` added: whether a restore holds the trigger."""
     held = {name for name, one in state.deployments.items() if one.held is not None}
     return [
         {**one, "trigger_held": (one["environment"], one["process"]) in held} for one in deployments

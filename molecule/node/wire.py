@@ -1,4 +1,4 @@
-"""Outcomes and actors on the wire and back. Pure translation."""
+"""Convert command outcomes and actors to and from their protobuf messages."""
 
 import orjson
 
@@ -10,12 +10,12 @@ from molecule.wire.v1 import peer_pb2 as p
 
 
 def actor_to_wire(actor: Actor) -> c.Actor:
-    """Who asked, as a command names it."""
+    """Return `actor` as the protobuf message that commands carry."""
     return c.Actor(kind=actor.kind.value, name=actor.name)
 
 
 def outcome_to_wire(outcome: Outcome) -> p.CommandOutcome:
-    """As it travels from the leader to the node that asked."""
+    """Return `outcome` as the message that the leader sends to the proposing node."""
     facts = orjson.dumps(dict(outcome.facts)) if outcome.facts else b""
     match outcome:
         case Applied():
@@ -25,7 +25,7 @@ def outcome_to_wire(outcome: Outcome) -> p.CommandOutcome:
 
 
 def outcome_from_wire(message: p.CommandOutcome) -> Outcome:
-    """The same outcome again."""
+    """Return the outcome that `message` encodes."""
     facts = orjson.loads(message.facts) if message.facts else {}
     if message.applied:
         return Applied(message.value, facts)
@@ -33,14 +33,14 @@ def outcome_from_wire(message: p.CommandOutcome) -> Outcome:
 
 
 def result_to_wire(result: GroupResult) -> p.GroupOutcome:
-    """One group's end as it travels."""
+    """Return the result of a command group as a protobuf message."""
     return p.GroupOutcome(
         index=result.index, outcomes=[outcome_to_wire(outcome) for outcome in result.outcomes]
     )
 
 
 def result_from_wire(message: p.GroupOutcome) -> GroupResult:
-    """The same end again."""
+    """Return the group result that `message` encodes."""
     return GroupResult(
         message.index, tuple(outcome_from_wire(outcome) for outcome in message.outcomes)
     )

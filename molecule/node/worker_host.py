@@ -1,4 +1,4 @@
-"""The service that workers dial on the node's unix socket. Thin: streams go to `WorkerLinks`."""
+"""Serve the gRPC service that workers connect to on the node's Unix socket."""
 
 from collections.abc import AsyncIterator, Sequence
 from typing import Any
@@ -9,15 +9,16 @@ from molecule.wire.v1 import worker_pb2_grpc
 
 
 class WorkerHost(worker_pb2_grpc.WorkerHostServicer):
-    """One per node process."""
+    """The gRPC servicer that passes each worker's stream to `WorkerStreams`."""
 
     def __init__(self, links: WorkerLinks) -> None:
         self._links = links
 
-    async def Work(  # type: ignore[override]  # noqa: N802  # the library takes a coroutine, too
+    # gRPC also accepts a coroutine here.
+    async def Work(  # type: ignore[override]  # noqa: N802
         self, request_iterator: AsyncIterator[w.FromWorkerBatch], context: Any
     ) -> None:
-        """One worker's stream, from its hello to its end."""
+        """Serve one worker's stream, from its hello message until it closes."""
 
         async def write(messages: Sequence[w.ToWorker]) -> None:
             await context.write(w.ToWorkerBatch(messages=messages))

@@ -1,7 +1,7 @@
-"""The node's end of the streams to its workers: what goes out in order, what comes in as one match.
+"""Manage the node's end of the message streams to its workers.
 
-Decides nothing: what a worker says is handed to the agent, the forwarder or the documents, and
-their answer is sent back under the number of the message.
+This module only routes messages. It sends outgoing ones in order, passes incoming ones to the
+request handler, and returns each response under the number of its request.
 """
 
 import asyncio
@@ -20,89 +20,90 @@ from molecule.wire.v1 import worker_pb2 as w
 _log = structlog.get_logger()
 
 _SENT_MAX: Final = 128
-"""Packages that a worker is believed to have; it keeps twice as many."""
+"""The number of packages that a worker is assumed to have cached. Its cache holds twice as many."""
 
 PackageSource = Callable[[w.ToWorker], Awaitable[list[w.PutPackage]]]
-"""The packages that a message needs and that must reach the worker before it."""
+"""Returns the packages that must reach the worker before a message."""
 
 Write = Callable[[Sequence[w.ToWorker]], Awaitable[None]]
-"""Sends what is ready at the same time together."""
+"""Sends a batch of messages to a worker."""
 
 OnMore = Callable[[w.WorkerReply], None]
 
 
 class Desk(Protocol):
-    """What workers may ask of the node; every method may raise an error of the tree."""
+    """The requests that workers can make of the node. Any method may raise `MoleculeError`."""
 
     async def word(self, word: w.Word) -> w.CallAnswer:
-        """Commit what a worker says of what it holds."""
+        """Commit a worker's commands in one log entry."""
         ...
 
     async def dispatch(self, asked: w.DispatchAsk) -> w.CallAnswer:
-        """Start an execution for one that runs here."""
+        """Start an execution on behalf of one that runs on this node."""
         ...
 
     async def gate_ask(self, ask: w.GateAsk) -> w.CallAnswer:
-        """Whether a connection takes a call of what runs here now."""
+        """Ask the connection gate whether an execution on this node may make a call now."""
         ...
 
     async def gate_told(self, told: w.GateTold) -> w.CallAnswer:
-        """What became of a call through a gate."""
+        """Record the result of a call through a connection gate."""
         ...
 
     async def document_put(self, put: w.DocumentPut) -> w.CallAnswer:
-        """Keep a large payload on a majority; refused when the token is not held here."""
+        """Store a large payload on a majority, unless the fencing token is stale."""
         ...
 
     async def document_get(self, get: w.DocumentGet) -> w.CallAnswer:
-        """A payload by digest, from here or from another voter."""
+        """Return a document by digest, from this node or another voter."""
         ...
 
     async def trigger_submit(self, submit: w.TriggerSubmit) -> w.CallAnswer:
-        """Submissions of a trigger and its progress, in one entry."""
+        """Commit a trigger's submissions and its progress in one entry."""
         ...
 
     async def group_get(self, get: w.GroupGet) -> w.CallAnswer:
-        """How far a group is, read after everything committed before the call."""
+        """Return a group's progress as a linearizable read."""
         ...
 
     async def row_get(self, get: w.RowGet) -> w.CallAnswer:
-        """A row of a key table as JSON; no content when there is none."""
+        """Return a key table row as JSON, or empty content if the row does not exist."""
         ...
 
     def worker_ready(self, worker: str) -> None:
-        """Its stream is open."""
+        """Handle a worker that has opened its stream."""
         ...
 
     def worker_status(self, worker: str, status: w.WorkerStatus) -> None:
-        """What runs there now."""
+        """Handle a worker's report of what it is running."""
         ...
 
     def takes_requests(self, worker: str) -> bool:
-        """False for a worker that belongs to one execution."""
+        """Return whether a worker accepts requests, which a dedicated worker does not."""
         ...
 
     def undelivered(self, order: w.ToWorker) -> None:
-        """An order to run did not reach its worker: what it needs is not to be had now."""
+        """Handle a run message that was not sent because its packages are unavailable."""
         ...
 
 
 class Measured(Protocol):
-    """Who sums up what workers count; `gone` comes behind all that a worker told."""
+    """Aggregates worker metrics. `remove_worker` is called after a worker's last report."""
 
     def add(self, worker: str, measured: w.Measured, /) -> None:
-        """It counted this since it told last."""
+        """Add the metrics that a worker has collected since its last report."""
         ...
 
     def gone(self, worker: str, /) -> None:
-        """Its stream ended."""
+        """Forget a worker whose stream has ended."""
         ...
 
 
 class WorkerLink:
-    """One worker's stream, for as long as it is open.
+    """The open stream to one worker.
 
-    Orders keep their order; leases and answers pass those that wait for packages.
+    Instructions are sent in order. Lease renewals and responses overtake instructions that are
+    waiting for packages.
     """
 
     def __init__(
@@ -114,26 +115,28 @@ class WorkerLink:
     ) -> None:
         self.worker = worker
         self.overflowed = asyncio.Event()
-        """Set once the worker takes nothing any more: its stream must end."""
+        """Set when the worker no longer reads messages, so that its stream must be closed."""
         self._messages_max = limits.worker_messages_max
         self._packages = packages
         self._undelivered = undelivered
         self._orders: asyncio.Queue[w.ToWorker] = asyncio.Queue()
         self.outgoing: MessageQueue[w.ToWorker] = MessageQueue(limits)
-        """What is ready to be sent."""
+        """The messages that are ready to be sent."""
         self._sent: dict[str, int] = {}
-        """By version, the hash of what was sent: settings keep their name when they change.
+        """The content hash of each package sent, by version, because settings keep their name when
+        they change.
 
-        The last ones only: a worker lets packages go, too, and whoever needs one would fail.
+        Only recent packages are tracked. The worker evicts packages too, and work that needed an
+        evicted one would fail.
         """
         self._requests: dict[int, tuple[asyncio.Future[w.WorkerReply], OnMore]] = {}
         self._numbers = itertools.count(1)
         self.submits: set[asyncio.Task[None]] = set()
-        """Of its triggers, what is not accepted yet."""
+        """The trigger submissions from this worker that are still in progress."""
         self.is_over = False
 
     def send(self, message: w.ToWorker) -> None:
-        """Queue a message; packages it needs go before it. Beyond the bound it is dropped."""
+        """Queue a message after the packages it needs. If the queue is full, drop it."""
         if self._orders.qsize() + len(self.outgoing) >= self._messages_max:
             self.overflowed.set()
             return
@@ -145,15 +148,16 @@ class WorkerLink:
 
     @property
     def asked(self) -> int:
-        """How many requests it has not replied to."""
+        """The number of requests that the worker has not replied to."""
         return len(self._requests)
 
     async def ask(
         self, request: w.WorkerRequest, on_more: "OnMore" = lambda _: None
     ) -> w.WorkerReply:
-        """Have the worker do something that must not run in this loop. `Unavailable` if it dies.
+        """Send a request to the worker and return its final reply.
 
-        `on_more` gets replies that come before the last one. Cancelled, it is stopped there, too.
+        `on_partial` receives any earlier replies. Cancelling this call also cancels the request in
+        the worker. Raises `Unavailable` if the worker dies.
         """
         request.number = next(self._numbers)
         future: asyncio.Future[w.WorkerReply] = asyncio.get_running_loop().create_future()
@@ -168,7 +172,7 @@ class WorkerLink:
             self._requests.pop(request.number, None)
 
     def replied(self, reply: w.WorkerReply) -> None:
-        """A reply to an `ask`, mostly its end."""
+        """Pass a partial or final reply to the request that is waiting for it."""
         future, on_more = self._requests.get(reply.number, (None, None))
         if future is None or on_more is None or future.done():
             return
@@ -178,19 +182,19 @@ class WorkerLink:
             future.set_result(reply)
 
     def broke(self) -> None:
-        """The stream ended: nobody will reply any more.
+        """Fail the pending requests and cancel trigger submissions after the stream has ended.
 
-        What a trigger said is given up: the next worker has its token, and reads its source again.
+        The trigger's next worker has the same fencing token and reads the source again.
         """
         self.is_over = True
         for task in self.submits:
             task.cancel()
         for future, _ in self._requests.values():
             if not future.done():
-                future.set_exception(Unavailable(f"worker {self.worker} ended before it replied"))
+                future.set_exception(Unavailable(f"worker {self.worker} exited before it replied"))
 
     async def prepare(self) -> None:
-        """Have orders follow the packages that this worker does not have yet, until cancelled."""
+        """Send each instruction after the packages that the worker lacks, until cancelled."""
         while True:
             order = await self._orders.get()
             try:
@@ -219,7 +223,7 @@ class WorkerLink:
 
 
 class WorkerLinks:
-    """All open streams of this node, by worker."""
+    """The open streams to all workers of this node."""
 
     def __init__(
         self,
@@ -237,28 +241,28 @@ class WorkerLinks:
         self._group = asyncio.TaskGroup()
 
     async def run(self) -> None:
-        """Carry out what workers said, also after their stream ended, until cancelled.
+        """Host the tasks that handle worker messages, until cancelled.
 
-        What a worker said before it died is said: the cluster must see it, and refuse it when it
-        comes too late.
+        The tasks outlive their stream. Commands that a worker sent before it died must still reach
+        the cluster, which rejects them if they are stale.
         """
         async with self._group:
             await asyncio.Event().wait()
 
     def send(self, worker: str, message: w.ToWorker) -> None:
-        """To that worker if its stream is open; else dropped: its death is about to be told."""
+        """Send a message to `worker`. If its stream is closed, drop it, as the worker has died."""
         link = self._links.get(worker)
         if link is not None:
             link.send(message)
 
     def tell(self, message: w.ToWorker) -> None:
-        """To any worker that is there now."""
+        """Send a message to the least busy shared worker, if there is one."""
         link = self.ready()
         if link is not None:
             link.send(message)
 
     async def ask(self, request: w.WorkerRequest) -> w.WorkerReply:
-        """Have any worker do it; waits until one is there. `Unavailable` when it takes too long."""
+        """Send a request to any shared worker, waiting for one; raise `Unavailable` on timeout."""
         try:
             async with asyncio.timeout(self._limits.worker_reply_ms_max / 1000):
                 link = await self.opened()
@@ -267,25 +271,25 @@ class WorkerLinks:
             raise Unavailable("no worker of this node replied within worker_reply_ms_max") from None
 
     async def opened(self) -> WorkerLink:
-        """The least busy worker that takes requests, once there is one."""
+        """Wait for a worker that accepts requests, and return the least busy one."""
         while (link := self.ready()) is None:
             self._opened.clear()
             await self._opened.wait()
         return link
 
     def ready(self) -> WorkerLink | None:
-        """The least busy worker that takes requests now."""
+        """Return the least busy worker that accepts requests, or None."""
         links = [link for link in self._links.values() if self._desk.takes_requests(link.worker)]
         return min(links, key=lambda link: link.asked, default=None)
 
     async def serve(self, incoming: AsyncIterator[w.FromWorker], write: Write) -> None:
-        """Carry one stream until the worker ends it, or takes nothing any more.
+        """Serve one stream until the worker closes it or stops reading.
 
-        A worker whose stream ends, ends: what it held is told as with any death.
+        A worker exits when its stream ends, and its executions are reported as for any other death.
         """
         first = await anext(incoming, None)
         if first is None:
-            return  # it died before it said who it is
+            return  # The worker died before it sent its hello.
         link = WorkerLink(
             first.hello.worker,
             self._packages,
@@ -295,8 +299,8 @@ class WorkerLinks:
         self._links[link.worker] = link
         self._opened.set()
         self._desk.worker_ready(link.worker)
-        # Not a task of this call: the call is cancelled as soon as the worker is gone, with words
-        # that arrived before still unread.
+        # Read in the long-lived task group. This call is cancelled as soon as the worker exits,
+        # possibly with messages still unread.
         reading = self._group.create_task(self._read_all(link, incoming))
         try:
             async with asyncio.TaskGroup() as group:
@@ -326,10 +330,12 @@ class WorkerLinks:
                 message = await anext(incoming)
             except StopAsyncIteration:
                 return
-            except Exception as error:  # noqa: BLE001  # how the library tells a broken stream
+            # gRPC raises various errors on a broken stream
+            except Exception as error:  # noqa: BLE001
                 _log.debug("worker_stream_ended", worker=link.worker, reason=repr(error))
                 return
-            # Outside: a fault in the node's own answer must not look like the end of a stream.
+            # Handle the message outside the `try`, so that a bug in the node is not mistaken for a
+            # closed stream.
             self._hear(link, message)
 
     async def _write(self, link: WorkerLink, write: Write) -> None:
@@ -337,8 +343,9 @@ class WorkerLinks:
             messages = await link.outgoing.take()
             try:
                 await write(messages)
-            except Exception as error:  # noqa: BLE001  # how the library tells a broken stream
-                # A worker may die at any moment. Whatever it was, this stream must end.
+            # gRPC raises various errors on a broken stream
+            except Exception as error:  # noqa: BLE001
+                # A worker may die at any moment. End the stream whatever the cause was.
                 _log.info("worker_stream_broke", worker=link.worker, reason=repr(error))
                 link.overflowed.set()
                 return
@@ -373,7 +380,8 @@ class WorkerLinks:
             case "status":
                 desk.worker_status(link.worker, message.status)
                 if not message.status.complete:
-                    # The step that may kill the worker waits until its name is known here.
+                    # Acknowledge the report. The worker runs a step that may crash it only once the
+                    # node knows the step's name.
                     heard = w.CallAnswer(number=message.number, done=True)
                     link.send(w.ToWorker(answer=heard))
                 return
@@ -391,8 +399,10 @@ class WorkerLinks:
         try:
             answer = await call
             answer.done = True
-        except (Exception, BrokenInvariant) as error:  # noqa: BLE001  # as around every handler
-            # Raised further it would end this node, and then each one that gets the work next.
+        # as in every RPC handler
+        except (Exception, BrokenInvariant) as error:  # noqa: BLE001
+            # If this propagated, it would stop this node and then every node that takes over the
+            # work.
             told = guard.told("Work", link.worker, error, guard.stop_process)
             answer = w.CallAnswer(code=told.code, message=told.message, definite=told.definite)
         answer.number = number
