@@ -96,7 +96,7 @@ def _install(site: Site, node: str, version: str) -> None:
     """Set the version with which a node is started from now on."""
     assert isinstance(site.local, Versions)
     if version == release.LAST:
-        site.local.runs[node] = version
+        site.local.runs[node] = release.NAME
     else:
         del site.local.runs[node]
 

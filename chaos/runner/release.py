@@ -13,11 +13,14 @@ import pytest
 
 from molecule import __version__
 from molecule.cli.local_files import ClusterPlace
+from molecule.cluster.state import RULES_VERSION
 from tests.cluster.versions import Versions
 from tests.upgrade import releases
 
-LAST: Final = list(releases.listed())[-1]
-RULES: Final[int] = releases.listed()[LAST]["rules"]
+NAME: Final = releases.with_rules_below(RULES_VERSION)[-1]
+"""The newest release with older rules, because a run ends by finalizing the upgrade."""
+LAST: Final[str] = releases.listed()[NAME]["reported_version"]
+RULES: Final[int] = releases.listed()[NAME]["rules"]
 OPTION: Final = "--begin-with-last-release"
 WORKLOADS: Final = (
     "orders",
@@ -41,7 +44,7 @@ so test it before adding it.
 def cluster(place: ClusterPlace) -> Versions:
     """Return a cluster whose nodes all run the last release until they are upgraded."""
     versions = Versions(place, place.folder / "releases")
-    versions.runs = {node.id: LAST for node in place.nodes}
+    versions.runs = {node.id: NAME for node in place.nodes}
     return versions
 
 
@@ -54,7 +57,7 @@ def why_not() -> str:
         )
     with tempfile.TemporaryDirectory(prefix="molecule-chaos-") as folder:
         try:
-            releases.unpacked(LAST, Path(folder))
+            releases.unpacked(NAME, Path(folder))
         except pytest.skip.Exception as missing:
             return str(missing)
     return ""

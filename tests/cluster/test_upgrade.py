@@ -1,4 +1,4 @@
-"""A cluster of the last release becomes one of today's, under load; and back, until it is final."""
+"""Rolling upgrades from every release under load, and rollbacks until the upgrade is final."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from molecule.cluster.state import RULES_VERSION
 from tests.cluster.cluster import NODES
 from tests.cluster.patience import insisted, settled, until_shown
 from tests.cluster.processes import ENVIRONMENT
@@ -15,8 +16,6 @@ from tests.cluster.versions import Mixed
 from tests.upgrade import releases
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
-
-LAST = list(releases.listed())[-1]
 
 
 class Load:
@@ -59,15 +58,23 @@ class Load:
         assert self._cluster.recorder.counts(self._name) == dict.fromkeys(self.accepted, 1)
 
 
-async def test_a_rolling_upgrade_under_load_and_back_loses_no_call(tmp_path: Path) -> None:
-    async with Mixed(tmp_path, LAST) as cluster:
+@pytest.mark.parametrize("release", releases.listed())
+async def test_a_rolling_upgrade_under_load_and_back_loses_no_call(
+    release: str, tmp_path: Path
+) -> None:
+    # With the same rules version there is nothing to finalize, and a rollback stays possible.
+    has_older_rules = release in releases.with_rules_below(RULES_VERSION)
+    async with Mixed(tmp_path, release) as cluster:
         load = Load(cluster, "upgrade")
         async with load.during():
             for node in NODES[:2]:
                 await cluster.change(node)
-            await not_final_yet(cluster, old=NODES[2])
+            if has_older_rules:
+                await not_final_yet(cluster, old=NODES[2])
+            else:
+                assert (await cluster.read("upgrade", at=NODES[0]))["final"]
             await cluster.change(NODES[2])
-            await cluster.change(NODES[0], LAST)
+            await cluster.change(NODES[0], release)
             await leads(cluster, NODES[0])
             await load.goes_on()
             await cluster.change(NODES[0])
@@ -75,7 +82,11 @@ async def test_a_rolling_upgrade_under_load_and_back_loses_no_call(tmp_path: Pat
         assert len(load.accepted) >= len(NODES)
         await load.all_happened_once()
         await cluster.conserved()
-        await old_software_stops(cluster, NODES[0])
+        if has_older_rules:
+            await old_software_stops(cluster, NODES[0], release)
+        else:
+            await cluster.change(NODES[0], release)
+            await cluster.all_completed(list(load.accepted.values()), at=NODES[0])
         await cluster.change(NODES[0])
         await ready_for_the_next(cluster)
 
@@ -128,12 +139,12 @@ async def ready_for_the_next(cluster: Mixed) -> None:
     assert f"processes of {ENVIRONMENT}" in checks
 
 
-async def old_software_stops(cluster: Mixed, node: str) -> None:
+async def old_software_stops(cluster: Mixed, node: str, release: str) -> None:
     """What it meets it does not know, and it says what to do."""
     await cluster.stop(node)
     place = cluster.place(node)
     written = len(cluster.log(node))
-    cluster.versions.runs[node] = LAST
+    cluster.versions.runs[node] = release
     cluster.versions.start(place)
 
     async def look() -> bool | None:

@@ -1,1 +1,1 @@
-"""What every release keeps to: its journals, snapshots and processes; upgrades under load."""
+"""Compatibility with every release: its public surface, its journals and its stored data."""

@@ -1,40 +1,85 @@
-"""`python -m tests.upgrade.record VERSION`: make the fixtures of a release with its own software.
+"""Record a release's fixtures with its own source: `python -m tests.upgrade.record VERSION`.
 
-Once, when it is released; from then on they are kept as they are. The release must be named in
-`releases.json`.
+Add the release to `releases.json` first. Fixtures that exist are left alone: they define what
+later versions must stay compatible with, so a failing test is never a reason to record again.
 """
 
-import base64
+import io
 import json
-import lzma
 import sys
+import tarfile
 import tempfile
-import textwrap
+import time
 from pathlib import Path
-from typing import Any
 
-from tests.upgrade import releases
+from tests.upgrade import data_directory, fixtures, releases, surface
+from tests.upgrade.single_node import running_node
 
-_HERE = Path(__file__).parent
+_RESTART_AFTER_MS = 600_000
+"""Simulated downtime: longer than every lease, shorter than the deduplication window."""
 
 
 def record(version: str) -> None:
-    """Write the folder of a release."""
-    place = _HERE / version
-    place.mkdir(exist_ok=True)
-    with tempfile.TemporaryDirectory() as folder:
-        source = releases.unpacked(version, Path(folder))
-        place.joinpath("fields.txt").write_text(releases.run(source, "fields.py"))
-        made = releases.run(source, "recording.py", str(source / "docs/examples"))
-    packed = base64.b64encode(lzma.compress(made.encode(), preset=9)).decode()
-    place.joinpath("made.txt").write_text("\n".join(textwrap.wrap(packed, 100)) + "\n")
+    """Write the fixtures that the release's directory lacks."""
+    recorders = {
+        fixtures.LOG_FIELDS: _record_log_fields,
+        fixtures.SURFACE: _record_surface,
+        fixtures.DATA_DIRECTORY: _record_data_directory,
+        fixtures.RECORDING: _record_state,
+    }
+    for name, recorder in recorders.items():
+        exists = (releases.DIRECTORY / version / name).exists()
+        if version in fixtures.releases_with(name) and not exists:
+            with tempfile.TemporaryDirectory() as folder:
+                recorder(version, releases.unpacked(version, Path(folder)), Path(folder))
 
 
-def recorded(version: str) -> dict[str, Any]:
-    """What `recording.py` told when it ran on that release."""
-    packed = _HERE.joinpath(version, "made.txt").read_text().replace("\n", "")
-    found: dict[str, Any] = json.loads(lzma.decompress(base64.b64decode(packed)))
-    return found
+def _record_log_fields(version: str, source: Path, _scratch: Path) -> None:
+    fixtures.write_text(version, fixtures.LOG_FIELDS, releases.run(source, "log_fields.py"))
+
+
+def _record_surface(version: str, source: Path, scratch: Path) -> None:
+    offered = surface.extract(source, scratch, include_imports=False)
+    fixtures.write_text(version, fixtures.SURFACE, surface.to_json(offered))
+
+
+def _record_state(version: str, source: Path, _scratch: Path) -> None:
+    examples = sorted(path.parent for path in (source / "docs").rglob("environments"))
+    output = releases.run(source, "record_state.py", *map(str, [*examples, surface.SAMPLE]))
+    fixtures.write_compressed(version, fixtures.RECORDING, output.encode())
+
+
+def _record_data_directory(version: str, source: Path, scratch: Path) -> None:
+    with data_directory.running_target() as target, running_node(source, scratch / "first") as api:
+        executions = data_directory.populate(api, target)
+    restart_at_ms = time.time_ns() // 1_000_000 + _RESTART_AFTER_MS
+    archive = io.BytesIO()
+    with tarfile.open(fileobj=archive, mode="w") as tar:
+        tar.add(scratch / "first/data", "data", filter=_without_owner)
+        (scratch / "second").mkdir()
+        (scratch / "first/data").rename(scratch / "second/data")
+        with (
+            data_directory.running_target() as target,
+            running_node(source, scratch / "second", now_ms=restart_at_ms) as api,
+        ):
+            expected = {
+                "restart_at_ms": restart_at_ms,
+                "executions": executions,
+                "responses": data_directory.read_back(api, executions),
+                "continued": data_directory.continue_work(api, target, executions),
+            }
+        (scratch / "expected.json").write_text(json.dumps(expected, indent=1))
+        tar.add(scratch / "expected.json", "expected.json", filter=_without_owner)
+    content = archive.getvalue()
+    for private in (str(scratch), str(releases.ROOT), sys.prefix, "PRIVATE KEY"):
+        assert private.encode() not in content, f"the data directory contains {private!r}"
+    fixtures.write_compressed(version, fixtures.DATA_DIRECTORY, content)
+
+
+def _without_owner(member: tarfile.TarInfo) -> tarfile.TarInfo:
+    member.uid = member.gid = 0
+    member.uname = member.gname = ""
+    return member
 
 
 if __name__ == "__main__":

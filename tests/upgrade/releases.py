@@ -1,8 +1,8 @@
-"""The software of an earlier release, taken out of this repository's history.
+"""List the releases, and run their source code, which is extracted from the git history.
 
-`releases.json` names its tag, its commit and the rules it knows; a clone may lack the tag. Where
-changes are judged from a copy without any history, nothing can bring a release back: then its tests
-are skipped, with a reason that `tests/skips.txt` lists.
+`releases.json` gives each release's commit, its rules version and the version string that its
+nodes report. If the history lacks the commit and it cannot be fetched, tests that need the source
+are skipped with a reason listed in `tests/skips.txt`. Tests that only read fixtures still run.
 """
 
 import io
@@ -16,85 +16,85 @@ from typing import Any, Final
 
 import pytest
 
-ROOT: Final = Path(__file__).parents[2]
-_LISTED: Final = Path(__file__).with_name("releases.json")
-_FETCH_WITHIN_S: Final = 120
-_TAKEN: Final = ("molecule", "tests", "docs/examples")
+DIRECTORY: Final = Path(__file__).parent
+ROOT: Final = DIRECTORY.parents[1]
+_GIT_TIMEOUT_S: Final = 120
+_SCRIPT_TIMEOUT_S: Final = 600
 
 
 def listed() -> dict[str, dict[str, Any]]:
-    """All releases by version, the oldest first."""
-    found: dict[str, dict[str, Any]] = json.loads(_LISTED.read_text(encoding="utf-8"))
-    return found
+    """Return all releases by version, oldest first."""
+    releases: dict[str, dict[str, Any]] = json.loads((DIRECTORY / "releases.json").read_bytes())
+    return releases
+
+
+def with_rules_below(rules: int) -> list[str]:
+    """Return the releases whose clusters need a finalized upgrade to reach this rules version."""
+    return [version for version, release in listed().items() if release["rules"] < rules]
 
 
 def unpacked(version: str, folder: Path) -> Path:
-    """Its source below `folder`, which is made if need be; a path for `PYTHONPATH`."""
-    place = folder / version
-    if not place.is_dir():
-        archive = _git("archive", "--format=tar", _commit(version), *_TAKEN)
-        with tarfile.open(fileobj=io.BytesIO(archive)) as source:
-            # Pythons before 3.11.4 know no filters, and nothing else than git wrote this.
-            source.extraction_filter = getattr(tarfile, "data_filter", None)
-            source.extractall(place)
-    return place
+    """Extract a release's source below `folder`, once, and return the path for `PYTHONPATH`."""
+    source = folder / version
+    if not source.is_dir():
+        result = _git("archive", "--format=tar", _available_commit(version))
+        assert result.returncode == 0, result.stderr.decode(errors="replace")
+        extract(result.stdout, source)
+    return source
+
+
+def extract(archive: bytes, destination: Path) -> None:
+    """Extract a tar archive that git or the recorder wrote."""
+    with tarfile.open(fileobj=io.BytesIO(archive)) as tar:
+        # Python before 3.11.4 has no extraction filters.
+        tar.extraction_filter = getattr(tarfile, "data_filter", None)
+        tar.extractall(destination)
 
 
 def environ(source: Path) -> dict[str, str]:
-    """For a process that runs this source with the packages of this interpreter."""
-    # Safe: else the folder in which it is started would come first, and that is today's source.
+    """Return the environment in which this interpreter imports `molecule` from `source`."""
+    # Without PYTHONSAFEPATH the working directory, which holds the current source, comes first.
     return {**os.environ, "PYTHONPATH": str(source), "PYTHONSAFEPATH": "1"}
 
 
-def run(source: Path, script: str, *arguments: str, told: str = "") -> str:
-    """What a script of this folder prints when it runs on that source; `told` is its input."""
-    ended = subprocess.run(
-        [sys.executable, str(_LISTED.with_name(script)), *arguments],
-        input=told,
+def run(source: Path, script: str, *arguments: str, stdin: str = "") -> str:
+    """Run a file from `scripts/` against `source` and return its standard output."""
+    result = subprocess.run(
+        [sys.executable, str(DIRECTORY / "scripts" / script), *arguments],
+        input=stdin,
         env=environ(source),
         capture_output=True,
         text=True,
         check=False,
-        timeout=300,
+        timeout=_SCRIPT_TIMEOUT_S,
     )
-    assert ended.returncode == 0, ended.stderr
-    return ended.stdout
+    assert result.returncode == 0, result.stderr
+    return result.stdout
 
 
-def _commit(version: str) -> str:
-    told = listed()[version]
-    if not _is_there(told["commit"]):
-        # A shallow clone: what is missing may be had where it came from.
-        for asked in (("--unshallow",), ("origin", told["commit"]), ("origin", "tag", told["tag"])):
-            if _fetched(*asked) and _is_there(told["commit"]):
-                break
-    if not _is_there(told["commit"]):
+def _available_commit(version: str) -> str:
+    commit: str = listed()[version]["commit"]
+    # A shallow clone may be able to fetch the commit from its origin.
+    for arguments in (("--unshallow",), ("origin", commit)):
+        if not _has_commit(commit):
+            _git("fetch", "--quiet", *arguments)
+    if not _has_commit(commit):
         pytest.skip(
             f"the history here lacks release {version}, and it could not be fetched: clone with"
-            f" full history, or run `git fetch origin tag {told['tag']}`"
+            f" full history, or run `git fetch origin {commit}`"
         )
-    return str(told["commit"])
+    return commit
 
 
-def _is_there(commit: str) -> bool:
-    return _ended("cat-file", "-e", f"{commit}^{{commit}}").returncode == 0
+def _has_commit(commit: str) -> bool:
+    return _git("cat-file", "-e", f"{commit}^{{commit}}").returncode == 0
 
 
-def _fetched(*asked: str) -> bool:
-    return _ended("fetch", "--quiet", *asked).returncode == 0
-
-
-def _git(*arguments: str) -> bytes:
-    ended = _ended(*arguments)
-    assert ended.returncode == 0, ended.stderr.decode(errors="replace")
-    return ended.stdout
-
-
-def _ended(*arguments: str) -> subprocess.CompletedProcess[bytes]:
+def _git(*arguments: str) -> subprocess.CompletedProcess[bytes]:
     return subprocess.run(
         ["git", "-c", "safe.directory=*", "-C", str(ROOT), *arguments],
         capture_output=True,
         check=False,
-        timeout=_FETCH_WITHIN_S,
+        timeout=_GIT_TIMEOUT_S,
         env={**os.environ, "GIT_TERMINAL_PROMPT": "0"},
     )

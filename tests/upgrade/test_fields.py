@@ -1,32 +1,42 @@
-"""A field that came after a release counts for nobody before an upgrade is finalized."""
-
-from pathlib import Path
+"""Log fields never change, and newer ones stay off until an upgrade is finalized."""
 
 import pytest
 
 from molecule.cluster import since
-from tests.upgrade.fields import fields
-
-RELEASES = sorted(path.parent for path in Path(__file__).parent.glob("*/fields.txt"))
-
-
-@pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.name)
-def test_what_stood_in_the_log_of_a_release_still_means_the_same(release: Path) -> None:
-    told = set(release.joinpath("fields.txt").read_text().splitlines())
-    assert told
-    assert told - set(fields()) == set(), "fields keep their names, numbers and types"
+from tests.upgrade import fixtures, releases
+from tests.upgrade.scripts.log_fields import fields
 
 
-def test_every_field_after_the_first_release_is_known_to_have_come_later() -> None:
-    """Otherwise an old member would not see what a new one obeys, and their states would differ."""
-    old = [line.split()[0] for line in RELEASES[0].joinpath("fields.txt").read_text().splitlines()]
-    messages = {name.partition(".")[0] for name in old}
-    now = [line.split()[0] for line in fields()]
-    added = {name for name in now if name.partition(".")[0] in messages} - set(old)
-    kinds = {name for name in added if name.startswith("Command.")}
-    assert {name.removeprefix("Command.") for name in kinds} == set(since.COMMANDS), (
-        "cluster/since.py: COMMANDS names each new kind with the rules that it came with"
+def released_fields(release: str) -> list[str]:
+    return fixtures.read_text(release, fixtures.LOG_FIELDS).splitlines()
+
+
+@pytest.mark.parametrize("release", releases.listed())
+def test_log_fields_keep_their_names_numbers_and_types(release: str) -> None:
+    released = set(released_fields(release))
+    assert released
+    assert released - set(fields()) == set()
+
+
+@pytest.mark.parametrize("release", releases.listed())
+def test_fields_added_after_a_release_need_a_newer_rules_version(release: str) -> None:
+    """Otherwise a new node would act on a field that an old node ignores, and they would differ."""
+    rules = releases.listed()[release]["rules"]
+    released = {line.split()[0] for line in released_fields(release)}
+    messages = {name.partition(".")[0] for name in released}
+    current = {line.split()[0] for line in fields()}
+    added = {name for name in current - released if name.partition(".")[0] in messages}
+    added_commands = {name for name in added if name.startswith("Command.")}
+
+    newer_commands = {f"Command.{kind}" for kind, first in since.COMMANDS.items() if first > rules}
+    assert added_commands == newer_commands, (
+        f"declare each new command with a rules version above {rules}"
     )
-    assert added - kinds == set(since.FIELDS), (
-        "cluster/since.py: FIELDS names each new field with the rules that it came with"
+    newer_fields = {
+        name
+        for name, first in since.FIELDS.items()
+        if first > rules and name.partition(".")[0] in messages
+    }
+    assert added - added_commands == newer_fields, (
+        f"declare each new field with a rules version above {rules}"
     )

@@ -1,7 +1,7 @@
-"""Journals and snapshots of every release give the state that the release made of them; and back.
+"""Journals and snapshots are compatible with every release, in both directions.
 
-Back: until an upgrade is finalized the release must be able to go on with what today's software
-wrote. That runs the release itself, out of this repository's history.
+Until an upgrade is finalized, a release must be able to continue from what the current version
+wrote. Those tests run the release's own source from the git history.
 """
 
 import json
@@ -15,79 +15,116 @@ from molecule.cluster.apply import StateMachine
 from molecule.cluster.state import RULES_VERSION
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.properties import logs
-from tests.upgrade import releases
-from tests.upgrade.record import recorded
-from tests.upgrade.replaying import replayed
+from tests.upgrade import fixtures, releases
+from tests.upgrade.scripts import record_state
+from tests.upgrade.scripts.replay import replay
 
-LAST = list(releases.listed())[-1]
+every_release = pytest.mark.parametrize("release", releases.listed())
 
 
 @pytest.fixture(scope="module")
-def source(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The last release's own software."""
-    return releases.unpacked(LAST, tmp_path_factory.mktemp("releases"))
+def sources(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return tmp_path_factory.mktemp("releases")
 
 
-@pytest.mark.parametrize("release", releases.listed())
-def test_a_journal_of_a_release_replays_to_the_state_that_the_release_had(release: str) -> None:
-    journals = recorded(release)["journals"]
-    assert journals
-    for told in journals:
-        from_the_start = replayed({"log": told["log"]})
-        snapshot = told["snapshot"]
-        behind = replayed({**snapshot, "log": told["log"][snapshot["index"] :]})
-        for ended in (from_the_start, behind):
-            assert ended["rolling_hash"] == told["rolling_hash"], "every outcome is the same"
-            assert ended["state_hash"] == told["state_hash"]
-
-
-def old_log(seed: int, length: int, rules: int) -> list[str]:
-    """As members of both versions write it together: under old rules, with newer fields unsaid."""
-    log = logs.seeded(seed, length, rules=rules)
-    kinds = {
-        command.WhichOneof("kind")
-        for entry in log
-        for command in wire.Entry.FromString(entry).commands
-    }
-    assert not kinds & {kind for kind, since_ in since.COMMANDS.items() if since_ > rules}
-    return [entry.hex() for entry in log]
-
-
-def in_release(source: Path, told: dict[str, Any]) -> dict[str, Any]:
-    """What that software makes of the same."""
-    ended: dict[str, Any] = json.loads(releases.run(source, "replaying.py", told=json.dumps(told)))
-    return ended
-
-
-@pytest.mark.parametrize("seed", [11, 12])
-def test_members_of_both_versions_agree_until_an_upgrade_is_finalized(
-    source: Path, seed: int
-) -> None:
-    log = old_log(seed, 150, releases.listed()[LAST]["rules"])
-    ours, theirs = replayed({"log": log}), in_release(source, {"log": log})
-    assert ours == theirs
-
-
-def test_a_release_goes_on_with_a_snapshot_of_todays_software(source: Path) -> None:
-    log = old_log(13, 150, releases.listed()[LAST]["rules"])
-    half = replayed({"log": log[:75]})
-    rest = {**half, "log": log[75:]}
-    assert in_release(source, rest) == replayed({"log": log})
-
-
-def test_a_release_stops_at_what_was_finalized(source: Path) -> None:
+def assert_replays(journal: dict[str, Any]) -> None:
+    """Check the outcomes, and the final hashes both from the start and from the snapshot."""
     machine = StateMachine()
-    for entry in old_log(14, 20, releases.listed()[LAST]["rules"]):
-        machine.apply_entry(machine.index + 1, 1, bytes.fromhex(entry))
-    said = wire.Command(version=1, finalize_upgrade=wire.FinalizeUpgrade(rules=RULES_VERSION))
-    finalized = wire.Entry(at_ms=machine.state.time_ms, commands=[said]).SerializeToString()
-    before = replayed({"log": []}) | {
-        "index": machine.index,
-        "rolling_hash": machine.rolling_hash.hex(),
-        "rows": [[table, key, (row or b"").hex()] for table, key, row in machine.rows()],
+    for index, entry in enumerate(journal["log"], 1):
+        outcomes = machine.apply_entry(index, 1, bytes.fromhex(entry)).outcomes
+        # The hashes cover the outcomes too, but cannot show which one changed.
+        if "outcomes" in journal:
+            described = [record_state.describe_outcome(outcome) for outcome in outcomes]
+            assert described == journal["outcomes"][index - 1], (
+                f"the outcome of entry {index} changed: {command_types([entry])}"
+            )
+    assert machine.rolling_hash.hex() == journal["rolling_hash"]
+    assert machine.state_hash().hex() == journal["state_hash"]
+
+    snapshot = journal["snapshot"]
+    resumed = replay({**snapshot, "log": journal["log"][snapshot["index"] :]})
+    assert resumed["rolling_hash"] == journal["rolling_hash"]
+    assert resumed["state_hash"] == journal["state_hash"]
+
+
+def command_types(log: list[str]) -> set[str]:
+    return {
+        str(command.WhichOneof("kind"))
+        for entry in log
+        for command in wire.Entry.FromString(bytes.fromhex(entry)).commands
     }
+
+
+@every_release
+def test_the_journals_of_a_release_replay_to_the_same_state(release: str) -> None:
+    journals = fixtures.recording(release)["journals"]
+    assert journals
+    for journal in journals:
+        assert_replays(journal)
+
+
+def test_the_journals_of_the_newest_release_contain_every_command_type() -> None:
+    newest = list(releases.listed())[-1]
+    lines = fixtures.read_text(newest, fixtures.LOG_FIELDS).splitlines()
+    released = {line.split()[0] for line in lines}
+    kinds = wire.Command.DESCRIPTOR.oneofs_by_name["kind"].fields
+    log = [entry for journal in fixtures.recording(newest)["journals"] for entry in journal["log"]]
+    assert command_types(log) == {kind.name for kind in kinds if f"Command.{kind.name}" in released}
+
+
+def test_the_recorder_works_on_the_current_source() -> None:
+    """The next release is recorded with this script, so it must follow any renames."""
+    selected = record_state.select_logs(range(3), steps=50)
+    assert selected
+    for log in selected:
+        assert_replays(record_state.journal(log))
+
+
+def mixed_cluster_log(release: str, seed: int, length: int) -> list[str]:
+    """Return a log such as old and new nodes write together, under the release's rules version."""
+    rules = releases.listed()[release]["rules"]
+    log = [entry.hex() for entry in logs.seeded(seed, length, rules=rules)]
+    newer = {kind for kind, first in since.COMMANDS.items() if first > rules}
+    assert not command_types(log) & newer
+    return log
+
+
+def replay_in(release: str, sources: Path, request: dict[str, Any]) -> dict[str, Any]:
+    output = releases.run(
+        releases.unpacked(release, sources), "replay.py", stdin=json.dumps(request)
+    )
+    result: dict[str, Any] = json.loads(output)
+    return result
+
+
+@every_release
+@pytest.mark.parametrize("seed", [11, 12])
+def test_old_and_new_nodes_agree_until_an_upgrade_is_finalized(
+    release: str, sources: Path, seed: int
+) -> None:
+    request = {"log": mixed_cluster_log(release, seed, 150)}
+    assert replay(request) == replay_in(release, sources, request)
+
+
+@every_release
+def test_a_release_continues_from_a_snapshot_of_the_current_version(
+    release: str, sources: Path
+) -> None:
+    log = mixed_cluster_log(release, 13, 150)
+    snapshot = replay({"log": log[:75]})
+    assert replay_in(release, sources, {**snapshot, "log": log[75:]}) == replay({"log": log})
+
+
+@pytest.mark.parametrize("release", releases.with_rules_below(RULES_VERSION))
+def test_a_release_with_older_rules_stops_at_a_finalized_upgrade(
+    release: str, sources: Path
+) -> None:
+    log = mixed_cluster_log(release, 14, 20)
+    finalize = wire.Command(version=1, finalize_upgrade=wire.FinalizeUpgrade(rules=RULES_VERSION))
+    at_ms = wire.Entry.FromString(bytes.fromhex(log[-1])).at_ms
+    entry = wire.Entry(at_ms=at_ms, commands=[finalize]).SerializeToString().hex()
+    request = replay({"log": log}) | {"log": [entry]}
     with pytest.raises(AssertionError, match="install the version that the other nodes run"):
-        in_release(source, before | {"log": [finalized.hex()]})
-    after = replayed(before | {"log": [finalized.hex()]})
-    with pytest.raises(AssertionError, match="'upgrades' that this software does not know"):
-        in_release(source, after | {"log": []})
+        replay_in(release, sources, request)
+    with pytest.raises(AssertionError, match="that this software does not know"):
+        replay_in(release, sources, replay(request) | {"log": []})

@@ -1,39 +1,51 @@
-"""Versions that a release packed open and mean the same: they are never changed, only replaced."""
+"""Process files and packed versions from every release keep their meaning."""
 
 import pytest
 
 from molecule.cluster import since
 from molecule.component.registry import discover
-from molecule.config import Limits
-from molecule.definition import description, package
-from tests.upgrade import releases
-from tests.upgrade.record import recorded
+from molecule.definition import package
+from tests.upgrade import fixtures, releases, surface
+from tests.upgrade.scripts import record_state
 
 REGISTRY = discover(extensions=False)
 
 
 @pytest.mark.parametrize("release", releases.listed())
-def test_a_version_of_a_release_opens_as_it_was_deployed(release: str) -> None:
-    repositories = recorded(release)["processes"]
+def test_a_version_packed_by_a_release_opens_unchanged(release: str) -> None:
+    repositories = fixtures.recording(release)["processes"]
     assert repositories
     for repository in repositories:
         settings = bytes.fromhex(repository["settings"])
         assert repository["versions"]
-        for version, told in repository["versions"].items():
-            packed = bytes.fromhex(told["package"])
+        for version, recorded in repository["versions"].items():
+            packed = bytes.fromhex(recorded["package"])
             opened = package.open_package(packed, settings, REGISTRY)
-            assert (opened.definition.name, opened.version) == (told["process"], version)
-            effects = description.of_package(packed, REGISTRY, Limits()).effects
-            assert [
-                [effect.step, effect.type, effect.effect, effect.connection] for effect in effects
-            ] == told["effects"]
+            assert (opened.definition.name, opened.version) == (recorded["process"], version)
+            assert record_state.effects_of(packed, REGISTRY) == recorded["effects"]
 
 
-def test_every_component_after_the_first_release_is_known_to_have_come_later() -> None:
-    """Until an upgrade is final, a process that has it is refused: old nodes could not run it."""
-    old = set(recorded(next(iter(releases.listed())))["components"])
-    now = {one.type for one in REGISTRY.components() if one.kind != "connector"}
-    assert old <= now, "a component never goes: versions that use it are still deployed"
-    assert now - old == set(since.COMPONENTS), (
-        "cluster/since.py: COMPONENTS names each new one with the rules that it came with"
-    )
+# The recording of 0.1.0 has no source files.
+@pytest.mark.parametrize("release", [name for name in releases.listed() if name != "0.1.0"])
+def test_the_files_of_a_release_pack_to_the_same_versions(release: str) -> None:
+    """Applying an unchanged repository after an upgrade must not create new versions."""
+    repositories = fixtures.recording(release)["processes"]
+    assert repositories
+    for repository in repositories:
+        assert record_state.pack(repository["files"]) == repository
+
+
+def test_the_sample_repository_is_valid() -> None:
+    assert record_state.pack(record_state.read_repository(surface.SAMPLE))["versions"]
+
+
+@pytest.mark.parametrize("release", releases.listed())
+def test_components_added_after_a_release_need_a_newer_rules_version(release: str) -> None:
+    """A process that uses one is rejected until the upgrade is final: old nodes cannot run it."""
+    rules = releases.listed()[release]["rules"]
+    released = set(fixtures.recording(release)["components"])
+    current = set(record_state.component_types())
+    assert released - current == set(), "deployed versions may still use these components"
+    assert current - released == {
+        name for name, first in since.COMPONENTS.items() if first > rules
+    }, f"declare each new component with a rules version above {rules}"

@@ -1,0 +1,5 @@
+connection: basic
+connector: http
+auth:
+  type: basic
+  user: shop

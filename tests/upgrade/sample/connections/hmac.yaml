@@ -1,0 +1,10 @@
+connection: hmac
+connector: http
+auth:
+  type: hmac
+  signature: x-signature
+  prefix: sha256=
+  algorithm: sha256
+  written: hex
+  timestamp: x-time
+  signed: "{x-time}.{body}"

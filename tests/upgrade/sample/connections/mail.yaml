@@ -1,0 +1,2 @@
+connection: mail
+connector: mail

@@ -1,0 +1,15 @@
+molecule: 1
+process: layout-fixed-width-records
+trigger:
+  type: manual
+steps:
+- id: read
+  type: file.read
+  connection: files
+  path: input
+  format: fixed_width
+  layout:
+    records:
+      A:
+      - name: code
+        width: 1

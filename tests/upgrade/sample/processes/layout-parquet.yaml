@@ -1,0 +1,13 @@
+molecule: 1
+process: layout-parquet
+trigger:
+  type: manual
+steps:
+- id: read
+  type: file.read
+  connection: files
+  path: input
+  format: parquet
+  layout:
+    columns:
+      a: DECIMAL(12,2)

@@ -1,0 +1,182 @@
+"""Run a one-node cluster from any release's source, using only the CLI and the REST API."""
+
+import base64
+import contextlib
+import hashlib
+import json
+import os
+import secrets
+import signal
+import socket
+import ssl
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any, Final, TypeVar
+
+import httpx2
+
+from tests.upgrade import releases
+
+_TIMEOUT_S: Final = 120
+_CLUSTER: Final = "compatibility"
+_MASTER_KEY: Final = base64.b64encode(b"test-only-key-not-a-real-secret!").decode()
+"""Fixed, because the recorded data directory holds a dummy credential encrypted with it."""
+
+T = TypeVar("T")
+
+
+def wait_for(poll: Callable[[], T | None], what: str) -> T:
+    """Call `poll` until it returns a true value, and return that value."""
+    deadline = time.monotonic() + _TIMEOUT_S
+    while not (result := poll()):
+        assert time.monotonic() < deadline, f"timed out waiting for {what}"
+        time.sleep(0.05)
+    return result
+
+
+class Api:
+    """A client for one node. Paths are relative to `/api/v1/` unless they start with a slash."""
+
+    def __init__(self, client: httpx2.Client) -> None:
+        self._client = client
+
+    def call(self, method: str, path: str, body: object = None, *, key: str = "") -> Any:
+        """Return the JSON response, repeating the request while the node is unavailable."""
+        url = path if path.startswith("/") else f"/api/v1/{path}"
+        headers = {"idempotency-key": key} if key else {}
+
+        def attempt() -> httpx2.Response | None:
+            response = self._client.request(method, url, json=body, headers=headers)
+            return None if response.status_code == 503 else response
+
+        response = wait_for(attempt, f"{method} {url}")
+        assert response.is_success, f"{method} {url}: {response.status_code} {response.text}"
+        return response.json()
+
+    def get(self, path: str) -> Any:
+        """Return the JSON response to a GET request."""
+        return self.call("GET", path)
+
+    def wait_for_state(self, execution: str, state: str) -> None:
+        """Wait until an execution is in this state, and fail early if it ends in another."""
+
+        def reached() -> bool:
+            current = self.get(f"executions/{execution}")
+            assert current["state"] in {state, "PENDING", "ASSIGNED", "WAITING"}, current
+            return bool(current["state"] == state)
+
+        wait_for(reached, f"execution {execution} to be {state}")
+
+
+@contextlib.contextmanager
+def running_node(source: Path, folder: Path, *, now_ms: int | None = None) -> Iterator[Api]:
+    """Run a node on `folder/data` with new certificates, token and ports; stop it gracefully.
+
+    `now_ms` sets the node's wall clock at startup.
+    """
+    folder.mkdir(parents=True, exist_ok=True)
+    environ = {
+        name: value
+        for name, value in releases.environ(source).items()
+        if not name.startswith("MOLECULE_")
+    }
+    command = [sys.executable, "-m", "molecule"]
+    issue = "ca issue --offline --node n1 --address 127.0.0.1 --ca-key ca.key --into n1"
+    for arguments in ("ca init --into .", issue):
+        result = subprocess.run(
+            [*command, *arguments.split(), "--cluster", _CLUSTER],
+            cwd=folder,
+            env=environ,
+            capture_output=True,
+            text=True,
+            check=False,
+            timeout=_TIMEOUT_S,
+        )
+        assert result.returncode == 0, result.stderr
+    token = secrets.token_urlsafe(32)
+    address = _write_config(folder, token)
+    # The node would not start with the invalid value in the file, so this also tests overrides.
+    environ["MOLECULE_HEADROOM__RESERVE_BYTES_MIN"] = "65536"
+    if now_ms is not None:
+        environ["MOLECULE_CLOCK_OFF_BY_MS"] = str(now_ms - time.time_ns() // 1_000_000)
+    log = folder / "node.log"
+    with (
+        log.open("wb") as output,
+        httpx2.Client(
+            base_url=f"https://{address}",
+            verify=ssl.create_default_context(cafile=folder / "ca.pem"),
+            headers={"authorization": f"Bearer {token}"},
+            timeout=_TIMEOUT_S,
+            trust_env=False,
+        ) as client,
+    ):
+        process = subprocess.Popen(
+            [*command, "serve", "--config", "config.yaml"],
+            cwd=folder,
+            env=environ,
+            stdout=output,
+            stderr=output,
+            start_new_session=True,
+        )
+
+        def is_ready() -> bool:
+            assert process.poll() is None, f"the node exited:\n{log.read_text()}"
+            try:
+                return client.get("/readyz").is_success
+            except httpx2.TransportError:
+                return False
+
+        try:
+            wait_for(is_ready, f"the node to be ready; see {log}")
+            yield Api(client)
+        finally:
+            _stop(process)
+
+
+def _write_config(folder: Path, token: str) -> str:
+    """Write the node's configuration and return its HTTPS address."""
+    with socket.socket() as first, socket.socket() as second:
+        first.bind(("127.0.0.1", 0))
+        second.bind(("127.0.0.1", 0))
+        http, rpc = (f"127.0.0.1:{held.getsockname()[1]}" for held in (first, second))
+    config = {
+        "cluster": _CLUSTER,
+        "id": "n1",
+        "data": "data",
+        "http": http,
+        "rpc": rpc,
+        "tls": {"ca": "ca.pem", "certificate": "n1/node.pem", "key": "n1/node.key"},
+        "http_tls": {"ca": "ca.pem", "certificate": "n1/gateway.pem", "key": "n1/gateway.key"},
+        "admin_token_file": "admin-token.sha256",
+        "master_key": "file:master.key",
+        "timing_profile": "relaxed",
+        # A nearly full disk must not cause an early purge or put a large reserve file in `data`.
+        "headroom": {
+            "reserve_percent": 0,
+            "reserve_bytes_min": 0,
+            "purge_early_percent": 98,
+            "documents_refused_percent": 99,
+            "submissions_refused_percent": 100,
+        },
+    }
+    for name, text in {
+        "config.yaml": json.dumps(config),
+        "admin-token.sha256": hashlib.sha256(token.encode()).hexdigest(),
+        "master.key": _MASTER_KEY,
+    }.items():
+        (folder / name).write_text(text)
+        (folder / name).chmod(0o600)
+    return http
+
+
+def _stop(process: subprocess.Popen[bytes]) -> None:
+    process.terminate()
+    try:
+        process.wait(_TIMEOUT_S)
+    except subprocess.TimeoutExpired:
+        os.killpg(process.pid, signal.SIGKILL)
+        process.wait()
+        raise
