@@ -1,0 +1,143 @@
+"""Everything that a release offered is still there, and the check notices when it is not."""
+
+import json
+import shutil
+from pathlib import Path
+
+import pytest
+from cyclopts import App
+
+from tests.upgrade import fixtures, releases, surface
+from tests.upgrade.scripts import extract_surface
+
+RELEASES = fixtures.releases_with(fixtures.SURFACE)
+
+
+def released(release: str) -> surface.Surface:
+    recorded: surface.Surface = json.loads(fixtures.read_text(release, fixtures.SURFACE))
+    return recorded
+
+
+@pytest.mark.cluster
+def test_nothing_that_a_release_offered_has_disappeared(tmp_path: Path) -> None:
+    current = surface.extract(releases.ROOT, tmp_path, include_imports=True)
+    lost = []
+    for release in RELEASES:
+        offered = released(release)
+        assert all(offered.values()), "a category of the recorded surface is empty"
+        lost += [f"{release} {item}" for item in surface.missing(offered, current)]
+    assert not lost, "restore these, or keep the old names as aliases:\n" + "\n".join(lost)
+
+
+REMOVALS = (
+    # file, old text, new text, expected report
+    ("molecule/api/nodes.py", "/drain-plan", "/plan", "route: GET /api/v1/nodes/{node}/drain-plan"),
+    (
+        "molecule/api/shapes.py",
+        "    repeated_key: bool\n",
+        "",
+        "API schema: Submitted: repeated_key",
+    ),
+    ("molecule/api/problems.py", '"body_too_slow"', '"slow"', "API error code: body_too_slow"),
+    (
+        "molecule/model/failure_codes.py",
+        '"result_purged"',
+        '"gone"',
+        "execution error code: result_purged",
+    ),
+    ("molecule/cli/main.py", '("top", ', '("watch", ', "command: molecule top"),
+    ("molecule/cli/options.py", '"--output", "-o"', '"--output"', "command: molecule why: -o"),
+    (
+        "molecule/config.py",
+        "    call_depth_max:",
+        "    depth_max:",
+        "setting: limits.call_depth_max",
+    ),
+    ("molecule/cli/main.py", '"MOLECULE_DEBUG"', '"DEBUG"', "environment variable: MOLECULE_DEBUG"),
+    (
+        "molecule/api/metrics.py",
+        '("door", "method"',
+        '("api", "method"',
+        "metric: molecule_http_requests_total: label door",
+    ),
+    ("helm/molecule/files/rules.yaml", "alert: NoLeader", "alert: Leaderless", "alert: NoLeader"),
+    (
+        "molecule/definition/options.py",
+        '    "crash_budget",\n',
+        "",
+        "file schema: processes: options.crash_budget",
+    ),
+    (
+        "molecule/definition/connection_gates.py",
+        '("burst",)',
+        "()",
+        "sample file: connections/service.yaml: rate.burst",
+    ),
+    ("molecule/steps/repeat.py", '"cap": ', '"limit": ', "component: step repeat: cap"),
+    ("helm/molecule/values.schema.json", '"tlsSecret"', '"tls"', "Helm value: ingress: tlsSecret"),
+    ("pyproject.toml", "molctl = ", "other = ", "entry point: script molctl"),
+    (
+        "molecule/component/config.py",
+        "def has_path(self, name:",
+        "def has_path(self, path:",
+        "Python: molecule.component.config:Config.has_path: name=",
+    ),
+    (
+        "molecule/model/document.py",
+        "def with_value(",
+        "def replace(",
+        "Python: molecule.model.document:Document: .with_value",
+    ),
+)
+
+
+@pytest.mark.slow
+@pytest.mark.cluster
+def test_removals_from_the_source_are_reported_by_name(tmp_path: Path) -> None:
+    """Edits a release's source, which unlike the current source cannot change under this test."""
+    source = releases.unpacked("0.2.0", tmp_path)
+    for path, old, new, _ in REMOVALS:
+        text = (source / path).read_text()
+        assert old in text, path
+        (source / path).write_text(text.replace(old, new))
+
+    edited = surface.extract(source, tmp_path, include_imports=True)
+
+    lost = surface.missing(released("0.2.0"), edited)
+    assert {report for *_, report in REMOVALS} - set(lost) == set()
+
+
+def test_additions_pass_and_removals_fail() -> None:
+    old = {"command": {"molecule up": ["--nodes"]}}
+    new: surface.Surface = {
+        "command": {"molecule up": ["--nodes", "--zone"], "molecule top": []},
+        "alert": {"A": []},
+    }
+    assert surface.missing(old, new) == []
+    assert surface.missing(new, old) == [
+        "command: molecule up: --zone",
+        "command: molecule top",
+        "alert: A",
+    ]
+
+
+def test_hidden_commands_and_aliases_count_as_present() -> None:
+    app = App(name="tool")
+    app.command(lambda: None, name="old", show=False)
+    app.command(lambda: None, name="new", alias="former")
+    found = extract_surface.collect(extract_surface.commands(app, "tool"))
+    assert set(found) == {"tool", "tool old", "tool new", "tool former"}
+
+
+def test_descriptions_are_not_part_of_the_surface() -> None:
+    schema = {"title": "A", "properties": {"mode": {"description": "Text.", "enum": ["on"]}}}
+    assert list(extract_surface.schema_details(schema)) == ["mode", "mode = on"]
+
+
+def test_a_sample_field_that_the_parser_rejects_is_left_out(tmp_path: Path) -> None:
+    sample = shutil.copytree(surface.SAMPLE, tmp_path / "sample")
+    connection = sample / "connections/service.yaml"
+    connection.write_text(connection.read_text().replace("burst:", "no_such_field:"))
+    fields = dict(extract_surface.sample_fields(sample))["connections/service.yaml"]
+    assert "rate.limit" in fields
+    assert "rate.no_such_field" not in fields
