@@ -1,5 +1,5 @@
-# The site of docs/: `./dev site`. Where an entry ends with `/*`, all further pages of that folder follow,
-# so a new page needs no entry here. tests/tidy/website.py does that, and all that is said there.
+# Configuration of `./dev site`. A navigation entry that ends with `/*` includes all other pages of that
+# directory, so a new page needs no entry here. The hooks in tools/website.py implement this.
 site_name: Molecule
 site_description: A clustered integration runtime that moves running work when a node dies.
 docs_dir: docs
@@ -29,7 +29,7 @@ extra:
   generator: false
 extra_css: [site.css]
 
-hooks: [tests/tidy/website.py]
+hooks: [tools/website.py]
 plugins:
   - search
 markdown_extensions:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.tidy.chart_values import FILE, documented
+from tools.chart_values import FILE, documented
 
 
 def test_each_value_is_told_once_with_its_default() -> None:

@@ -1,5 +1,5 @@
-"""Rules of the code base that a machine can keep: layers, sizes, names, purity, unfinished work.
+"""Static checks of the repository (layers, purity, unsafe code, docs) and tests of its tooling.
 
-Each rule is a pure function from sources to a list of faults; `test_<rule>.py` runs it over the
-tree and proves on small planted sources that it can fail. Start with `source.py`.
+Most checks are pure functions from source files to violations. Their tests run them on the
+repository, and on small examples to show that they can fail.
 """

@@ -1,14 +1,21 @@
-"""The rules read every source; what they read goes with the last of them."""
+"""Runs the static checks in one worker, so that the sources are parsed only once."""
 
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
 from tests.tidy import source
 
 
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    for item in items:
+        if item.path.is_relative_to(Path(__file__).parent):
+            item.add_marker(pytest.mark.xdist_group("tidy"))
+
+
 @pytest.fixture(scope="package", autouse=True)
-def _trees() -> Iterator[None]:
-    """Millions of nodes, through which the collector would go for all tests that come later."""
+def _release_syntax_trees() -> Iterator[None]:
+    """Free millions of objects that would slow down garbage collection in later tests."""
     yield
-    source.forget()
+    source.clear_caches()

@@ -1,8 +1,8 @@
-"""Codes of errors that an execution, a dead letter or a step can show, read off the sources.
+"""Finds the error codes that executions, dead letters and steps can report, by reading the source.
 
-A code is found where it is given: `error_code=`, the second argument of `Failure(...)`, or the
-argument `code` of a function of the same file that passes it on. A code that is computed is not
-found; a text with a computed end (`http_{status}`) is found by its beginning.
+A code is recognised as `error_code=`, as the second argument of `Failure(...)`, or as the `code`
+argument of a function in the same file that passes it on. Computed codes are not found, except for
+the constant prefix of an f-string (`http_{status}`).
 """
 
 import ast
@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 from tests.tidy.source import Source, sources
 
-FOLDERS = (
+PACKAGES = (
     "molecule/steps",
     "molecule/connectors",
     "molecule/component",
@@ -22,23 +22,23 @@ FOLDERS = (
 )
 
 
-def codes(among: tuple[Source, ...] | None = None) -> dict[str, str]:
-    """Each code, with the file that gives it; one that has only a beginning ends in `*`."""
+def codes(files: tuple[Source, ...] | None = None) -> dict[str, str]:
+    """Map each code to a file that uses it. A code with a computed suffix ends in `*`."""
     found: dict[str, str] = {}
-    for source in among if among is not None else sources(*FOLDERS):
+    for source in files if files is not None else sources(*PACKAGES):
         constants = dict(_constants(source.tree))
-        passing = dict(_passing(source.tree))
+        factories = dict(_error_factories(source.tree))
         for node in ast.walk(source.tree):
-            for value in _given(node, passing):
-                for code in _texts(value, constants):
+            for value in _code_arguments(node, factories):
+                for code in _strings(value, constants):
                     found.setdefault(code, source.path)
     return {code: path for code, path in found.items() if code}
 
 
-def _given(node: ast.AST, passing: dict[str, int]) -> Iterator[ast.expr]:
+def _code_arguments(node: ast.AST, factories: dict[str, int]) -> Iterator[ast.expr]:
     if isinstance(node, ast.Assign):
-        targets = [one for one in node.targets if isinstance(one, ast.Attribute)]
-        if any(one.attr == "error_code" for one in targets):
+        targets = [entry for entry in node.targets if isinstance(entry, ast.Attribute)]
+        if any(entry.attr == "error_code" for entry in targets):
             yield node.value
     if not isinstance(node, ast.Call):
         return
@@ -46,12 +46,12 @@ def _given(node: ast.AST, passing: dict[str, int]) -> Iterator[ast.expr]:
     name = node.func.id if isinstance(node.func, ast.Name) else getattr(node.func, "attr", "")
     if name == "Failure" and len(node.args) > 1:
         yield node.args[1]
-    if name in passing and len(node.args) > passing[name]:
-        yield node.args[passing[name]]
+    if name in factories and len(node.args) > factories[name]:
+        yield node.args[factories[name]]
 
 
 def _constants(tree: ast.Module) -> Iterator[tuple[str, ast.expr]]:
-    """Names with one text, of the module or of a function."""
+    """Yield every name that is assigned a value, in the module or in a function."""
     for node in ast.walk(tree):
         if isinstance(node, ast.AnnAssign) and isinstance(node.target, ast.Name) and node.value:
             yield node.target.id, node.value
@@ -59,10 +59,10 @@ def _constants(tree: ast.Module) -> Iterator[tuple[str, ast.expr]]:
             yield node.targets[0].id, node.value
 
 
-def _passing(tree: ast.Module) -> Iterator[tuple[str, int]]:
-    """Functions that make an error of the code they are given, and its place; also `error`."""
-    yield "error", 1  # of connectors/sql_dialect.py
-    yield "_give_up", 0  # of worker/runner.py
+def _error_factories(tree: ast.Module) -> Iterator[tuple[str, int]]:
+    """Yield the functions that build an error from a code, with that argument's position."""
+    yield "error", 1  # defined by the SQL dialects
+    yield "_give_up", 0  # defined by the worker's execution runner
     for node in ast.walk(tree):
         if isinstance(node, ast.FunctionDef) and _makes_error(node):
             names = [argument.arg for argument in node.args.args]
@@ -80,18 +80,18 @@ def _makes_error(function: ast.FunctionDef) -> bool:
     )
 
 
-def _texts(value: ast.expr, constants: dict[str, ast.expr]) -> Iterator[str]:
+def _strings(value: ast.expr, constants: dict[str, ast.expr]) -> Iterator[str]:
     match value:
         case ast.Constant(value=str() as text):
             yield text
-        case ast.JoinedStr(values=[ast.Constant(value=str() as beginning), *_]):
-            yield f"{beginning}*"
+        case ast.JoinedStr(values=[ast.Constant(value=str() as prefix), *_]):
+            yield f"{prefix}*"
         case ast.IfExp(body=body, orelse=orelse):
-            yield from _texts(body, constants)
-            yield from _texts(orelse, constants)
+            yield from _strings(body, constants)
+            yield from _strings(orelse, constants)
         case ast.Name(id=name) if name in constants:
             known = constants[name]
             if not (isinstance(known, ast.Name) and known.id == name):
-                yield from _texts(
-                    known, {key: one for key, one in constants.items() if key != name}
+                yield from _strings(
+                    known, {key: entry for key, entry in constants.items() if key != name}
                 )

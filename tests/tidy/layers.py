@@ -1,6 +1,6 @@
-"""The layers: read from the tables in docs/architecture.md, checked against the import graph.
+"""Checks the import graph against the layer tables in docs/architecture.md.
 
-The page is the only place where layers are written down, so page and code cannot drift apart.
+That page is the only definition of the layers, so it cannot drift from the code.
 """
 
 import re
@@ -15,7 +15,7 @@ WIRE_FROM_LAYER = 2
 
 @dataclass(frozen=True)
 class Layer:
-    """One row: packages of equal height, what they may import of each other, what they never do."""
+    """A table row: its packages, the imports allowed between them, and forbidden imports."""
 
     number: int
     packages: tuple[str, ...]
@@ -25,13 +25,13 @@ class Layer:
 
 @dataclass(frozen=True)
 class Rules:
-    """Both tables of the page: the layers, and the libraries that only some packages import."""
+    """The layers, and the libraries that only certain packages may import."""
 
     layers: tuple[Layer, ...]
     libraries: dict[str, tuple[str, ...]] = field(default_factory=dict)
 
     def place(self, module: str) -> tuple[Layer, str] | None:
-        """Layer and package (the longest name of the table that fits) of a dotted module name."""
+        """Return a module's layer and the longest package name that matches it."""
         name = module.removeprefix("molecule.")
         fitting = [
             (layer, package)
@@ -43,7 +43,7 @@ class Rules:
 
 
 def read(page: str) -> Rules:
-    """The rules as the page states them; ValueError when a table is missing or unclear."""
+    """Parse the tables. Raise ValueError if one is missing or ambiguous."""
     layers = []
     for row in _table(page, "layer"):
         number, packages, sideways, never = row[0], row[2], row[3], row[4]
@@ -57,7 +57,7 @@ def read(page: str) -> Rules:
         )
     numbers = [layer.number for layer in layers]
     if len(numbers) != len(set(numbers)):
-        raise ValueError(f"{PAGE} has a layer twice, perhaps since a merge: {numbers}")
+        raise ValueError(f"{PAGE} lists a layer twice: {numbers}")
     libraries = {
         library: tuple(_names(row[1]))
         for row in _table(page, "library")
@@ -67,9 +67,10 @@ def read(page: str) -> Rules:
 
 
 def _table(page: str, first_heading: str) -> list[list[str]]:
-    table = re.search(rf"^\| {first_heading} \|.*\n\|[-| ]+\|\n((?:\|.*\n)+)", page, re.MULTILINE)
+    pattern = rf"^\| {first_heading} \|.*\n\|[-| ]+\|\n((?:\|.*\n)+)"
+    table = re.search(pattern, page, re.MULTILINE | re.IGNORECASE)
     if table is None:
-        raise ValueError(f"{PAGE} has no table that begins with the column {first_heading!r}")
+        raise ValueError(f"{PAGE} has no table whose first column is {first_heading!r}")
     return [[cell.strip() for cell in line.split("|")[1:-1]] for line in table[1].splitlines()]
 
 
@@ -77,32 +78,32 @@ def _names(cell: str) -> list[str]:
     return re.findall(r"`([\w.]+)`", cell)
 
 
-def faults(rules: Rules, files: Iterable[Source]) -> list[str]:
-    """Each import that the tables do not allow, and each module that they do not place."""
+def violations(rules: Rules, files: Iterable[Source]) -> list[str]:
+    """Report forbidden imports and modules that belong to no layer."""
     found = []
     for source in files:
-        here = rules.place(source.module)
-        if here is None:
+        location = rules.place(source.module)
+        if location is None:
             if source.module != "molecule":
-                found.append(f"{source.path}: in no layer of {PAGE}")
+                found.append(f"{source.path}: not in any layer of {PAGE}")
             continue
         for item in imports(source):
-            reason = _refused(rules, here, source.module, item.candidates)
+            reason = _import_violation(rules, location, source.module, item.candidates)
             if reason:
                 found.append(f"{source.path}:{item.line}: {item.name}: {reason}")
     return found
 
 
-def _refused(
-    rules: Rules, here: tuple[Layer, str], module: str, candidates: tuple[str, ...]
+def _import_violation(
+    rules: Rules, location: tuple[Layer, str], module: str, candidates: tuple[str, ...]
 ) -> str | None:
-    layer, package = here
+    layer, package = location
     imported = candidates[-1]
     if not imported.startswith("molecule"):
-        return _library_refused(rules, module, imported)
+        return _library_violation(rules, module, imported)
     if imported.startswith("molecule.wire") or candidates[0].startswith("molecule.wire"):
         low = layer.number < WIRE_FROM_LAYER or layer.number == 3
-        return "wire is closed to this layer" if low else None
+        return "this layer must not import molecule.wire" if low else None
     placed = [place for name in candidates if (place := rules.place(name))]
     if not placed:
         return None
@@ -112,7 +113,7 @@ def _refused(
     if target == package or any(pair in layer.sideways for pair in allowed):
         return None
     if target in layer.never:
-        return f"{package} never imports {target}"
+        return f"{package} must not import {target}"
     if other.number == layer.number:
         return f"{package} and {target} are both in layer {layer.number}"
     if other.number > layer.number:
@@ -124,11 +125,11 @@ def _short(module: str) -> str:
     return module.removeprefix("molecule.")
 
 
-def _library_refused(rules: Rules, module: str, imported: str) -> str | None:
-    homes = rules.libraries.get(imported.split(".", maxsplit=1)[0])
-    if homes is None:
+def _library_violation(rules: Rules, module: str, imported: str) -> str | None:
+    owners = rules.libraries.get(imported.split(".", maxsplit=1)[0])
+    if owners is None:
         return None
     short = _short(module)
-    if any(short == home or short.startswith(f"{home}.") for home in homes):
+    if any(short == owner or short.startswith(f"{owner}.") for owner in owners):
         return None
-    return f"only {', '.join(homes)} may import it"
+    return f"only {', '.join(owners)} may import it"

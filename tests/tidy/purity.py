@@ -1,7 +1,8 @@
-"""Purity: what the lower layers never touch, and what would make two replicas differ.
+"""Checks that the lower layers do no I/O and that replicas cannot diverge.
 
-Layers 0 to 2 get time, ids and chance as arguments. The replicated state in `cluster` also must
-not depend on the order of a set, on `hash`, `id` or a float, because each voter computes it alone.
+Layers 0 to 2 receive time, ids and randomness as arguments. Each voter computes the replicated
+state in `cluster` on its own, so that state also must not depend on set order, `hash`, `id` or
+floating point.
 """
 
 import ast
@@ -17,10 +18,10 @@ IMPURE = frozenset(
     ctypes mmap fcntl getpass platform resource
     """.split()
 )
-"""Modules through which a clock, network, disk, chance, thread or log comes in."""
+"""Modules that give access to clocks, the network, disks, randomness, threads or logs."""
 
 HARMLESS = frozenset({"io.StringIO", "io.BytesIO", "pathlib.PurePosixPath"})
-"""Values of those modules that touch nothing outside."""
+"""Members of those modules that have no side effects."""
 
 CLOCK_CALLS = frozenset({"now", "utcnow", "today"})
 ORDERLESS_CONSUMERS = frozenset(
@@ -29,8 +30,8 @@ ORDERLESS_CONSUMERS = frozenset(
 SET_MAKERS = frozenset({"set", "frozenset"})
 
 
-def import_faults(files: Iterable[Source]) -> list[str]:
-    """Imports that bring the outside world in."""
+def import_violations(files: Iterable[Source]) -> list[str]:
+    """Report imports of impure modules."""
     found = []
     for source in files:
         for item in imports(source):
@@ -47,8 +48,8 @@ def _impure(name: str) -> bool:
     return any(".".join(parts[: length + 1]) in IMPURE for length in range(len(parts)))
 
 
-def call_faults(files: Iterable[Source]) -> list[str]:
-    """Calls that read a clock or a file without importing anything for it."""
+def call_violations(files: Iterable[Source]) -> list[str]:
+    """Report calls that read the clock or do I/O without an impure import."""
     found = []
     for source in files:
         for node in ast.walk(source.tree):
@@ -67,8 +68,8 @@ def call_faults(files: Iterable[Source]) -> list[str]:
     return found
 
 
-def divergence_faults(files: Iterable[Source]) -> list[str]:
-    """Set iteration, `hash`, `id` and floating point, as far as the syntax tree shows them."""
+def divergence_violations(files: Iterable[Source]) -> list[str]:
+    """Report set iteration, `hash`, `id` and floating point, where the syntax tree shows them."""
     found = []
     for source in files:
         sets = _set_names(source.tree)
@@ -100,10 +101,10 @@ def _call_divergence(node: ast.Call, sets: frozenset[str]) -> str | None:
         if function.id in {"hash", "id", "float"}:
             return f"calls {function.id}"
         if function.id in ORDERLESS_CONSUMERS and any(_is_set(each, sets) for each in node.args):
-            return "takes a set in its own order"
+            return "depends on the order of a set"
     if isinstance(function, ast.Attribute):
         if function.attr == "join" and any(_is_set(each, sets) for each in node.args):
-            return "joins a set in its own order"
+            return "joins an unordered set"
         if function.attr == "pop" and not node.args and _is_set(function.value, sets):
             return "pops from a set"
     return None
@@ -121,7 +122,7 @@ def _is_set(node: ast.expr, sets: frozenset[str]) -> bool:
 
 
 def _set_names(tree: ast.Module) -> frozenset[str]:
-    """Variables and attributes that the file annotates as a set or fills with one."""
+    """Return the variables and attributes that are annotated as a set or assigned one."""
     names = set()
     for node in ast.walk(tree):
         if isinstance(node, ast.AnnAssign | ast.arg) and node.annotation is not None:

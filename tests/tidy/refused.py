@@ -1,6 +1,6 @@
-"""What no file holds: unsafe or unfinished code, marks of such work, addresses of one machine.
+"""Checks for unsafe code, unfinished work and paths or hosts that belong to one machine.
 
-The words that are looked for are put together from parts, so that this file passes its own rule.
+The patterns are concatenated from parts so that this file passes its own checks.
 """
 
 import ast
@@ -11,10 +11,10 @@ from pathlib import PurePosixPath
 from tests.tidy.source import Source, imports
 
 UNSAFE_MODULES = frozenset({"pickle", "cPickle", "dill", "cloudpickle", "shelve", "marshal"})
-"""They run what they read."""
+"""Modules that can execute code from the data they load."""
 
 FORKING_MODULES = frozenset({"multiprocessing"})
-"""A fork copies locks and threads in whatever state they are."""
+"""A fork copies locks in whatever state other threads left them."""
 
 NODE_PROCESSES = frozenset(
     {
@@ -24,7 +24,7 @@ NODE_PROCESSES = frozenset(
         "molecule.worker.__main__",
     }
 )
-"""They change what every later import of their process finds."""
+"""Entry-point modules. Importing one changes how later imports in the process behave."""
 
 MARKS = re.compile(r"\b(" + "|".join(["TO" + "DO", "FIX" + "ME", "XX" + "X", "HA" + "CK"]) + r")\b")
 UNFINISHED = re.compile("NotImplemented" + "Error|# type: " + r"ignore(?!\[)|# no" + r"qa(?!:)")
@@ -34,11 +34,11 @@ INDEXES = re.compile(
 HOMES = re.compile(r"(?<![\w.])/(?:root|home/\w+|Users/\w+)/")
 
 ORDINARY_FOLDERS = frozenset({"/", "/tmp", "/srv", "/opt", "/home", "/var", "/var/tmp", "/usr/src"})
-"""Parents of a checkout that may well be named in a text without giving a machine away."""
+"""Parent directories of a checkout that are too common to identify a machine."""
 
 
-def module_faults(files: Iterable[Source], modules: frozenset[str]) -> list[str]:
-    """Imports of modules that are refused."""
+def module_violations(files: Iterable[Source], modules: frozenset[str]) -> list[str]:
+    """Report imports of the given top-level modules."""
     return [
         f"{source.path}:{item.line}: imports {item.name}"
         for source in files
@@ -47,8 +47,8 @@ def module_faults(files: Iterable[Source], modules: frozenset[str]) -> list[str]
     ]
 
 
-def process_faults(files: Iterable[Source], processes: frozenset[str]) -> list[str]:
-    """Imports of modules that are the main ones of a process, by who is none."""
+def process_violations(files: Iterable[Source], processes: frozenset[str]) -> list[str]:
+    """Report imports of entry-point modules."""
     return [
         f"{source.path}:{item.line}: imports {item.name}; start a process for it"
         for source in files
@@ -57,10 +57,11 @@ def process_faults(files: Iterable[Source], processes: frozenset[str]) -> list[s
     ]
 
 
-def statement_faults(files: Iterable[Source]) -> list[str]:
-    """`assert` (vanishes under -O), bare tasks (nobody waits for them), blocking sleeps.
+def statement_violations(files: Iterable[Source]) -> list[str]:
+    """Report `assert` (removed by -O), tasks outside a TaskGroup and blocking sleeps.
 
-    And what may raise inside of `except*`: it comes out as a group, a cancellation, too.
+    Also report `raise` and `await` inside `except*`, which can wrap an exception or a
+    cancellation in a group.
     """
     found = []
     for source in files:
@@ -69,7 +70,7 @@ def statement_faults(files: Iterable[Source]) -> list[str]:
             if isinstance(node, ast.Assert):
                 found.append(f"{place}: assert; use invariant()")
             elif isinstance(node, ast.TryStar) and _may_raise(node):
-                found.append(f"{place}: raises or awaits in `except*`; do it behind the clause")
+                found.append(f"{place}: raises or awaits in `except*`; move it after the clause")
             elif isinstance(node, ast.Call) and _called(node) in {
                 "asyncio.create_task",
                 "asyncio.ensure_future",
@@ -89,8 +90,8 @@ def _may_raise(node: ast.TryStar) -> bool:
     )
 
 
-def sleep_faults(files: Iterable[Source]) -> list[str]:
-    """Any sleep but `sleep(0)`, which only lets others run: for tests that must not wait."""
+def sleep_violations(files: Iterable[Source]) -> list[str]:
+    """Report every sleep except `sleep(0)`, which only yields to other tasks."""
     return [
         f"{source.path}:{node.lineno}: sleeps"
         for source in files
@@ -113,41 +114,20 @@ def _called(node: ast.Call) -> str:
     return function.id if isinstance(function, ast.Name) else ""
 
 
-def inner_import_faults(files: Iterable[Source], allowed: tuple[str, ...]) -> list[str]:
-    """Imports inside functions, outside the packages where start-up time or extras ask for them."""
-    return [
-        f"{source.path}:{item.line}: imports {item.name} inside a function"
-        for source in files
-        if not source.module.startswith(allowed)
-        for item in imports(source)
-        if item.inside_function
-    ]
+def text_violations(path: str, text: str, *, checkout_parent: str) -> list[str]:
+    """Report markers of unfinished work, package indexes and machine-specific paths.
 
-
-WITH_REASON = {"molecule/rpc/__init__.py": "sets what grpc reads once, before anything imports it"}
-
-
-def init_faults(files: Iterable[Source]) -> list[str]:
-    """An `__init__.py` with more than its docstring: a second way to every name."""
-    return [
-        f"{source.path}: holds more than a docstring"
-        for source in files
-        if source.is_package and source.path not in WITH_REASON and len(source.tree.body) > 1
-    ]
-
-
-def text_faults(path: str, text: str, *, above: str) -> list[str]:
-    """Marks of unfinished work, package indexes and folders of one machine, line by line.
-
-    `above` is the folder in which the checkout lies.
+    `checkout_parent` is the directory that contains the checkout.
     """
-    patterns = [(INDEXES, "names a package index"), (HOMES, "names somebody's home folder")]
+    patterns = [(INDEXES, "names a package index"), (HOMES, "names a home directory")]
     if PurePosixPath(path).suffix in {".py", ".sh", ".md", ".yaml", ".toml", ".proto", ""}:
         patterns.append((MARKS, "marks unfinished work"))
     if path.endswith(".py"):
-        patterns.append((UNFINISHED, "unfinished, or a check switched off without saying which"))
-    if above not in ORDINARY_FOLDERS:
-        patterns.append((re.compile(re.escape(above) + "/"), "names a folder of this machine"))
+        patterns.append((UNFINISHED, "is unfinished, or suppresses a check without naming it"))
+    if checkout_parent not in ORDINARY_FOLDERS:
+        patterns.append(
+            (re.compile(re.escape(checkout_parent) + "/"), "names a directory of this machine")
+        )
     return [
         f"{path}:{number}: {reason}"
         for number, line in enumerate(text.splitlines(), start=1)

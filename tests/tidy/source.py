@@ -1,44 +1,51 @@
-"""Python files as the rules see them: a module name, the text, the syntax tree.
+"""Python source files and their imports, as input for the checks.
 
-Leaves judging to the rules. A rule never opens a file itself, so its test can hand it a string.
+Checks never open files themselves, so their tests can pass in a string.
 """
 
 import ast
 import functools
-import subprocess
 from dataclasses import dataclass
-from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
+from tools.repository import ROOT, tracked
+
+__all__ = [
+    "ROOT",
+    "Import",
+    "Source",
+    "assert_none",
+    "clear_caches",
+    "imports",
+    "sources",
+    "tracked",
+]
 
 
 @dataclass(frozen=True)
 class Source:
-    """One Python file. `path` is relative to the checkout, `module` is its dotted name."""
+    """A Python file. `path` is relative to the checkout."""
 
     path: str
     text: str
 
     @property
     def module(self) -> str:
-        """`molecule.cluster.apply`; a package's `__init__.py` has the package's name."""
+        """Return the dotted module name. An `__init__.py` has its package's name."""
         parts = self.path.removesuffix(".py").split("/")
         return ".".join(parts[:-1] if parts[-1] == "__init__" else parts)
 
     @property
     def tree(self) -> ast.Module:
-        """The syntax tree, parsed once."""
         return _parsed(self.path, self.text)
 
     @property
     def is_package(self) -> bool:
-        """True for an `__init__.py`."""
         return self.path.endswith("__init__.py")
 
 
 @dataclass(frozen=True)
 class Import:
-    """An imported module, or a name taken from one: then both readings are in `candidates`."""
+    """An import. `from a import b` has two candidates, because `b` may be a module or a name."""
 
     line: int
     candidates: tuple[str, ...]
@@ -46,7 +53,7 @@ class Import:
 
     @property
     def name(self) -> str:
-        """The most exact reading."""
+        """Return the most specific candidate."""
         return self.candidates[0]
 
 
@@ -56,16 +63,8 @@ def _parsed(path: str, text: str) -> ast.Module:
 
 
 @functools.cache
-def tracked() -> tuple[str, ...]:
-    """Every file of the checkout that is not ignored, new ones included."""
-    command = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
-    listed = subprocess.run(command, cwd=ROOT, capture_output=True, check=True, text=True).stdout
-    return tuple(sorted(path for path in listed.split("\0") if path and (ROOT / path).is_file()))
-
-
-@functools.cache
 def sources(*folders: str) -> tuple[Source, ...]:
-    """The hand-written Python files below these folders; generated code is left out."""
+    """Return the Python files below these directories, except generated code."""
     return tuple(
         Source(path, (ROOT / path).read_text(encoding="utf-8"))
         for path in tracked()
@@ -75,14 +74,13 @@ def sources(*folders: str) -> tuple[Source, ...]:
     )
 
 
-def forget() -> None:
-    """Let go of all that was read."""
+def clear_caches() -> None:
     for read in (_parsed, sources):
         read.cache_clear()
 
 
 def imports(source: Source) -> list[Import]:
-    """Every import of a file, also those inside functions and those only for the type checker."""
+    """Return every import of a file, including those in functions and for type checking only."""
     found: list[Import] = []
     _collect(source.tree, found, inside_function=False)
     return found
@@ -103,7 +101,7 @@ def _collect(node: ast.AST, found: list[Import], *, inside_function: bool) -> No
             _collect(child, found, inside_function=inside_function or function)
 
 
-def hold(faults: list[str]) -> None:
-    """Fail with every fault on a line of its own; pass when there are none."""
-    if faults:
-        raise AssertionError("\n".join(["", *faults]))
+def assert_none(violations: list[str]) -> None:
+    """Fail with one line per violation, if there are any."""
+    if violations:
+        raise AssertionError("\n".join(["", *violations]))

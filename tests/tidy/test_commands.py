@@ -1,4 +1,4 @@
-"""What the pages tell people to type is taken by the command line, and means what they mean."""
+"""Every `molecule` command in the documentation is accepted by the CLI parser."""
 
 import functools
 import inspect
@@ -12,98 +12,106 @@ from cyclopts.exceptions import CoercionError, CycloptsError, MissingArgumentErr
 
 from molecule.cli.main import app
 from molecule.model.alerts import ALERTS
-from tests.tidy.source import ROOT, hold, tracked
+from tests.tidy.source import ROOT, assert_none, tracked
 
 END: Final = re.compile(r"  | #| > | [|&]")
-"""Behind it stands what is no argument: a comment, a pipe, an explanation."""
+"""Ends the arguments: what follows is a comment, a pipe or an explanation."""
 INCOMPLETE: Final = (MissingArgumentError, CoercionError)
-"""Of a command that is only named in a sentence."""
-PATTERN: Final = re.compile(r"…|\||NOUN")
-"""Stands for many commands."""
+"""Errors that are acceptable for a command that a sentence only mentions."""
+PLACEHOLDER: Final = re.compile(r"…|\||NOUN")
+"""Marks a placeholder for several commands."""
 
 
-def of_blocks(page: str) -> Iterator[str]:
-    """Commands to be typed as they stand there."""
+def block_commands(page: str) -> Iterator[str]:
+    """Yield the commands in code blocks, which must be complete."""
     for block in re.findall(r"```.*?```", page, re.DOTALL):
         joined = re.sub(r" *\\\n *", " ", block)
         for line in re.findall(r"^(?:\$ )?(molecule .+)", joined, re.MULTILINE):
             yield END.split(line)[0]
 
 
-def of_sentences(page: str) -> Iterator[str]:
-    """Commands that are named, perhaps without what they need."""
+def inline_commands(page: str) -> Iterator[str]:
+    """Yield the commands in inline code, which may lack arguments."""
     plain = re.sub(r"```.*?```", "", page, flags=re.DOTALL)
     for command in re.findall(r"`(molecule [^`\n]+)`", plain):
-        if not PATTERN.search(command):
+        if not PLACEHOLDER.search(command):
             yield END.split(command)[0]
 
 
 @functools.cache
 def parsed(command: str) -> tuple[Callable[..., Any], frozenset[str]] | CycloptsError:
-    """What it would call with which arguments, or why the command line does not take it."""
+    """Return the handler and the given argument names, or the parse error."""
     words = shlex.split(command)[1:]
     try:
-        does, given, _ = app.parse_args(words, exit_on_error=False, print_error=False)
+        handler, given, _ = app.parse_args(words, exit_on_error=False, print_error=False)
     except CycloptsError as error:
         return error
-    return does, frozenset(given.arguments)
+    return handler, frozenset(given.arguments)
 
 
-def refusal(command: str, *, allowed: tuple[type[CycloptsError], ...] = ()) -> str:
-    """Why the command line does not take it; empty: it does."""
+def rejection(command: str, *, allowed: tuple[type[CycloptsError], ...] = ()) -> str:
+    """Return why the CLI rejects the command, or an empty string if it accepts it."""
     found = parsed(command)
     if isinstance(found, CycloptsError) and not isinstance(found, allowed):
         return f"{command}: {type(found).__name__}"
     return ""
 
 
-def is_for_dev(command: str) -> bool:
-    """Whether it acts on the environment `dev` because it names none."""
+def defaults_to_dev(command: str) -> bool:
+    """Return whether the command defaults to the `dev` environment."""
     found = parsed(command)
     if isinstance(found, CycloptsError):
         return False
-    does, given = found
-    asked = inspect.signature(does).parameters.get("environment")
-    return asked is not None and asked.default == "dev" and "environment" not in given
+    handler, given = found
+    parameter = inspect.signature(handler).parameters.get("environment")
+    return parameter is not None and parameter.default == "dev" and "environment" not in given
 
 
-def test_every_page_tells_commands_that_the_command_line_takes() -> None:
+def test_documented_commands_parse() -> None:
     pages = {path: (ROOT / path).read_text("utf-8") for path in tracked() if path.endswith(".md")}
-    typed = {(path, one) for path, page in pages.items() for one in of_blocks(page)}
-    named = {(path, one) for path, page in pages.items() for one in of_sentences(page)}
-    # Nobody looks up at night what a command needs besides.
-    at_night = {(path, one) for path, one in named if path.startswith("docs/runbooks/")}
-    at_night |= {(name, one) for name, alert in ALERTS.items() for one in of_sentences(alert.first)}
-    assert min(len(typed), len(named - at_night), len(at_night)) > 50
-    found = [f"{path}: {told}" for path, one in sorted(typed | at_night) if (told := refusal(one))]
-    for path, one in sorted(named - at_night):
-        if told := refusal(one, allowed=INCOMPLETE):
-            found.append(f"{path}: {told}")
-    hold(found)
+    typed = {(path, entry) for path, page in pages.items() for entry in block_commands(page)}
+    named = {(path, entry) for path, page in pages.items() for entry in inline_commands(page)}
+    # Commands in runbooks and alerts must be complete, so that an operator can paste them.
+    on_call = {(path, entry) for path, entry in named if path.startswith("docs/runbooks/")}
+    on_call |= {
+        (name, entry) for name, alert in ALERTS.items() for entry in inline_commands(alert.first)
+    }
+    assert min(len(typed), len(named - on_call), len(on_call)) > 50
+    found = [
+        f"{path}: {error}" for path, entry in sorted(typed | on_call) if (error := rejection(entry))
+    ]
+    for path, entry in sorted(named - on_call):
+        if error := rejection(entry, allowed=INCOMPLETE):
+            found.append(f"{path}: {error}")
+    assert_none(found)
 
 
-def test_who_is_woken_in_production_does_not_change_another_environment() -> None:
-    """Without `--environment` many commands mean `dev`: at night nobody thinks of that."""
-    texts = [(ROOT / one.runbook).read_text("utf-8") for one in ALERTS.values()]
-    texts += [one.first for one in ALERTS.values()]
-    commands = {one for text in texts for one in (*of_blocks(text), *of_sentences(text))}
-    hold([f"{one}: name the environment" for one in sorted(commands) if is_for_dev(one)])
+def test_runbook_commands_name_their_environment() -> None:
+    """Many commands default to `dev`, which an operator can easily miss during an incident."""
+    texts = [(ROOT / entry.runbook).read_text("utf-8") for entry in ALERTS.values()]
+    texts += [entry.first for entry in ALERTS.values()]
+    commands = {
+        entry for text in texts for entry in (*block_commands(text), *inline_commands(text))
+    }
+    assert_none(
+        [f"{entry}: name the environment" for entry in sorted(commands) if defaults_to_dev(entry)]
+    )
 
 
 @pytest.mark.parametrize(
     "page", ["```\nmolecule node lisst\n```", "```\nmolecule route \\\n  test\n```"]
 )
-def test_a_command_that_nobody_can_type_is_found(page: str) -> None:
-    assert [told for one in of_blocks(page) if (told := refusal(one))]
+def test_an_invalid_command_is_found(page: str) -> None:
+    assert [error for entry in block_commands(page) if (error := rejection(entry))]
 
 
-def test_a_command_that_is_only_named_may_lack_what_it_needs() -> None:
-    (named,) = of_sentences("See `molecule route test`.")
-    assert refusal(named)
-    assert not refusal(named, allowed=INCOMPLETE)
-    assert refusal("molecule route tset", allowed=INCOMPLETE)
+def test_an_inline_command_may_lack_arguments() -> None:
+    (named,) = inline_commands("See `molecule route test`.")
+    assert rejection(named)
+    assert not rejection(named, allowed=INCOMPLETE)
+    assert rejection("molecule route tset", allowed=INCOMPLETE)
 
 
 def test_a_command_for_the_wrong_environment_is_found() -> None:
-    assert is_for_dev("molecule credential rotate key")
-    assert not is_for_dev("molecule credential rotate key --environment prod")
+    assert defaults_to_dev("molecule credential rotate key")
+    assert not defaults_to_dev("molecule credential rotate key --environment prod")

@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 
-from tests.tidy.source import ROOT, hold
+from tests.tidy.source import ROOT, assert_none
 
 CONTRACT = ROOT / "docs" / "execution-contract.md"
 MAPPING = Path(__file__).with_name("guarantees.toml")

@@ -1,4 +1,4 @@
-"""`./dev` keeps its hands off what it did not make."""
+"""`./dev install` never deletes files that it did not create."""
 
 import os
 import shutil
@@ -11,8 +11,8 @@ import pytest
 from tests.tidy.source import ROOT
 
 
-def installed(tmp_path: Path, venv: str) -> subprocess.CompletedProcess[str]:
-    """In a checkout on a Debian without python3-venv."""
+def install(tmp_path: Path, venv: str) -> subprocess.CompletedProcess[str]:
+    """Run `./dev install` as on a Debian system without python3-venv."""
     for name in ("dev", "pyproject.toml", "requirements.lock"):
         shutil.copy(ROOT / name, tmp_path)
     (tmp_path / "without").mkdir()
@@ -28,17 +28,17 @@ def installed(tmp_path: Path, venv: str) -> subprocess.CompletedProcess[str]:
 
 
 @pytest.mark.parametrize("venv", ["", "mine", "."])
-def test_an_environment_that_cannot_be_made_costs_nobody_a_file(tmp_path: Path, venv: str) -> None:
+def test_a_failed_install_deletes_no_user_files(tmp_path: Path, venv: str) -> None:
     work = tmp_path / "mine" / "work.txt"
     work.parent.mkdir()
     work.write_text("of a whole day")
-    ended = installed(tmp_path, venv)
-    assert (ended.returncode, work.exists()) == (2, True), ended.stderr
+    result = install(tmp_path, venv)
+    assert (result.returncode, work.exists()) == (2, True), result.stderr
 
 
-def test_an_environment_whose_making_broke_off_is_made_again(tmp_path: Path) -> None:
-    made = tmp_path / "new"
-    (made / "bin").mkdir(parents=True)
-    (made / "pyvenv.cfg").touch()
-    (made / "bin" / "python").symlink_to(sys.executable)
-    assert "ensurepip is not available" in installed(tmp_path, "new").stderr
+def test_an_interrupted_install_starts_again(tmp_path: Path) -> None:
+    venv = tmp_path / "new"
+    (venv / "bin").mkdir(parents=True)
+    (venv / "pyvenv.cfg").touch()
+    (venv / "bin" / "python").symlink_to(sys.executable)
+    assert "ensurepip is not available" in install(tmp_path, "new").stderr

@@ -1,4 +1,4 @@
-"""What the README and the first page tell users to write is accepted as it stands there."""
+"""The process definitions shown in the documentation pass validation unchanged."""
 
 import re
 from collections.abc import Iterator
@@ -8,7 +8,7 @@ import yaml
 from molecule.component import registry
 from molecule.definition import package
 from molecule.model.errors import Finding
-from tests.tidy.source import ROOT, hold, tracked
+from tests.tidy.source import ROOT, assert_none, tracked
 
 ENVIRONMENT = """environment: dev
 connections:
@@ -45,35 +45,43 @@ def test_the_process_of_the_first_page_is_accepted() -> None:
     assert findings(files) == ()
 
 
-def written(page: str) -> Iterator[str]:
-    """Every process, and every list of steps as one, that a page shows."""
+def processes_in(page: str) -> Iterator[str]:
+    """Yield every process that a page shows, and every list of steps wrapped in a process."""
     for block in re.findall(r"```yaml\n(.*?)```", page, re.DOTALL):
-        told = yaml.safe_load(block)
-        if isinstance(told, dict) and told.get("steps") and "process" in told:
-            yield block if "molecule" in told else f"molecule: 1\n{block}"
-        elif isinstance(told, list) and isinstance(told[0], dict) and "type" in told[0]:
+        parsed = yaml.safe_load(block)
+        if isinstance(parsed, dict) and parsed.get("steps") and "process" in parsed:
+            yield block if "molecule" in parsed else f"molecule: 1\n{block}"
+        elif isinstance(parsed, list) and isinstance(parsed[0], dict) and "type" in parsed[0]:
             yield f"molecule: 1\nprocess: shown\ntrigger: {{type: manual}}\nsteps:\n{block}"
 
 
-def faults(process: str) -> list[str]:
-    """But for other files that a page does not show."""
-    told = findings({"processes/shown.yaml": process, "environments/dev.yaml": "environment: dev"})
-    return [str(one) for one in told if not re.search("there is no (connection|table)", str(one))]
+def violations(process: str) -> list[str]:
+    """Return validation errors, except references to files that the page does not show."""
+    parsed = findings(
+        {"processes/shown.yaml": process, "environments/dev.yaml": "environment: dev"}
+    )
+    return [
+        str(finding)
+        for finding in parsed
+        if not re.search("there is no (connection|table)", str(finding))
+    ]
 
 
-def test_what_a_page_shows_can_be_taken_as_it_stands_there() -> None:
+def test_every_documented_process_is_valid() -> None:
     pages = {path: (ROOT / path).read_text("utf-8") for path in tracked() if path.endswith(".md")}
-    shown = [(path, process) for path, page in pages.items() for process in written(page)]
+    shown = [(path, process) for path, page in pages.items() for process in processes_in(page)]
     assert len(shown) > 30
-    hold([f"{path}: {fault}" for path, process in shown for fault in faults(process)])
+    assert_none(
+        [f"{path}: {violation}" for path, process in shown for violation in violations(process)]
+    )
 
 
-def test_a_step_that_lacks_something_is_found() -> None:
-    (process,) = written("```yaml\n- {id: all, type: foreach}\n```")
-    assert faults(process)
+def test_an_incomplete_step_is_found() -> None:
+    (process,) = processes_in("```yaml\n- {id: all, type: foreach}\n```")
+    assert violations(process)
 
 
-def test_a_fault_in_an_example_would_be_found() -> None:
+def test_an_error_in_an_example_is_found() -> None:
     process = example("README.md", r"greet\.yaml <<'END'\n(.*?)END\n").replace("map", "mop")
     files = {"processes/greet.yaml": process, "environments/dev.yaml": "environment: dev"}
     assert findings(files)

@@ -1,4 +1,4 @@
-"""Each example on the page of formats is read to what it shows, and written back to the same."""
+"""Each example in the formats reference parses to the values shown and round-trips."""
 
 import json
 import re
@@ -17,13 +17,13 @@ from tests.components.calls import a_context, a_document, a_step
 from tests.tidy.source import ROOT
 
 PAGE = (ROOT / "docs/reference/formats.md").read_text(encoding="utf-8")
-PACKED = {"excel", "parquet"}
-"""Formats that no page can show: of them there are settings and values alone."""
+BINARY = {"excel", "parquet"}
+"""Binary formats, for which the page shows only settings and values."""
 BLOCKS = re.compile(r"```(\w+)\n(.*?)```", re.DOTALL)
 
 
 def examples() -> list[tuple[str, str, str]]:
-    """Settings, content and values: three blocks that follow each other."""
+    """Return each run of three blocks: settings, content and values."""
     blocks = BLOCKS.findall(PAGE)
     return [
         (text, blocks[at + 1][1], blocks[at + 2][1])
@@ -32,8 +32,8 @@ def examples() -> list[tuple[str, str, str]]:
     ]
 
 
-def packed_examples() -> list[tuple[str, str]]:
-    """Settings and values."""
+def binary_examples() -> list[tuple[str, str]]:
+    """Return each run of two blocks: settings and values."""
     blocks = BLOCKS.findall(PAGE)
     return [
         (text, blocks[at + 1][1])
@@ -51,26 +51,26 @@ def settings(text: str) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize(("given", "content", "values"), examples())
-def test_an_example_is_true(given: str, content: str, values: str) -> None:
+def test_a_text_example_round_trips(given: str, content: str, values: str) -> None:
     fields = settings(given)
     format_ = fields["format"]
     layout = read_layout(format_, fields.get("layout"))
     found = list(read([content.encode()], Declared(format_, layout=layout)))
     shown = json.loads(values)
-    assert [one.value for one in found if isinstance(one, Record)] == shown
+    assert [record.value for record in found if isinstance(record, Record)] == shown
     assert len(found) == len(shown)
     written = write(shown, format_, layout=layout).decode()
     assert written.replace("\r\n", "\n") == content
 
 
-@pytest.mark.parametrize(("given", "values"), packed_examples())
-def test_an_example_without_its_content_is_true(given: str, values: str) -> None:
+@pytest.mark.parametrize(("given", "values"), binary_examples())
+def test_a_binary_example_round_trips(given: str, values: str) -> None:
     fields = settings(given)
     layout = read_layout(fields["format"], fields.get("layout"))
     shown = json.loads(values)
     content = write(shown, fields["format"], layout=layout)
     found = read([content], Declared(fields["format"], layout=layout))
-    assert [one.value for one in found if isinstance(one, Record)] == shown
+    assert [record.value for record in found if isinstance(record, Record)] == shown
 
 
 def test_the_mapping_of_a_message_gives_what_it_shows() -> None:
@@ -84,5 +84,5 @@ def test_the_mapping_of_a_message_gives_what_it_shows() -> None:
 def test_each_format_is_on_the_page_and_those_with_settings_have_an_example() -> None:
     assert [name for name in FORMATS if f"`{name}`" not in PAGE] == []
     shown = {settings(given)["format"] for given, _, _ in examples()}
-    assert shown == set(FORMATS) - {"json", "json_lines", "text", "bytes"} - PACKED
-    assert {settings(given)["format"] for given, _ in packed_examples()} == PACKED
+    assert shown == set(FORMATS) - {"json", "json_lines", "text", "bytes"} - BINARY
+    assert {settings(given)["format"] for given, _ in binary_examples()} == BINARY

@@ -3,7 +3,7 @@
 import pytest
 
 from tests.tidy import layers
-from tests.tidy.source import ROOT, Source, hold, sources
+from tests.tidy.source import ROOT, Source, assert_none, sources
 
 PAGE = """
 | layer | duty | packages | sideways | never |
@@ -22,20 +22,22 @@ PAGE = """
 """
 
 
-def planted(path: str, text: str) -> list[str]:
-    return layers.faults(layers.read(PAGE), [Source(path, text)])
+def sample(path: str, text: str) -> list[str]:
+    return layers.violations(layers.read(PAGE), [Source(path, text)])
 
 
 def test_the_tree_obeys_the_page() -> None:
     rules = layers.read((ROOT / layers.PAGE).read_text(encoding="utf-8"))
-    hold(layers.faults(rules, sources("molecule")))
+    assert_none(layers.violations(rules, sources("molecule")))
 
 
 def test_the_page_places_every_package_that_exists() -> None:
     rules = layers.read((ROOT / layers.PAGE).read_text(encoding="utf-8"))
     named = {package for layer in rules.layers for package in layer.packages}
-    there = {source.module.split(".")[1] for source in sources("molecule") if "." in source.module}
-    assert there <= {package.split(".")[0] for package in named} | {"wire"}
+    existing = {
+        source.module.split(".")[1] for source in sources("molecule") if "." in source.module
+    }
+    assert existing <= {package.split(".")[0] for package in named} | {"wire"}
 
 
 @pytest.mark.parametrize(
@@ -56,7 +58,7 @@ def test_the_page_places_every_package_that_exists() -> None:
     ],
 )
 def test_the_rule_finds_a_planted_import(path: str, text: str) -> None:
-    assert planted(path, text)
+    assert sample(path, text)
 
 
 @pytest.mark.parametrize(
@@ -71,7 +73,7 @@ def test_the_rule_finds_a_planted_import(path: str, text: str) -> None:
     ],
 )
 def test_the_rule_lets_allowed_imports_pass(path: str, text: str) -> None:
-    assert planted(path, text) == []
+    assert sample(path, text) == []
 
 
 def test_a_page_without_the_table_is_refused() -> None:
@@ -79,7 +81,7 @@ def test_a_page_without_the_table_is_refused() -> None:
         layers.read("# Architecture\n")
 
 
-def test_a_layer_that_stands_there_twice_is_refused() -> None:
+def test_a_duplicate_layer_is_rejected() -> None:
     row = "| 2 | pure | `cluster` `scheduler` | `scheduler` → `cluster` | |\n"
     with pytest.raises(ValueError, match="twice"):
         layers.read(PAGE.replace(row, row + row))

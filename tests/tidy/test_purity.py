@@ -1,9 +1,9 @@
-"""Layers 0 to 2 read no clock, disk, network or chance, and replicas cannot diverge by order."""
+"""Layers 0 to 2 use no clock, disk, network or randomness, and replicas cannot diverge."""
 
 import pytest
 
 from tests.tidy import layers, purity
-from tests.tidy.source import ROOT, Source, hold, imports, sources
+from tests.tidy.source import ROOT, Source, assert_none, imports, sources
 
 PURE_LAYERS = (0, 1, 2)
 
@@ -18,47 +18,51 @@ def replicated_files() -> list[Source]:
     return [source for source in pure_files() if source.path.startswith("molecule/cluster/")]
 
 
-JUDGING = (
+CHECKER_MODULES = (
     *("record", "records", "declared", "outside", "history", "linearizable", "verdict", "checks"),
     *("goals", "moving", "outages"),
 )
-"""Modules of `chaos` that judge a run: others write histories, these only read them."""
+"""Modules of `chaos` that check a recorded history. They must depend on nothing else."""
 
 
-def judging_files() -> list[Source]:
-    return [one for one in sources("chaos") if one.module.split(".")[1:2] and _judges(one.module)]
+def checker_files() -> list[Source]:
+    return [
+        source
+        for source in sources("chaos")
+        if source.module.split(".")[1:2] and _is_checker(source.module)
+    ]
 
 
-def _judges(module: str) -> bool:
-    return module.split(".")[1] in JUDGING
+def _is_checker(module: str) -> bool:
+    return module.split(".")[1] in CHECKER_MODULES
 
 
-def judge_faults(files: list[Source]) -> list[str]:
-    """Imports of the product other than its nouns, and of what makes histories."""
+def checker_violations(files: list[Source]) -> list[str]:
+    """Report imports of the product (except its model), of tests and of the chaos runner."""
     return [
         f"{source.path}:{item.line}: imports {item.name}"
         for source in files
         for item in imports(source)
         if (item.name.startswith("molecule") and not item.name.startswith("molecule.model"))
-        or (item.name.startswith("chaos.") and not _judges(item.name))
+        or (item.name.startswith("chaos.") and not _is_checker(item.name))
         or item.name.startswith("tests")
     ]
 
 
-def planted(text: str) -> list[Source]:
+def sample(text: str) -> list[Source]:
     return [Source("molecule/cluster/x.py", text)]
 
 
 def test_pure_layers_import_nothing_impure() -> None:
     assert pure_files()
-    hold(purity.import_faults(pure_files()))
+    assert_none(purity.import_violations(pure_files()))
 
 
-def test_who_judges_a_run_reads_its_history_and_nothing_else() -> None:
-    assert len(judging_files()) > len(JUDGING)
-    hold(purity.import_faults(judging_files()))
-    hold(purity.call_faults(judging_files()))
-    hold(judge_faults(judging_files()))
+def test_chaos_checkers_depend_only_on_the_history() -> None:
+    assert len(checker_files()) > len(CHECKER_MODULES)
+    assert_none(purity.import_violations(checker_files()))
+    assert_none(purity.call_violations(checker_files()))
+    assert_none(checker_violations(checker_files()))
 
 
 @pytest.mark.parametrize(
@@ -70,17 +74,17 @@ def test_who_judges_a_run_reads_its_history_and_nothing_else() -> None:
         "from tests.cluster.recorder import Recorder",
     ],
 )
-def test_the_rule_finds_what_a_judge_must_not_know(text: str) -> None:
-    assert judge_faults([Source("chaos/checks/x.py", text)])
+def test_the_rule_finds_a_forbidden_import_in_a_checker(text: str) -> None:
+    assert checker_violations([Source("chaos/checks/x.py", text)])
 
 
 def test_pure_layers_read_no_clock_and_no_file() -> None:
-    hold(purity.call_faults(pure_files()))
+    assert_none(purity.call_violations(pure_files()))
 
 
 def test_the_replicated_state_does_not_depend_on_the_order_of_sets() -> None:
     assert replicated_files()
-    hold(purity.divergence_faults(replicated_files()))
+    assert_none(purity.divergence_violations(replicated_files()))
 
 
 @pytest.mark.parametrize(
@@ -97,19 +101,19 @@ def test_the_replicated_state_does_not_depend_on_the_order_of_sets() -> None:
     ],
 )
 def test_the_rule_finds_an_impure_import(text: str) -> None:
-    assert purity.import_faults(planted(text))
+    assert purity.import_violations(sample(text))
 
 
 def test_values_in_memory_are_pure() -> None:
     assert (
-        purity.import_faults(planted("from io import StringIO\nfrom urllib.parse import quote"))
+        purity.import_violations(sample("from io import StringIO\nfrom urllib.parse import quote"))
         == []
     )
 
 
 @pytest.mark.parametrize("text", ["datetime.now()", "date.today()", "open('x')", "print(1)"])
-def test_the_rule_finds_a_call_that_touches_the_world(text: str) -> None:
-    assert purity.call_faults(planted(text))
+def test_the_rule_finds_an_impure_call(text: str) -> None:
+    assert purity.call_violations(sample(text))
 
 
 @pytest.mark.parametrize(
@@ -132,7 +136,7 @@ def test_the_rule_finds_a_call_that_touches_the_world(text: str) -> None:
     ],
 )
 def test_the_rule_finds_what_makes_replicas_differ(text: str) -> None:
-    assert purity.divergence_faults(planted(text))
+    assert purity.divergence_violations(sample(text))
 
 
 @pytest.mark.parametrize(
@@ -146,4 +150,4 @@ def test_the_rule_finds_what_makes_replicas_differ(text: str) -> None:
     ],
 )
 def test_the_rule_lets_sorted_sets_and_integers_pass(text: str) -> None:
-    assert purity.divergence_faults(planted(text)) == []
+    assert purity.divergence_violations(sample(text)) == []

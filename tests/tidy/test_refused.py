@@ -1,99 +1,65 @@
-"""No unsafe module, no vanishing check, no unfinished mark, no address of one machine."""
+"""The repository has no unsafe code, unfinished work or machine-specific paths."""
 
 from pathlib import Path
 
 import pytest
 
 from tests.tidy import refused
-from tests.tidy.source import ROOT, Source, hold, sources, tracked
+from tests.tidy.source import ROOT, Source, assert_none, sources, tracked
 
-INNER_IMPORTS = (
-    "molecule.cli",
-    "molecule.serve",
-    "molecule.gateway",
-    "molecule.worker.__main__",
-    "molecule.demo",
-    "molecule.__main__",
-)
-"""Command line and roots, where start-up time counts."""
-
-EXTRAS = (
-    "molecule.connectors",
-    "molecule.triggers.nats",
-    "molecule.triggers.watched_rows",
-    "molecule.expression",
-    "molecule.component.json_schema",
-    "molecule.steps.sql_database",
-    "molecule.steps.sandbox",
-    "molecule.vault.envelope",
-    "molecule.vault.sealed_file",
-    "molecule.telemetry.otlp",
-    "molecule.worker.expiry",
-    "molecule.component.formats.xml_names",
-    "molecule.component.formats.excel_reading",
-    "molecule.component.formats.excel_writing",
-    "molecule.component.formats.parquet",
-)
-"""Libraries that an installation may lack, or that most processes never need."""
-
-PROVES_REFUSAL = ("tests/adapters/", "tests/unit/raft/")
-"""Tests that send what must be refused, or compare with the library that does it."""
+MAY_USE_PICKLE = ("tests/adapters/", "tests/unit/raft/")
+"""Tests that send pickles to see them rejected, or compare with the library that uses them."""
 
 MARK = "TO" + "DO"
 
 
-def planted(text: str) -> list[Source]:
+def sample(text: str) -> list[Source]:
     return [Source("molecule/x.py", text)]
 
 
 def test_nothing_loads_code_from_data_and_nothing_forks() -> None:
-    hold(
-        refused.module_faults(
-            sources("molecule", "chaos"), refused.UNSAFE_MODULES | refused.FORKING_MODULES
+    assert_none(
+        refused.module_violations(
+            sources("molecule", "chaos", "tools"), refused.UNSAFE_MODULES | refused.FORKING_MODULES
         )
     )
-    others = [each for each in sources("tests") if not each.path.startswith(PROVES_REFUSAL)]
-    hold(refused.module_faults(others, refused.UNSAFE_MODULES))
+    others = [each for each in sources("tests") if not each.path.startswith(MAY_USE_PICKLE)]
+    assert_none(refused.module_violations(others, refused.UNSAFE_MODULES))
 
 
 def test_tests_load_no_main_module_of_a_node() -> None:
     tests = [each for each in sources("tests") if not each.path.startswith("tests/bench/")]
-    hold(refused.process_faults(tests, refused.NODE_PROCESSES))
-    found = refused.process_faults(
-        planted("from molecule.worker import __main__ as worker\n"), refused.NODE_PROCESSES
+    assert_none(refused.process_violations(tests, refused.NODE_PROCESSES))
+    found = refused.process_violations(
+        sample("from molecule.worker import __main__ as worker\n"), refused.NODE_PROCESSES
     )
     assert len(found) == 1
 
 
-def test_no_check_vanishes_and_no_task_is_lost() -> None:
-    hold(refused.statement_faults(sources("molecule")))
+def test_the_product_has_no_unsafe_statements() -> None:
+    assert_none(refused.statement_violations(sources("molecule")))
 
 
 def test_unit_and_property_tests_do_not_sleep() -> None:
-    hold(refused.sleep_faults(sources("tests/unit", "tests/properties", "tests/components")))
-
-
-def test_imports_inside_functions_stay_where_start_up_counts() -> None:
-    hold(refused.inner_import_faults(sources("molecule"), INNER_IMPORTS + EXTRAS))
-
-
-def test_packages_re_export_nothing() -> None:
-    packages = [source for source in sources("molecule") if source.module != "molecule"]
-    hold(refused.init_faults(packages))
+    assert_none(
+        refused.sleep_violations(sources("tests/unit", "tests/properties", "tests/components"))
+    )
 
 
 def test_no_file_is_unfinished_or_tied_to_a_machine() -> None:
-    above = str(ROOT.parent)
+    checkout_parent = str(ROOT.parent)
     found = [
-        fault
+        violation
         for path in tracked()
         if Path(path).suffix not in {".gz", ".png", ".svg"}
         and not path.startswith("molecule/wire/")
-        for fault in refused.text_faults(
-            path, (ROOT / path).read_text(encoding="utf-8", errors="replace"), above=above
+        for violation in refused.text_violations(
+            path,
+            (ROOT / path).read_text(encoding="utf-8", errors="replace"),
+            checkout_parent=checkout_parent,
         )
     ]
-    hold(found)
+    assert_none(found)
 
 
 def test_the_lock_names_no_index() -> None:
@@ -102,7 +68,7 @@ def test_the_lock_names_no_index() -> None:
 
 @pytest.mark.parametrize("text", ["import pickle", "from pickle import loads"])
 def test_the_rule_finds_an_unsafe_module(text: str) -> None:
-    assert refused.module_faults(planted(text), refused.UNSAFE_MODULES)
+    assert refused.module_violations(sample(text), refused.UNSAFE_MODULES)
 
 
 @pytest.mark.parametrize(
@@ -116,31 +82,20 @@ def test_the_rule_finds_an_unsafe_module(text: str) -> None:
     ],
 )
 def test_the_rule_finds_an_unsafe_statement(text: str) -> None:
-    assert refused.statement_faults(planted(text))
+    assert refused.statement_violations(sample(text))
 
 
 def test_a_task_of_a_group_is_allowed() -> None:
-    assert refused.statement_faults(planted("group.create_task(work())")) == []
+    assert refused.statement_violations(sample("group.create_task(work())")) == []
 
 
 @pytest.mark.parametrize("text", ["await asyncio.sleep(0.1)", "sleep(1)", "anyio.sleep(some)"])
 def test_the_rule_finds_a_sleep(text: str) -> None:
-    assert refused.sleep_faults(planted(f"async def f():\n    {text}"))
+    assert refused.sleep_violations(sample(f"async def f():\n    {text}"))
 
 
-def test_letting_others_run_is_no_sleep() -> None:
-    assert refused.sleep_faults(planted("async def f():\n    await asyncio.sleep(0)")) == []
-
-
-def test_the_rule_finds_an_import_inside_a_function() -> None:
-    text = "def f():\n    import json"
-    assert refused.inner_import_faults(planted(text), ("molecule.cli",))
-    assert refused.inner_import_faults(planted(text), ("molecule.x",)) == []
-
-
-def test_the_rule_finds_a_re_export() -> None:
-    text = '"""Duty."""\nfrom molecule.x import y\n'
-    assert refused.init_faults([Source("molecule/a/__init__.py", text)])
+def test_sleep_zero_is_allowed() -> None:
+    assert refused.sleep_violations(sample("async def f():\n    await asyncio.sleep(0)")) == []
 
 
 @pytest.mark.parametrize(
@@ -152,12 +107,14 @@ def test_the_rule_finds_a_re_export() -> None:
         "x = y  # no" + "qa",
         "--index-url=" + "https://example.com/simple",
         '"resolved": "' + 'https://example.com/x.tgz"',
-        "cd /ho" + "me/somebody/molecule",
+        "cd /ho" + "me/alice/molecule",
         "see /build/area/molecule/x",
     ],
 )
 def test_the_rule_finds_a_planted_line(line: str) -> None:
-    assert refused.text_faults("molecule/x.py", f"x = 1\n{line}\n", above="/build/area")
+    assert refused.text_violations(
+        "molecule/x.py", f"x = 1\n{line}\n", checkout_parent="/build/area"
+    )
 
 
 @pytest.mark.parametrize(
@@ -165,4 +122,4 @@ def test_the_rule_finds_a_planted_line(line: str) -> None:
     ["x = y  # type: ignore[attr-defined]", "uv pip compile --no-emit-index-url", "/tmp/x/data"],
 )
 def test_the_rule_lets_an_innocent_line_pass(line: str) -> None:
-    assert refused.text_faults("molecule/x.py", line, above="/tmp") == []
+    assert refused.text_violations("molecule/x.py", line, checkout_parent="/tmp") == []

@@ -1,4 +1,4 @@
-"""The page about REST names every path that is served, and no other."""
+"""The REST reference lists exactly the routes that the API serves."""
 
 import re
 from collections.abc import Iterator
@@ -8,13 +8,13 @@ from molecule.api.application import build
 from molecule.config import Limits
 from tests.fakes.door import FakeDoor
 from tests.fakes.patience import VirtualTime
-from tests.tidy.source import ROOT, hold
+from tests.tidy.source import ROOT, assert_none
 
 METHODS: Final = frozenset({"GET", "POST", "PUT", "DELETE"})
 
 
 def served() -> set[str]:
-    """Method and path of all operations; what varies in a path is a star."""
+    """Return the method and path of every route, with `*` for path parameters."""
     paths = build(FakeDoor(), Limits(), patience=VirtualTime().patience()).openapi()["paths"]
     return {
         f"{method.upper()} {re.sub(r'{[^}]+}', '*', path.removeprefix('/api/v1'))}"
@@ -24,35 +24,35 @@ def served() -> set[str]:
     }
 
 
-def told(page: str, known: set[str]) -> Iterator[str]:
-    """The same from the first column of the table. `/resume` behind `/x/pause` is `/x/resume`."""
+def documented(page: str, known: set[str]) -> Iterator[str]:
+    """Yield the routes in the table's first column. `/resume` after `/x/pause` is `/x/resume`."""
     for row in re.findall(r"^\| (`(?:GET|POST|PUT|DELETE).*?) \| ", page, re.MULTILINE):
         methods: list[str] = []
-        before = ""
+        previous = ""
         for text in re.findall(r"`([^`]+)`", row):
             *named, last = text.split()
             if last in METHODS:
-                methods = [*methods, last] if not before else [last]
+                methods = [*methods, last] if not previous else [last]
                 continue
-            methods = [*methods, *named] if named and not before else named or methods
+            methods = [*methods, *named] if named and not previous else named or methods
             path = re.sub(r"(?<=/)[A-Z]+(?=/|$)", "*", last.partition("?")[0])
-            if f"{methods[0]} {path}" not in known and before:
-                path = before.rpartition("/")[0] + path
-            before = path
+            if f"{methods[0]} {path}" not in known and previous:
+                path = previous.rpartition("/")[0] + path
+            previous = path
             yield from (f"{method} {path}" for method in methods)
 
 
-def test_every_path_is_told_and_every_told_path_is_served() -> None:
+def test_documented_routes_match_served_routes() -> None:
     known = served()
     assert len(known) > 80
-    found = set(told((ROOT / "docs/reference/rest.md").read_text("utf-8"), known))
-    hold(
-        [f"docs/reference/rest.md lacks {each}" for each in sorted(known - found)]
-        + [f"docs/reference/rest.md has {each}, which nobody serves" for each in found - known]
+    found = set(documented((ROOT / "docs/reference/rest.md").read_text("utf-8"), known))
+    assert_none(
+        [f"docs/reference/rest.md lacks {route}" for route in sorted(known - found)]
+        + [f"docs/reference/rest.md has {route}, which is not served" for route in found - known]
     )
 
 
 def test_a_path_that_is_gone_is_found() -> None:
     known = {"POST /a/*/pause", "POST /a/*/resume", "GET /a"}
     row = "| `GET /a`; `POST /a/NAME/pause`, `/resume`, `/halt` | does |"
-    assert set(told(row, known)) - known == {"POST /a/*/halt"}
+    assert set(documented(row, known)) - known == {"POST /a/*/halt"}

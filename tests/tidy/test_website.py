@@ -1,4 +1,4 @@
-"""The site builds strictly, needs no other site, and its own rules hold."""
+"""The documentation site builds without warnings and loads nothing from other sites."""
 
 import json
 import re
@@ -8,15 +8,15 @@ from pathlib import Path
 
 import pytest
 
-from tests.tidy import sizing, website
-from tests.tidy.source import ROOT, hold
+from tests.tidy.source import ROOT, assert_none
+from tools import sizing, website
 
 
 @pytest.fixture(scope="module")
 def site(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Built once. Links, anchors and pages that the navigation lacks are errors of the build."""
+    """Build the site once. Broken links and pages missing from the navigation fail the build."""
     into = tmp_path_factory.mktemp("site")
-    command = [sys.executable, "-m", "tests.tidy.website", "--into", str(into)]
+    command = [sys.executable, "-m", "tools.website", "--into", str(into)]
     built = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
     assert built.returncode == 0, built.stdout + built.stderr
     return into
@@ -26,32 +26,32 @@ def test_nothing_is_fetched_from_other_sites(site: Path) -> None:
     found = [
         f"{path.relative_to(site)} loads {address}"
         for path in (*site.rglob("*.html"), *site.rglob("*.css"))
-        for address in website.fetched_elsewhere(path.read_text("utf-8"))
+        for address in website.external_resources(path.read_text("utf-8"))
     ]
-    # The theme fetches a program for these when it meets one.
+    # The theme loads Mermaid from another site when a page has a diagram.
     found += [
-        f"{path.relative_to(site)} has a diagram that the reader's browser cannot draw alone"
+        f"{path.relative_to(site)} has a Mermaid diagram"
         for path in site.rglob("*.html")
         if re.search(r'class="[^"]*\bmermaid\b', path.read_text("utf-8"))
     ]
-    hold(found)
+    assert_none(found)
 
 
 def test_the_search_knows_every_page(site: Path) -> None:
     index = json.loads((site / "search" / "search_index.json").read_text("utf-8"))
     known = {entry["location"].partition("#")[0] for entry in index["docs"]}
     pages = {f"{path.parent.relative_to(site)}/" for path in site.rglob("index.html")}
-    hold(sorted(pages - known - {"./"}))
+    assert_none(sorted(pages - known - {"./"}))
 
 
-def test_text_that_github_shows_as_a_list_is_one_here(site: Path) -> None:
-    """The two disagree about a list that follows a paragraph without an empty line."""
+def test_lists_render_as_on_github(site: Path) -> None:
+    """MkDocs, unlike GitHub, needs a blank line between a paragraph and a list."""
     found = []
     for path in site.rglob("index.html"):
         plain = re.sub(r"<(pre|code).*?</\1>", "", path.read_text("utf-8"), flags=re.DOTALL)
         lines = re.findall(r"<p>[^<]*\n((?:\*|-|\d+\.) [^\n]{,60})", plain)
         found += [f"{path.relative_to(site)}: {line}" for line in lines]
-    hold(found)
+    assert_none(found)
 
 
 @pytest.mark.parametrize(
@@ -64,32 +64,36 @@ def test_text_that_github_shows_as_a_list_is_one_here(site: Path) -> None:
     ],
 )
 def test_the_rule_finds_what_would_be_fetched(page: str) -> None:
-    assert website.fetched_elsewhere(page)
+    assert website.external_resources(page)
 
 
-def test_links_that_people_follow_are_no_fault() -> None:
-    assert website.fetched_elsewhere('<a href="https://example.com">x</a><img src="a.png">') == []
+def test_ordinary_links_are_allowed() -> None:
+    assert website.external_resources('<a href="https://example.com">x</a><img src="a.png">') == []
 
 
-def test_a_new_page_finds_its_place() -> None:
+def test_a_new_page_appears_in_the_navigation() -> None:
     entries = ["README.md", {"How-to": ["a/one.md", "a/*"]}, {"Runbooks": "runbooks/*"}, "*"]
     pages = ["README.md", "a/one.md", "a/two.md", "a/README.md", "new.md"]
     placed = ["README.md", {"How-to": ["a/one.md", "a/README.md", "a/two.md"]}, "new.md"]
-    assert website.spelled_out(entries, pages) == placed
-    with_runbooks = website.spelled_out(entries, [*pages, "runbooks/disk.md"])
+    assert website.expand_navigation(entries, pages) == placed
+    with_runbooks = website.expand_navigation(entries, [*pages, "runbooks/disk.md"])
     assert {"Runbooks": ["runbooks/disk.md"]} in with_runbooks
 
 
 def test_links_out_of_the_docs_lead_to_pages_of_the_site() -> None:
-    chart = website.mended("[c](../../helm/molecule/README.md#values)", "operations/kubernetes.md")
+    chart = website.adapt_markdown(
+        "[c](../../helm/molecule/README.md#values)", "operations/kubernetes.md"
+    )
     assert chart == "[c](chart.md#values)"
-    back = website.mended("[k](../../docs/operations/kubernetes.md)", "operations/chart.md")
+    back = website.adapt_markdown("[k](../../docs/operations/kubernetes.md)", "operations/chart.md")
     assert back == "[k](kubernetes.md)"
-    folder = website.mended("[p](../examples/processes)", "reference/language.md")
+    folder = website.adapt_markdown("[p](../examples/processes)", "reference/language.md")
     assert folder == "[p](../examples/processes.md)"
-    assert website.mended("`[c](../../helm/molecule/README.md)`", "a.md").startswith("`[c](../..")
+    assert website.adapt_markdown("`[c](../../helm/molecule/README.md)`", "a.md").startswith(
+        "`[c](../.."
+    )
 
 
-def test_the_page_about_sizing_tells_the_bound_of_retention() -> None:
+def test_the_sizing_guide_states_the_retention_limit() -> None:
     page = (ROOT / "docs" / "operations" / "sizing.md").read_text("utf-8")
-    assert f"never takes more than {sizing.kept_at_most_gb():.0f} GB" in page
+    assert f" {sizing.retention_limit_gb():.0f} GB" in page

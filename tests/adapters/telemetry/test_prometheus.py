@@ -17,8 +17,10 @@ from molecule.telemetry.os_metrics import RESTARTS
 from tests.connectors.programs import running
 from tests.fakes import busy_node
 from tests.fakes.figures import said_by_promtool
-from tests.tidy import grafana
 from tests.tidy.source import ROOT
+from tools.dashboards import grafana
+
+pytestmark = pytest.mark.server
 
 CHOSEN = {"$__rate_interval": "1m", "$job": ".*", "$process": busy_node.PROCESS}
 

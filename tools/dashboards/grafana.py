@@ -1,54 +1,54 @@
-"""Dashboards as the JSON that Grafana imports, where the source of their data is chosen."""
+"""Renders the dashboards as Grafana JSON, with a selectable data source."""
 
 import json
 import re
 from collections.abc import Iterator
 from typing import Any, Final
 
-from tests.tidy.dashboards import DASHBOARDS
-from tests.tidy.panels import Dashboard, Panel
+from tools.dashboards.definitions import DASHBOARDS
+from tools.dashboards.panels import Dashboard, Panel
 
-FOLDER: Final = "helm/molecule/dashboards"
+DIRECTORY: Final = "helm/molecule/dashboards"
 _SOURCE: Final = {"type": "prometheus", "uid": "${datasource}"}
 _METRIC: Final = re.compile(r"(molecule_[a-z_]+)(\{?)")
 _HEIGHTS: Final = {"timeseries": 8, "stat": 4}
-_ROW: Final = 24
+_GRID_COLUMNS: Final = 24
 
 
 def files() -> dict[str, str]:
-    """Path below the root -> content, of all dashboards."""
+    """Return the JSON of every dashboard, by path relative to the checkout."""
     return {
-        f"{FOLDER}/{one.name}.json": json.dumps(_dashboard(one), indent=2) + "\n"
-        for one in DASHBOARDS
+        f"{DIRECTORY}/{dashboard.name}.json": json.dumps(_dashboard(dashboard), indent=2) + "\n"
+        for dashboard in DASHBOARDS
     }
 
 
 def expressions(content: str) -> Iterator[str]:
-    """What a dashboard asks, in order."""
+    """Yield the PromQL expressions in a dashboard's JSON."""
     for panel in json.loads(content)["panels"]:
         yield from (target["expr"] for target in panel["targets"])
 
 
-def _of_job(expression: str) -> str:
-    """The same of the clusters that are chosen: one Prometheus may know several."""
+def _filter_by_job(expression: str) -> str:
+    """Restrict every metric to the selected jobs, as one Prometheus may scrape several clusters."""
 
-    def selected(found: re.Match[str]) -> str:
-        return f'{found[1]}{{job=~"$job"{", " if found[2] else "}"}'
+    def add_selector(match: re.Match[str]) -> str:
+        return f'{match[1]}{{job=~"$job"{", " if match[2] else "}"}'
 
-    return _METRIC.sub(selected, expression)
+    return _METRIC.sub(add_selector, expression)
 
 
-def _dashboard(one: Dashboard) -> dict[str, Any]:
+def _dashboard(dashboard: Dashboard) -> dict[str, Any]:
     variables = [
         {"name": "datasource", "label": "Prometheus", "type": "datasource", "query": "prometheus"},
         _variable("job", "label_values(molecule_build_info, job)"),
     ]
-    if one.by_process:
-        of_job = 'label_values(molecule_accepted_total{job=~"$job"}, process)'
-        variables.append(_variable("process", of_job))
+    if dashboard.by_process:
+        processes = 'label_values(molecule_accepted_total{job=~"$job"}, process)'
+        variables.append(_variable("process", processes))
     return {
-        "uid": f"molecule-{one.name}",
-        "title": one.title,
+        "uid": f"molecule-{dashboard.name}",
+        "title": dashboard.title,
         "tags": ["molecule"],
         "schemaVersion": 39,
         "version": 1,
@@ -57,7 +57,7 @@ def _dashboard(one: Dashboard) -> dict[str, Any]:
         "refresh": "30s",
         "time": {"from": "now-3h", "to": "now"},
         "templating": {"list": variables},
-        "panels": list(_panels(one.panels)),
+        "panels": list(_panels(dashboard.panels)),
     }
 
 
@@ -81,27 +81,27 @@ def _variable(name: str, query: str) -> dict[str, Any]:
 def _panels(panels: tuple[Panel, ...]) -> Iterator[dict[str, Any]]:
     left = top = height = 0
     for number, panel in enumerate(panels, start=1):
-        if left + panel.width > _ROW:
+        if left + panel.width > _GRID_COLUMNS:
             left, top, height = 0, top + height, 0
         height = max(height, _HEIGHTS[panel.kind])
-        place = {"x": left, "y": top, "w": panel.width, "h": _HEIGHTS[panel.kind]}
+        position = {"x": left, "y": top, "w": panel.width, "h": _HEIGHTS[panel.kind]}
         left += panel.width
         yield {
             "id": number,
             "type": panel.kind,
             "title": panel.title,
-            "description": panel.says,
+            "description": panel.description,
             "datasource": _SOURCE,
-            "gridPos": place,
+            "gridPos": position,
             "fieldConfig": {"defaults": {"unit": panel.unit}, "overrides": []},
             "targets": [
                 {
-                    "refId": chr(ord("A") + place),
+                    "refId": chr(ord("A") + index),
                     "datasource": _SOURCE,
-                    "expr": _of_job(expression),
+                    "expr": _filter_by_job(expression),
                     "legendFormat": legend or "__auto",
                     "exemplar": "histogram_quantile" in expression,
                 }
-                for place, (expression, legend) in enumerate(panel.queries)
+                for index, (expression, legend) in enumerate(panel.queries)
             ],
         }

@@ -1,0 +1,1 @@
+"""Grafana dashboards of the Helm chart. `./dev docs` writes them as JSON."""

@@ -1,0 +1,97 @@
+"""The sections of the documentation that are generated from the code, by marker name.
+
+The generators read the objects that the product itself uses, so the pages cannot go out of date.
+"""
+
+from collections.abc import Callable, Mapping
+from functools import partial
+from typing import Final
+
+from pydantic import BaseModel
+
+from chaos.report.record import reliability
+from molecule.config import Limits, NodeConfig, Timing
+from molecule.definition import routing
+from molecule.model.alerts import ALERTS
+from molecule.model.backups import BackupSettings
+from molecule.model.execution import ACTIVE, PARKED, TERMINAL, TRANSITIONS
+from tests.bench.page import performance
+from tools import alert_reference, chart_values, component_reference, metric_reference, sizing
+from tools.markdown_format import default_value, table
+
+_SETTING_DESCRIPTIONS: Final = {
+    "cluster": "Name of the cluster. Node certificates include it.",
+    "id": "Name of this node. It must never change.",
+    "data": "Data directory. No other node may use it.",
+    "rpc": "Address at which other nodes reach this node.",
+    "http": "Address on which the node serves HTTPS.",
+    "labels": "Key-value pairs that `placement` can select.",
+    "zone": "Availability zone of the node.",
+    "workers": "Number of worker processes.",
+    "tls": "Files for TLS between nodes: `ca`, `certificate` and `key`.",
+    "master_key": "Key that encrypts stored credentials, as `env:NAME` or `file:PATH`.",
+    "backup": "See [backups](#backups).",
+    "every_ms": "Interval between backups.",
+    "timing_profile": "`relaxed` multiplies every duration by four.",
+    "timing": "See [durations](#durations).",
+    "limits": "See [limits](#limits).",
+    "headroom": "See [disk space](#room-on-the-disk).",
+    "retention": "See [retention](#retention).",
+    "log_level": "Lowest level that is logged.",
+    "log_format": "Format of log lines. `text` is easier to read in a terminal.",
+    "telemetry": "See [logs and traces](../operations/logs-and-traces.md).",
+}
+"""Used for the settings whose model field has no description."""
+
+
+def state_diagram() -> str:
+    """Return the execution state machine as a Mermaid diagram."""
+    lines = ["```mermaid", "stateDiagram-v2", "    [*] --> PENDING"]
+    for state, targets in TRANSITIONS.items():
+        lines += [f"    {state} --> {target}" for target in TRANSITIONS if target in targets]
+    lines += [f"    {state} --> [*]" for state in TRANSITIONS if state in TERMINAL]
+    for kind, members in (("active", ACTIVE), ("parked", PARKED), ("terminal", TERMINAL)):
+        states = ",".join(state for state in TRANSITIONS if state in members)
+        lines.append(f"    class {states} {kind}")
+    return "\n".join([*lines, "```"])
+
+
+def _settings_table(model: type[BaseModel]) -> str:
+    rows = []
+    for name, field in model.model_fields.items():
+        default = "required" if field.is_required() else default_value(field.get_default())
+        rows.append(
+            (f"`{name}`", default, field.description or _SETTING_DESCRIPTIONS.get(name, ""))
+        )
+    return table(("Field", "Default", "Description"), rows)
+
+
+def _defaults_table(model: type[BaseModel], heading: str) -> str:
+    rows = [(f"`{name}`", f"{field.default:,}") for name, field in model.model_fields.items()]
+    return table(("Name", heading), rows)
+
+
+GENERATORS: Final[Mapping[str, Callable[[], str]]] = {
+    "states": state_diagram,
+    "metrics": metric_reference.metrics,
+    "settings": partial(_settings_table, NodeConfig),
+    "backups": partial(_settings_table, BackupSettings),
+    "timings": partial(_defaults_table, Timing, "Default (ms)"),
+    "limits": partial(_defaults_table, Limits, "Default"),
+    "components": component_reference.components,
+    "routes": partial(component_reference.field_table, routing.FIELDS),
+    "performance": performance,
+    "reliability": reliability,
+    "chart values": chart_values.values,
+    "sizing": sizing.measurements,
+    "sizing example": sizing.example,
+    "performance-slower-machine": partial(performance, "performance-slower-machine"),
+    "performance-documents": partial(performance, "performance-documents"),
+    "performance-servers": partial(performance, "performance-servers"),
+    "performance-room": partial(performance, "performance-room"),
+    "alerts": alert_reference.alerts,
+    **{
+        f"alert {alert.name}": partial(alert_reference.runbook_header, alert)
+        for alert in ALERTS.values()
+    },
+}
