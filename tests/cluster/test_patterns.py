@@ -11,7 +11,7 @@ from tests.patterns import customers_both_ways, nightly_flights, price_and_stock
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
 
-def patient(files: dict[str, str]) -> dict[str, str]:
+def with_long_timeouts(files: dict[str, str]) -> dict[str, str]:
     """The same with a minute for everything: a machine full of tests is slower than its callers."""
     return {path: re.sub(r"timeout: \d+s", "timeout: 60s", text) for path, text in files.items()}
 
@@ -19,11 +19,11 @@ def patient(files: dict[str, str]) -> dict[str, str]:
 async def test_callers_get_their_one_answer_though_the_node_that_asks_the_database_dies(
     cluster: Cluster,
 ) -> None:
-    async with price_and_stock.standing() as databases:
-        await cluster.deployed(patient(databases.files("shop")), "shop")
+    async with price_and_stock.external_systems() as databases:
+        await cluster.deployed(with_long_timeouts(databases.files("shop")), "shop")
 
         asked = asyncio.create_task(cluster.get("/in/shop/articles/A-1"))
-        lost = await databases.node_loses(cluster, "stock", "stock")
+        lost = await databases.kill_active_node(cluster, "stock", "stock")
         answer = await asked
         quote = {"article": "A-1", "price": "9.50", "currency": "EUR", "left": 4}
         assert (answer.status_code, answer.json()) == (200, quote), answer.text
@@ -33,7 +33,7 @@ async def test_callers_get_their_one_answer_though_the_node_that_asks_the_databa
         asked = asyncio.create_task(
             cluster.post("/in/shop/reservations", wanted, key=cluster.name("reserve"))
         )
-        await databases.node_loses(cluster, "stock", "stock")
+        await databases.kill_active_node(cluster, "stock", "stock")
         answer = await asked
         assert answer.status_code == 201, answer.text
         assert answer.json()["price"] == "9.50"
@@ -44,38 +44,38 @@ async def test_callers_get_their_one_answer_though_the_node_that_asks_the_databa
 async def test_each_flight_is_in_one_total_though_the_node_dies_in_the_middle_of_the_night(
     cluster: Cluster,
 ) -> None:
-    async with nightly_flights.standing() as outside:
+    async with nightly_flights.external_systems() as outside:
         await cluster.deployed(outside.files("night"), "night")
         outside.deliver()
-        execution = await nightly_flights.begin(cluster, "night")
-        await nightly_flights.node_loses(cluster, outside, execution)
+        execution = await nightly_flights.submit(cluster, "night")
+        await nightly_flights.kill_active_node(cluster, outside, execution)
         ended = await cluster.ended(execution, within_s=120)
         assert ended["state"] == "COMPLETED"
         assert ended["attempts"] >= 2
 
-        totals, wrong = nightly_flights.expected()
+        totals, invalid_rows = nightly_flights.expected()
         assert await outside.totals() == totals
-        assert outside.wrong() == wrong
-        assert len(await outside.objects()) == len(outside.put_away()) == 3
+        assert outside.invalid_rows() == invalid_rows
+        assert len(await outside.objects()) == len(outside.processed_files()) == 3
     await cluster.conserved()
 
 
 async def test_customers_become_the_same_on_both_sides_though_the_node_that_matches_them_dies(
     cluster: Cluster,
 ) -> None:
-    async with customers_both_ways.standing() as sides:
-        await cluster.deployed(sides.files("crm"), "crm")
-        async with sides.telling(cluster, "crm"):
-            people = await sides.begin()
-            await customers_both_ways.node_loses(cluster, sides)
-            await sides.become(people)
-            assert set(sides.crm.sent.values()) == {1}
-            await sides.change(people)
-            await sides.become(people)
+    async with customers_both_ways.external_systems() as systems:
+        await cluster.deployed(systems.files("crm"), "crm")
+        async with systems.webhooks(cluster, "crm"):
+            people = await systems.add_customers()
+            await customers_both_ways.kill_active_node(cluster, systems)
+            await systems.wait_for(people)
+            assert set(systems.crm.sent.values()) == {1}
+            await systems.change(people)
+            await systems.wait_for(people)
             await cluster.quiet("match-customer")
             # No echo: what the CRM told of customer 8 did not come back.
-            assert sides.crm.sent["PUT", "7"] == 1
-            assert sides.crm.sent["PUT", "8"] == 0
-            assert await sides.refused(cluster, people) == "http_422"
-            await sides.become(people)
+            assert systems.crm.sent["PUT", "7"] == 1
+            assert systems.crm.sent["PUT", "8"] == 0
+            assert await systems.add_rejected_customer(cluster, people) == "http_422"
+            await systems.wait_for(people)
     await cluster.conserved()

@@ -20,6 +20,7 @@ import pytest
 
 from molecule.cli.waiting import until
 from tests.connectors import programs as servers
+from tests.connectors.programs import require_account
 
 PASSWORD = "a-test-only-word"
 _AS_POSTGRES = ("setpriv", "--reuid", "postgres", "--regid", "postgres", "--clear-groups")
@@ -118,6 +119,8 @@ async def running() -> AsyncIterator[Server]:
     programs = found()
     if programs is None:
         pytest.skip("PostgreSQL is not installed (Debian: postgresql)")
+    if os.geteuid() == 0:
+        require_account("postgres", "postgresql")  # PostgreSQL does not run as root
     folder = Path(tempfile.mkdtemp(prefix="molecule-postgresql-"))
     if os.geteuid() == 0:
         shutil.chown(folder, "postgres", "postgres")

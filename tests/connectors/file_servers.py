@@ -14,7 +14,7 @@ from typing import Any
 
 from tests.components.calls import a_client
 from tests.connectors import certificates
-from tests.connectors.programs import Program, running
+from tests.connectors.programs import Program, require_account, running
 
 WORD = "a-test-only-word"
 
@@ -28,6 +28,8 @@ class FileServer:
     root: Path
     fields: Mapping[str, Any]
     secrets: Mapping[str, str] = field(default_factory=dict)
+    owner: str | None = None
+    """The account that must own the files, if the server does not log in as the current user."""
 
     def client(self, **more: Any) -> Any:
         """A connector to it, not opened; other settings by name, None for without."""
@@ -48,9 +50,9 @@ class FileServer:
         path = self.root / name
         for folder in reversed(path.relative_to(self.root).parents):
             (self.root / folder).mkdir(exist_ok=True)
-            _give(self.root / folder)
+            _chown(self.root / folder, self.owner)
         path.write_bytes(content.encode() if isinstance(content, str) else content)
-        _give(path)
+        _chown(path, self.owner)
         return path
 
     def clear(self) -> None:
@@ -105,14 +107,16 @@ async def openssh(**more: str) -> AsyncIterator[FileServer]:
 
 @asynccontextmanager
 async def vsftpd() -> AsyncIterator[FileServer]:
-    """The user `ftp`, whose word is asked as if it were an address of mail."""
+    """Run vsftpd for the anonymous user `ftp`, with the password in its e-mail password list."""
+    # Started by root, vsftpd serves anonymous users under the system account `ftp`.
+    owner = "ftp" if os.geteuid() == 0 else None
 
     def arguments(folder: Path, port: int) -> list[str]:
         files = certificates.made(folder)
         for name in ("empty", "at", "at/home"):
             (folder / name).mkdir()
         folder.chmod(0o755)
-        _give(folder / "at/home")
+        _chown(folder / "at/home", owner)
         (folder / "words").write_text(f"{WORD}\n")
         options = {
             "listen": "YES",
@@ -154,6 +158,7 @@ async def vsftpd() -> AsyncIterator[FileServer]:
                 "root": "/home",
             },
             {"env:WORD": WORD, "env:OTHER": "another word"},
+            owner=owner,
         )
 
 
@@ -168,6 +173,7 @@ async def _greets(port: int) -> bool:
         writer.close()
 
 
-def _give(path: Path) -> None:
-    if os.geteuid() == 0:
-        shutil.chown(path, "ftp")
+def _chown(path: Path, owner: str | None) -> None:
+    if owner is not None:
+        require_account(owner, "vsftpd")
+        shutil.chown(path, owner)

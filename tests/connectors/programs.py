@@ -1,6 +1,7 @@
 """A server program in a folder of its own, on a free loopback port; ended by its pid."""
 
 import asyncio
+import pwd
 import shutil
 import tempfile
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
@@ -73,12 +74,14 @@ async def running(
         pytest.skip(f"{name} is not installed (Debian: {package})")
     folder = Path(tempfile.mkdtemp(prefix=f"molecule-{name}-"))
     port = free_port()
-    program = Program((found, *arguments(folder, port)), folder, port, answers)
     try:
-        await program.start()
-        yield program
+        program = Program((found, *arguments(folder, port)), folder, port, answers)
+        try:
+            await program.start()
+            yield program
+        finally:
+            await program.kill()
     finally:
-        await program.kill()
         shutil.rmtree(folder, ignore_errors=True)
 
 
@@ -111,6 +114,14 @@ def _lives(process: psutil.Process) -> bool:
         return bool(process.is_running() and process.status() != psutil.STATUS_ZOMBIE)
     except psutil.NoSuchProcess:
         return False
+
+
+def require_account(name: str, package: str) -> None:
+    """Skip unless the system account that a server's Debian package creates exists."""
+    try:
+        pwd.getpwnam(name)
+    except KeyError:
+        pytest.skip(f"the system user {name} does not exist (Debian: {package})")
 
 
 def path_of(name: str) -> str | None:

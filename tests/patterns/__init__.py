@@ -1,5 +1,5 @@
-"""The patterns of `docs/patterns` against real servers, for people who look and for tests.
+"""Runs the examples in `docs/patterns` against real servers, for demonstrations and for tests.
 
-A module for each pattern: what it needs outside of the cluster, and its story. `__main__.py` tells
-the stories; `tests/cluster/test_patterns.py` breaks nodes in the middle of them.
+Each pattern has a module with its external systems and its scenario. `__main__.py` runs the
+scenarios, and `tests/cluster/test_patterns.py` reuses their steps.
 """

@@ -1,12 +1,11 @@
-"""`./dev pattern NAME`: a pattern of `docs/patterns` on real servers and a cluster of three nodes.
+"""Run an example from docs/patterns against real servers and a three-node cluster.
 
-Everything is started on free ports and in temporary folders, and is gone at the end.
+Everything runs on free ports and in temporary directories, and is removed at the end.
 """
 
 import argparse
 import asyncio
 import contextlib
-import os
 import signal
 import sys
 import tempfile
@@ -21,62 +20,59 @@ from molecule.cli.waiting import NotInTime
 from molecule.demo.interrupts import Interrupts
 from tests.cluster.cluster import Cluster
 from tests.patterns import customers_both_ways, nightly_flights, price_and_stock
-from tests.tidy.source import ROOT
 
-PLAYED: Final = {
+PATTERNS: Final = {
     pattern.PATTERN: pattern for pattern in (price_and_stock, customers_both_ways, nightly_flights)
 }
-_SERVERS: Final = ROOT / ".servers" / "bin"
-"""Where programs may lie that the system has no package of."""
 
 
-class Stage(Cluster):
-    """Three nodes with nothing applied. Their patience is that of tests: laptops are busy, too."""
+class EmptyCluster(Cluster):
+    """A three-node test cluster with no processes deployed."""
 
     async def apply(self) -> None:
-        """The pattern does."""
+        """Deploy nothing, because the pattern deploys its own files."""
 
 
-class Said:
-    """Lines for people, each with the seconds since the beginning."""
+class ProgressLog:
+    """Prints progress messages with the elapsed time."""
 
     def __init__(self) -> None:
-        self._began = time.monotonic()
+        self._started = time.monotonic()
 
     def __call__(self, line: str) -> None:
-        """Say it."""
-        sys.stdout.write(f"{time.monotonic() - self._began:6.1f} s  {line}\n")
+        sys.stdout.write(f"{time.monotonic() - self._started:6.1f} s  {line}\n")
         sys.stdout.flush()
 
 
-async def _play(name: str, say: Said, interrupts: Interrupts) -> None:
-    pattern = PLAYED[name]
+async def _run(name: str, log: ProgressLog, interrupts: Interrupts) -> None:
+    pattern = PATTERNS[name]
     with interrupts.cancelling(), tempfile.TemporaryDirectory(prefix="molecule-pattern-") as folder:
-        say("starting servers and three nodes")
-        async with pattern.standing() as outside, Stage(Path(folder)) as cluster:
-            await cluster.deployed(outside.files(), "dev")
-            say(f"applied docs/patterns/{name}")
-            await pattern.tell(cluster, outside, say)
-    say("stopped and cleaned up")
+        log("starting servers and three nodes")
+        async with pattern.external_systems() as systems, EmptyCluster(Path(folder)) as cluster:
+            await cluster.deployed(systems.files(), "dev")
+            log(f"applied docs/patterns/{name}")
+            await pattern.run_scenario(cluster, systems, log)
+    log("stopped and cleaned up")
 
 
 def main() -> int:
-    """Exit code: 0, 1 when something did not hold, 2 when a program is missing."""
+    """Return 0 on success, 1 if a check failed and 2 if a prerequisite is missing."""
     parser = argparse.ArgumentParser(prog="./dev pattern", description=__doc__)
-    parser.add_argument("name", choices=sorted(PLAYED))
-    asked = parser.parse_args()
-    os.environ["PATH"] = f"{_SERVERS}{os.pathsep}{os.environ['PATH']}"
-    say = Said()
-    interrupts = Interrupts(lambda: say("stopping all that was started"))
+    parser.add_argument("name", choices=sorted(PATTERNS))
+    arguments = parser.parse_args()
+    log = ProgressLog()
+    interrupts = Interrupts(lambda: log("stopping all servers and nodes"))
     try:
-        asyncio.run(_play(asked.name, say, interrupts))
+        asyncio.run(_run(arguments.name, log, interrupts))
     except pytest.skip.Exception as missing:
-        sys.stderr.write(f"pattern: {missing}\n         Install it and run the same again.\n")
+        sys.stderr.write(
+            f"pattern: {missing}\n         Install that package and run the command again.\n"
+        )
         return 2
     except (KeyboardInterrupt, asyncio.CancelledError):
         return 128 + (interrupts.first or signal.SIGINT)
     except (AssertionError, LocalError, NotInTime, OSError) as error:
-        sys.stderr.write(f"pattern: {error or 'something did not hold'}\n")
+        sys.stderr.write(f"pattern: {error or 'a check failed'}\n")
         return 1
     return 0
 

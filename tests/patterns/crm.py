@@ -1,7 +1,7 @@
-"""A small CRM, as others run them: people change customers there, and it tells who listens.
+"""A fake CRM with a REST API and webhooks.
 
-It honours no key of a request and takes any double. What it tells is signed, and told again until
-somebody accepts it. It tells of every change, whoever made it.
+It ignores idempotency keys and accepts duplicates. It sends a signed webhook for every change,
+including changes made through the API, and retries until a listener accepts it.
 """
 
 import asyncio
@@ -30,16 +30,16 @@ class Crm:
 
     def __init__(self) -> None:
         self.customers: dict[str, dict[str, Any]] = {}
-        """By id."""
+        """Customers by id."""
         self.sent: Counter[tuple[str, str]] = Counter()
-        """How often others wrote a customer: by method and number."""
+        """Number of API writes, by method and customer number."""
         self.url = ""
         self._ids = itertools.count(1)
         self._events = itertools.count(1)
-        self._to_tell: asyncio.Queue[dict[str, Any]] = asyncio.Queue()
+        self._webhooks: asyncio.Queue[dict[str, Any]] = asyncio.Queue()
 
     def write(self, id_: str = "", **fields: Any) -> str:
-        """Somebody changes a customer, or makes one; its id."""
+        """Create or update a customer and return its id."""
         id_ = id_ or str(next(self._ids))
         before = self.customers.get(id_, {"number": None, "version": "0"})
         version = str(int(before["version"]) + 1)
@@ -52,25 +52,25 @@ class Crm:
             "version": version,
         }
         event = f"event-{next(self._events)}"
-        told = {"event": event, "id": id_, "number": self.customers[id_]["number"]}
-        self._to_tell.put_nowait(told)
+        payload = {"event": event, "id": id_, "number": self.customers[id_]["number"]}
+        self._webhooks.put_nowait(payload)
         return id_
 
-    async def tell(self, client: httpx2.AsyncClient, listeners: Sequence[str]) -> None:
-        """Tell all changes in their order to one of these addresses; never ends."""
+    async def send_webhooks(self, client: httpx2.AsyncClient, listeners: Sequence[str]) -> None:
+        """Deliver each change, in order, to one of the listeners. Run until cancelled."""
         while True:
-            body = json.dumps(await self._to_tell.get()).encode()
+            body = json.dumps(await self._webhooks.get()).encode()
 
             async def accepted(body: bytes = body) -> bool | None:
                 for url in listeners:
                     with contextlib.suppress(httpx2.TransportError):
-                        answer = await client.post(url, content=body, headers=_signed(body))
-                        if answer.is_success:
+                        response = await client.post(url, content=body, headers=_signed(body))
+                        if response.is_success:
                             return True
-                        assert answer.json()["retryable"], answer.text
+                        assert response.json()["retryable"], response.text
                 return None
 
-            await until(accepted, what="somebody who listens", within_s=_WITHIN_S)
+            await until(accepted, what="a listener to accept the webhook", within_s=_WITHIN_S)
 
     async def _show(self, request: web.Request) -> web.Response:
         found = self.customers.get(request.match_info["id"])
@@ -78,16 +78,18 @@ class Crm:
 
     async def _list(self, request: web.Request) -> web.Response:
         number = request.query.get("number")
-        found = [one for one in self.customers.values() if number in (None, one["number"])]
+        found = [
+            customer for customer in self.customers.values() if number in (None, customer["number"])
+        ]
         return web.json_response(found)
 
-    async def _take(self, request: web.Request) -> web.Response:
+    async def _save(self, request: web.Request) -> web.Response:
         fields = await request.json()
         id_ = request.match_info.get("id", "")
         if "@" not in fields["mail"]:
-            return web.json_response({"error": "this is no address"}, status=422)
+            return web.json_response({"error": "invalid e-mail address"}, status=422)
         if id_ and request.headers["if-match"] != self.customers[id_]["version"]:
-            return web.json_response({"error": "it was changed meanwhile"}, status=412)
+            return web.json_response({"error": "version conflict"}, status=412)
         self.sent[request.method, fields["number"]] += 1
         id_ = self.write(id_, **fields)
         return web.json_response(self.customers[id_], status=200)
@@ -95,15 +97,15 @@ class Crm:
 
 @contextlib.asynccontextmanager
 async def running() -> AsyncIterator[Crm]:
-    """One without customers, which tells nobody yet."""
+    """Start an empty CRM. It queues webhooks until `send_webhooks` runs."""
     crm = Crm()
     app = web.Application()
     app.add_routes(
         [
             web.get("/customers", crm._list),
             web.get("/customers/{id}", crm._show),
-            web.post("/customers", crm._take),
-            web.put("/customers/{id}", crm._take),
+            web.post("/customers", crm._save),
+            web.put("/customers/{id}", crm._save),
         ]
     )
     runner = web.AppRunner(app, shutdown_timeout=1)

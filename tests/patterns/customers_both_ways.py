@@ -1,4 +1,4 @@
-"""Customers both ways: a database and a CRM, in each of which people change the same customers."""
+"""Two-way synchronisation of customers between a database and a CRM."""
 
 import asyncio
 import contextlib
@@ -17,19 +17,19 @@ from tests.patterns.crm import Crm
 PATTERN: Final = "customers-both-ways"
 _DATABASE: Final = "customers"
 
-People = dict[str, tuple[str, str]]
-"""Name and mail of customers, by number."""
+Customers = dict[str, tuple[str, str]]
+"""Name and e-mail address by customer number."""
 
 
 @dataclass
-class Sides:
-    """Both of them, and what the test does there as other people do."""
+class CustomerSystems:
+    """The database and the CRM, with the changes that users make in them."""
 
     server: Server
     crm: Crm
 
     def files(self, environment: str = "dev") -> dict[str, str]:
-        """What to apply."""
+        """Return the files to deploy."""
         key = self.server.folder / "crm-key"
         key.write_text(crm.KEY)
         connections = {
@@ -44,82 +44,82 @@ class Sides:
         return folders.files(PATTERN, connections, environment=environment)
 
     @asynccontextmanager
-    async def telling(self, cluster: Cluster, environment: str = "dev") -> AsyncIterator[None]:
-        """The CRM tells its changes to whichever node answers."""
+    async def webhooks(self, cluster: Cluster, environment: str = "dev") -> AsyncIterator[None]:
+        """Send the CRM's webhooks to any node that responds."""
         urls = [f"{node.url}/in/{environment}/customers" for node in cluster.local.place.nodes]
         async with cluster.local.client(timeout_s=30) as client:
-            del client.headers["authorization"]  # its signature is all that it has
-            telling = asyncio.create_task(self.crm.tell(client, urls))
+            del client.headers["authorization"]  # webhooks authenticate by signature only
+            sender = asyncio.create_task(self.crm.send_webhooks(client, urls))
             try:
                 yield
             finally:
-                telling.cancel()
+                sender.cancel()
                 with contextlib.suppress(asyncio.CancelledError):
-                    await telling
+                    await sender
 
     async def run(self, *statements: str) -> list[list[Any]]:
-        """As an application of the database."""
+        """Run SQL statements in the customer database."""
         return await self.server.run(*statements, database=_DATABASE)
 
-    async def ours(self) -> People:
-        """The customers of the database."""
+    async def in_database(self) -> Customers:
+        """Return the customers in the database."""
         ((*rows,),) = await self.run("SELECT number, name, mail FROM customers")
         return {number: (name, mail) for number, name, mail in rows}
 
-    def theirs(self) -> People:
-        """Those of the CRM; who has no number there goes by the one that the database gave."""
+    def in_crm(self) -> Customers:
+        """Return the customers in the CRM. One without a number gets the database's `C<id>`."""
         rows = self.crm.customers.values()
-        found = {one["number"] or f"C{one['id']}": (one["name"], one["mail"]) for one in rows}
-        assert len(found) == len(rows), "a customer stands twice in the CRM"
+        found = {row["number"] or f"C{row['id']}": (row["name"], row["mail"]) for row in rows}
+        assert len(found) == len(rows), "the CRM has a duplicate customer"
         return found
 
-    async def begin(self) -> People:
-        """20 customers are new in the database and 5 in the CRM."""
-        people = {f"{number}": (f"Ada {number}", "ada@example.com") for number in range(20)}
-        for number, (name, mail) in people.items():
+    async def add_customers(self) -> Customers:
+        """Add 20 customers to the database and 5 to the CRM."""
+        expected = {f"{number}": (f"Ada {number}", "ada@example.com") for number in range(20)}
+        for number, (name, mail) in expected.items():
             await self.run(f"INSERT INTO customers VALUES ('{number}', '{name}', '{mail}')")
         for other in range(5):
             person = (f"Bob {other}", "bob@example.com")
-            people[f"C{self.crm.write(name=person[0], mail=person[1])}"] = person
-        return people
+            expected[f"C{self.crm.write(name=person[0], mail=person[1])}"] = person
+        return expected
 
-    async def change(self, people: People) -> None:
-        """Customer 7 in the database and customer 8 in the CRM; `people` has that, too."""
+    async def change(self, expected: Customers) -> None:
+        """Change customer 7 in the database and customer 8 in the CRM, and update `expected`."""
         await self.run("UPDATE customers SET mail = 'ada@example.org' WHERE number = '7'")
-        people["7"] = ("Ada 7", "ada@example.org")
-        (id_,) = [one["id"] for one in self.crm.customers.values() if one["number"] == "8"]
+        expected["7"] = ("Ada 7", "ada@example.org")
+        (id_,) = [row["id"] for row in self.crm.customers.values() if row["number"] == "8"]
         self.crm.write(id_, name="Ada L.")
-        people["8"] = ("Ada L.", "ada@example.com")
+        expected["8"] = ("Ada L.", "ada@example.com")
 
-    async def refused(self, cluster: Cluster, people: People) -> str:
-        """Customer 99 is one whom the CRM refuses, and then is mended; the code of the refusal."""
+    async def add_rejected_customer(self, cluster: Cluster, expected: Customers) -> str:
+        """Add a customer that the CRM rejects, correct it, and return the dead letter's code."""
         await self.run("INSERT INTO customers VALUES ('99', 'Cy', 'nonsense')")
 
-        async def kept() -> str | None:
+        async def dead_letter_code() -> str | None:
             listed = await cluster.get("/api/v1/deadletters", process="match-customer")
             return next((str(each["error_code"]) for each in listed.json()["items"]), None)
 
-        code = await until(kept, what="a dead letter", within_s=120)
+        code = await until(dead_letter_code, what="a dead letter", within_s=120)
         await self.run("UPDATE customers SET mail = 'cy@example.com' WHERE number = '99'")
-        people["99"] = ("Cy", "cy@example.com")
+        expected["99"] = ("Cy", "cy@example.com")
         return code
 
-    async def become(self, people: People, *, within_s: float = 120) -> None:
-        """Wait until both have exactly these."""
+    async def wait_for(self, expected: Customers, *, within_s: float = 120) -> None:
+        """Wait until both systems contain exactly these customers."""
 
         async def equal() -> bool | None:
-            return (await self.ours() == people == self.theirs()) or None
+            return (await self.in_database() == expected == self.in_crm()) or None
 
         await until(equal, what="the same customers on both sides", within_s=within_s)
 
 
-async def node_loses(cluster: Cluster, sides: Sides) -> str:
-    """`kill -9` of the node that starts the matches, when some are sent; its name."""
+async def kill_active_node(cluster: Cluster, systems: CustomerSystems) -> str:
+    """Kill the node that runs the trigger once synchronisation has started; return its name."""
 
     async def under_way() -> str | None:
         shown = await cluster.read("processes/match-customer")
         found = str(shown["deployments"][0]["trigger_node"])  # empty while it moves
-        return found or None if len(sides.crm.sent) > 2 else None
+        return found or None if len(systems.crm.sent) > 2 else None
 
     node = await until(under_way, what="the first matches", within_s=120)
     await cluster.kill(node)
@@ -127,30 +127,32 @@ async def node_loses(cluster: Cluster, sides: Sides) -> str:
 
 
 @asynccontextmanager
-async def standing() -> AsyncIterator[Sides]:
-    """Both without customers."""
+async def external_systems() -> AsyncIterator[CustomerSystems]:
+    """Start an empty database and an empty CRM."""
     async with postgresql_server.running() as server, crm.running() as other:
         await server.run(f"CREATE DATABASE {_DATABASE}")
         async with server.client(_DATABASE) as client:
             await client.execute(folders.text(PATTERN, f"databases/{_DATABASE}.sql"))
-        yield Sides(server, other)
+        yield CustomerSystems(server, other)
 
 
-async def tell(cluster: Cluster, sides: Sides, say: Callable[[str], None]) -> None:
-    """People add and change customers on both sides, while a node is lost."""
-    async with sides.telling(cluster):
-        people = await sides.begin()
-        say("20 customers are new in the database, 5 in the CRM")
-        say(f"kill -9 of {await node_loses(cluster, sides)}, which matches them")
-        await sides.become(people)
-        say(f"both sides have the same {len(people)} customers, each once")
-        await sides.change(people)
-        say("customer 7 gets a new mail in the database, customer 8 a new name in the CRM")
-        await sides.become(people)
+async def run_scenario(
+    cluster: Cluster, systems: CustomerSystems, log: Callable[[str], None]
+) -> None:
+    """Add and change customers in both systems while a node fails."""
+    async with systems.webhooks(cluster):
+        expected = await systems.add_customers()
+        log("added 20 customers to the database and 5 to the CRM")
+        log(f"killed {await kill_active_node(cluster, systems)}, which was synchronising them")
+        await systems.wait_for(expected)
+        log(f"both systems have the same {len(expected)} customers, without duplicates")
+        await systems.change(expected)
+        log("changed customer 7's e-mail address in the database and customer 8's name in the CRM")
+        await systems.wait_for(expected)
         await cluster.quiet("match-customer")
-        say(f"both have that, too; the CRM was written {sides.crm.sent.total()} times")
-        assert sides.crm.sent.total() == 21, "there was an echo"
-        code = await sides.refused(cluster, people)
-        say(f"the CRM refuses the mail of customer 99: a dead letter, {code}; then it is mended")
-        await sides.become(people)
-        say("and both have that customer, too")
+        log(f"both systems have the changes; the CRM received {systems.crm.sent.total()} writes")
+        assert systems.crm.sent.total() == 21, "a change was echoed back to the CRM"
+        code = await systems.add_rejected_customer(cluster, expected)
+        log(f"the CRM rejected customer 99 (dead letter with {code}); corrected the address")
+        await systems.wait_for(expected)
+        log("both systems now have customer 99")

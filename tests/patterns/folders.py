@@ -1,4 +1,4 @@
-"""The files of a pattern as `apply` gets them, with the addresses of servers that run now."""
+"""Loads a pattern's files for deployment, with the addresses of the running servers."""
 
 import json
 from collections.abc import Mapping
@@ -9,27 +9,27 @@ import yaml
 from tests.tidy.source import ROOT
 
 PATTERNS = ROOT / "docs" / "patterns"
-_SENT = ("connections", "functions", "processes", "tables")
-_SHIPPED = "environments/dev.yaml"
+_DEPLOYED_DIRECTORIES = ("connections", "functions", "processes", "tables")
+_ENVIRONMENT_FILE = "environments/dev.yaml"
 
 
 def files(
     pattern: str, connections: Mapping[str, Mapping[str, Any]], *, environment: str = "dev"
 ) -> dict[str, str]:
-    """By path. What the folder says of its environment stays, but for name and addresses."""
+    """Return file contents by path, replacing only the environment's name and connections."""
     folder = PATTERNS / pattern
-    told = yaml.safe_load((folder / _SHIPPED).read_text(encoding="utf-8"))
-    assert connections.keys() == told["connections"].keys()
-    told |= {"environment": environment, "connections": dict(connections)}
-    found = {
+    settings = yaml.safe_load((folder / _ENVIRONMENT_FILE).read_text(encoding="utf-8"))
+    assert connections.keys() == settings["connections"].keys()
+    settings |= {"environment": environment, "connections": dict(connections)}
+    contents = {
         str(path.relative_to(folder)): path.read_text(encoding="utf-8")
-        for part in _SENT
+        for part in _DEPLOYED_DIRECTORIES
         for path in sorted((folder / part).glob("*"))
     }
-    # JSON is YAML too, and needs no thought about quoting.
-    return {**found, f"environments/{environment}.yaml": json.dumps(told, default=str)}
+    # JSON is valid YAML and avoids quoting problems.
+    return {**contents, f"environments/{environment}.yaml": json.dumps(settings, default=str)}
 
 
 def text(pattern: str, path: str) -> str:
-    """Another file of the folder."""
+    """Return the content of one of the pattern's files."""
     return (PATTERNS / pattern / path).read_text(encoding="utf-8")

@@ -1,4 +1,4 @@
-"""Nightly flights: an SFTP server with January of 2013, a bucket, and a count of our own."""
+"""Nightly batch: flights of January 2013 go from an SFTP server to totals in an object store."""
 
 import csv
 import gzip
@@ -30,14 +30,14 @@ Totals = dict[tuple[str, str, str], int]
 
 
 @dataclass
-class Outside:
-    """Where the flights come from and where their totals go."""
+class FlightSystems:
+    """The SFTP server with the flights and the object store for the totals."""
 
     airports: FileServer
     lake: seaweedfs_server.Server
 
     def files(self, environment: str = "dev") -> dict[str, str]:
-        """What to apply."""
+        """Return the files to deploy."""
         folder = self.airports.program.folder
         secret = folder / "lake-secret"
         secret.write_text(seaweedfs_server.SECRETS["env:S3_SECRET"])
@@ -54,7 +54,7 @@ class Outside:
         return folders.files(PATTERN, connections, environment=environment)
 
     def deliver(self) -> int:
-        """Each airport leaves its file; the number of flights."""
+        """Upload one file per airport and return the number of flights."""
         rows = outside.flights()
         for airport in AIRPORTS:
             text = io.StringIO()
@@ -64,17 +64,17 @@ class Outside:
             self.airports.put(_NAME.format(airport), gzip.compress(text.getvalue().encode()))
         return len(rows)
 
-    def put_away(self) -> list[str]:
-        """The files whose work is done."""
+    def processed_files(self) -> list[str]:
+        """Return the files that were moved to `done/`."""
         return [name for name in self.airports.names() if name.startswith("done/")]
 
     async def objects(self) -> list[str]:
         """Names of all objects in the bucket."""
         parts = [part async for part in self.lake.bucket().list()]
-        return sorted(one["path"] for part in parts for one in part)
+        return sorted(entry["path"] for part in parts for entry in part)
 
     async def totals(self) -> Totals:
-        """What the analysts find."""
+        """Read the totals from the bucket."""
         found: Totals = {}
         for airport in AIRPORTS:
             result = await self.lake.bucket().get_async(_TOTALS.format(airport))
@@ -83,8 +83,8 @@ class Outside:
                 found[airport, day, carrier] = flights
         return found
 
-    def wrong(self) -> list[tuple[str, str, str, str]]:
-        """All rows of the reports: airport, day, carrier, flight."""
+    def invalid_rows(self) -> list[tuple[str, str, str, str]]:
+        """Return the rows of the error reports as (airport, day, carrier, flight)."""
         reports = {
             airport: self.airports.root / f"reports/wrong-2013-01-{airport}.csv"
             for airport in AIRPORTS
@@ -97,17 +97,17 @@ class Outside:
 
 
 def expected() -> tuple[Totals, list[tuple[str, str, str, str]]]:
-    """The totals and the wrong rows, counted from the flights themselves."""
+    """Compute the expected totals and invalid rows directly from the flight data."""
     totals: Totals = defaultdict(int)
-    wrong = []
+    invalid_rows = []
     for row in outside.flights():
         day = "-".join((row["year"], row["month"].zfill(2), row["day"].zfill(2)))
-        place = (row["origin"], day, row["carrier"])
+        group = (row["origin"], day, row["carrier"])
         if row["dep_delay"] == "NA":
-            wrong.append((*place, row["flight"]))
+            invalid_rows.append((*group, row["flight"]))
         else:
-            totals[place] += 1
-    return dict(totals), sorted(wrong)
+            totals[group] += 1
+    return dict(totals), sorted(invalid_rows)
 
 
 def _rows(parquet: bytes) -> list[Any]:
@@ -116,53 +116,55 @@ def _rows(parquet: bytes) -> list[Any]:
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder) / "totals.parquet"
         path.write_bytes(parquet)
-        asked = "SELECT day::VARCHAR, carrier, flights FROM read_parquet(?)"
-        return duckdb.execute(asked, [str(path)]).fetchall()
+        request = "SELECT day::VARCHAR, carrier, flights FROM read_parquet(?)"
+        return duckdb.execute(request, [str(path)]).fetchall()
 
 
-async def begin(cluster: Cluster, environment: str = "dev") -> str:
-    """Submit what the schedule would at night; the execution."""
-    asked = {"process": "total-flights", "environment": environment, "input": {}}
+async def submit(cluster: Cluster, environment: str = "dev") -> str:
+    """Submit the execution that the schedule would start, and return its id."""
+    request = {"process": "total-flights", "environment": environment, "input": {}}
     key = f"night-{secrets.token_hex(8)}"
-    answer = await insisted(lambda: cluster.post("/api/v1/executions", asked, key=key))
+    answer = await insisted(lambda: cluster.post("/api/v1/executions", request, key=key))
     return str(answer.json()["execution"])
 
 
-async def node_loses(cluster: Cluster, outside_: Outside, execution: str) -> str:
-    """`kill -9` of the node that works when one file is done, and others are not; its name."""
+async def kill_active_node(cluster: Cluster, systems: FlightSystems, execution: str) -> str:
+    """Kill the execution's node once the first file is processed, and return its name."""
 
     async def first_done() -> list[str] | None:
-        return outside_.put_away() or None
+        return systems.processed_files() or None
 
-    # Often, for the others follow soon.
-    what = "the first file to be put away"
+    # Poll often, because the other files follow quickly.
+    what = "the first file to be processed"
     done = await until(first_done, what=what, within_s=120, pause_s=0.02)
-    assert len(done) < len(AIRPORTS), "the night was over too early"
+    assert len(done) < len(AIRPORTS), "the batch finished before the node could be killed"
     node = str((await cluster.show(execution))["node"])
     await cluster.kill(node)
     return node
 
 
 @asynccontextmanager
-async def standing() -> AsyncIterator[Outside]:
-    """Both servers, empty."""
+async def external_systems() -> AsyncIterator[FlightSystems]:
+    """Start an empty SFTP server and an empty object store."""
     async with file_servers.openssh() as airports, seaweedfs_server.running() as lake:
-        yield Outside(airports, lake)
+        yield FlightSystems(airports, lake)
 
 
-async def tell(cluster: Cluster, outside_: Outside, say: Callable[[str], None]) -> None:
-    """A night in which the node that works is lost."""
-    flights = outside_.deliver()
-    say(f"{len(AIRPORTS)} airports have left {flights:,} flights at the SFTP server")
-    execution = await begin(cluster)
-    lost = await node_loses(cluster, outside_, execution)
-    say(f"one file is done; kill -9 of {lost}, which works on the next")
+async def run_scenario(
+    cluster: Cluster, systems: FlightSystems, log: Callable[[str], None]
+) -> None:
+    """Run the batch and kill its node midway."""
+    flights = systems.deliver()
+    log(f"{len(AIRPORTS)} airports uploaded {flights:,} flights to the SFTP server")
+    execution = await submit(cluster)
+    lost = await kill_active_node(cluster, systems, execution)
+    log(f"one file is done; killed {lost}, which was processing the next")
     ended = await cluster.ended(execution)
     assert ended["state"] == "COMPLETED", ended
-    say(f"{ended['node']} has done the rest")
-    totals, wrong = expected()
-    assert await outside_.totals() == totals, "the totals are not those of the flights"
-    assert outside_.wrong() == wrong, "the reports have not each wrong row once"
-    for name in await outside_.objects():
-        say(f"in the bucket: {name}")
-    say(f"{sum(totals.values()):,} flights are in these totals, {len(wrong)} wrong ones in reports")
+    log(f"{ended['node']} finished the batch")
+    totals, invalid_rows = expected()
+    assert await systems.totals() == totals, "the totals do not match the flight data"
+    assert systems.invalid_rows() == invalid_rows, "the reports must list each invalid row once"
+    for name in await systems.objects():
+        log(f"in the bucket: {name}")
+    log(f"totals cover {sum(totals.values()):,} flights; reports list {len(invalid_rows)} bad rows")

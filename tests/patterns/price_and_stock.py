@@ -1,4 +1,4 @@
-"""Price and stock: two databases, which callers of the cluster never see."""
+"""Request and response: an API in front of a price database and a stock database."""
 
 import asyncio
 import json
@@ -27,12 +27,12 @@ _WAITS_FOR_A_LOCK: Final = (
 
 @dataclass
 class Databases:
-    """The server that holds both."""
+    """The PostgreSQL server with both databases."""
 
     server: Server
 
     def files(self, environment: str = "dev") -> dict[str, str]:
-        """What to apply."""
+        """Return the files to deploy."""
         connections = {
             name: {
                 "url": f"postgresql://tester@127.0.0.1:{self.server.port}/{name}",
@@ -44,7 +44,7 @@ class Databases:
         return folders.files(PATTERN, connections, environment=environment)
 
     async def stock(self) -> dict[str, tuple[int, list[int]]]:
-        """Of each article how many pieces are left, and the pieces of each reservation."""
+        """Return, per article, the remaining quantity and the quantity of each reservation."""
         left, reserved = await self.server.run(
             "SELECT article, pieces FROM stock",
             "SELECT article, pieces FROM reservations ORDER BY number",
@@ -55,36 +55,40 @@ class Databases:
             for article, pieces in left
         }
 
-    async def node_loses(self, cluster: Cluster, database: str, table: str) -> str:
-        """`kill -9` of the node that next asks for this table, while it waits; its name."""
+    async def kill_active_node(self, cluster: Cluster, database: str, table: str) -> str:
+        """Lock a table, kill the next node that waits for it, and return that node's name."""
         async with self.server.client(database) as locking, locking.transaction():
             await locking.execute(f"LOCK TABLE {table} IN ACCESS EXCLUSIVE MODE")
-            async with self.server.client(database) as looking:
+            async with self.server.client(database) as observer:
 
-                async def asking() -> int | None:
-                    port = await looking.fetchval(_WAITS_FOR_A_LOCK)
+                async def waiting_port() -> int | None:
+                    port = await observer.fetchval(_WAITS_FOR_A_LOCK)
                     return None if port is None else int(port)
 
-                port = await until(asking, what=f"somebody who asks for {table}", within_s=120)
+                port = await until(
+                    waiting_port, what=f"a query that waits for {table}", within_s=120
+                )
             node = _node_at(cluster, port)
             await cluster.kill(node)
         return node
 
 
 def _node_at(cluster: Cluster, port: int) -> str:
-    """The node one of whose workers calls from this port."""
+    """Return the node whose worker has a connection from this port."""
     for node in NODES:
         for worker in cluster.members(node, "worker"):
             connections = psutil.Process(worker.pid).net_connections("inet")
-            if any(each.laddr and each.laddr.port == port for each in connections):
+            if any(
+                connection.laddr and connection.laddr.port == port for connection in connections
+            ):
                 return node
     message = f"no worker calls from port {port}"
     raise AssertionError(message)
 
 
 @asynccontextmanager
-async def standing() -> AsyncIterator[Databases]:
-    """Both databases as the folder of the pattern describes them."""
+async def external_systems() -> AsyncIterator[Databases]:
+    """Start PostgreSQL and create both databases from the pattern's SQL files."""
     async with postgresql_server.running() as server:
         for name in DATABASES:
             await server.run(f"CREATE DATABASE {name}")
@@ -93,36 +97,36 @@ async def standing() -> AsyncIterator[Databases]:
         yield Databases(server)
 
 
-async def tell(cluster: Cluster, databases: Databases, say: Callable[[str], None]) -> None:
-    """A shop asks and reserves at n1, while nodes are lost."""
+async def run_scenario(cluster: Cluster, databases: Databases, log: Callable[[str], None]) -> None:
+    """Request a quote and make a reservation while a node fails."""
 
-    heard = ""
+    last_response = ""
 
-    async def known() -> httpx2.Response | None:
-        nonlocal heard
+    async def quote() -> httpx2.Response | None:
+        nonlocal last_response
         answer = await cluster.get("/in/dev/articles/A-1")
-        heard = f"{answer.status_code} {answer.text}"
+        last_response = f"{answer.status_code} {answer.text}"
         return answer if answer.is_success else None  # connections are made within the deadline
 
-    answer = await until_shown(known, "a quote", 120, lambda: heard)
-    say(f"GET articles/A-1: {answer.status_code} {answer.text}")
+    answer = await until_shown(quote, "a quote", 120, lambda: last_response)
+    log(f"GET articles/A-1: {answer.status_code} {answer.text}")
     answer = await cluster.get("/in/dev/articles/B-7")
-    say(f"GET articles/B-7: {answer.status_code} {answer.text}")
+    log(f"GET articles/B-7: {answer.status_code} {answer.text}")
 
     wanted = {"article": "A-1", "pieces": 3}
-    asked = asyncio.create_task(cluster.post("/in/dev/reservations", wanted, key="basket-4711"))
-    lost = await databases.node_loses(cluster, "stock", "stock")
-    say(f"POST reservations {json.dumps(wanted)}: kill -9 of {lost}, which asks the database")
-    answer = await asked
-    told = answer.text if answer.is_success else answer.json()["title"]
-    say(f"the caller hears: {answer.status_code} {told}")
+    request = asyncio.create_task(cluster.post("/in/dev/reservations", wanted, key="basket-4711"))
+    lost = await databases.kill_active_node(cluster, "stock", "stock")
+    log(f"POST reservations {json.dumps(wanted)}: killed {lost} during its database query")
+    answer = await request
+    body = answer.text if answer.is_success else answer.json()["title"]
+    log(f"the caller receives: {answer.status_code} {body}")
 
     async def reserved() -> httpx2.Response | None:
         again = await cluster.post("/in/dev/reservations", wanted, key="basket-4711")
         return again if again.is_success else None
 
     again = await until(reserved, what="the reservation", within_s=120)
-    say(f"and when it asks again with the same key: {again.status_code} {again.text}")
+    log(f"a retry with the same idempotency key receives: {again.status_code} {again.text}")
     stock = await databases.stock()
     assert stock == {"A-1": (1, [3])}, stock
-    say("the database has one reservation of 3 pieces, and 1 is left")
+    log("the database has one reservation of 3 pieces, and 1 is left")
