@@ -1,6 +1,7 @@
-"""What all tests share: the rule that no test is skipped in silence, sockets, ports and time."""
+"""Plugins and fixtures shared by all tests."""
 
 import os
+import random
 import tempfile
 from collections.abc import Iterator
 
@@ -9,18 +10,40 @@ from hypothesis import HealthCheck, settings
 
 from molecule.cli import local_files
 
-# No test judges how long something takes: machines are slow and shared.
-settings.register_profile("molecule", deadline=None, suppress_health_check=[HealthCheck.too_slow])
+# Examples are derandomized so that a commit gives the same result on every run. There are no
+# deadlines because test machines are slow and shared.
+settings.register_profile(
+    "molecule",
+    derandomize=True,
+    database=None,
+    deadline=None,
+    suppress_health_check=[HealthCheck.too_slow],
+)
 settings.load_profile("molecule")
 
-pytest_plugins = ["tests.garbage", "tests.patient_loop", "tests.skips", "tests.together"]
+pytest_plugins = [
+    "tests.collection_gc",
+    "tests.scheduling",
+    "tests.selection",
+    "tests.skips",
+    "tests.stall_tolerant_loop",
+]
+
+
+@pytest.fixture
+def seeds(request: pytest.FixtureRequest) -> random.Random:
+    """Return a source of simulation seeds that is fixed for each test.
+
+    `./dev simulate` and `./dev chaos` explore fresh seeds.
+    """
+    return random.Random(request.node.name)
 
 
 @pytest.fixture(scope="session", autouse=True)
 def _ports() -> Iterator[None]:
-    """Each process of a run has ports of its own.
+    """Give each pytest worker its own set of ports.
 
-    Else one could give a server the port of a node that another one has killed and starts again.
+    Otherwise a worker could take the port of a node that another worker is about to restart.
     """
     number = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
     count = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
@@ -30,31 +53,30 @@ def _ports() -> Iterator[None]:
 
 
 @pytest.fixture(scope="session", autouse=True)
-def _runtime_folder() -> Iterator[None]:
-    """Nodes that end by SIGKILL leave the folder of their socket behind: here it goes with the run.
+def _runtime_directory() -> Iterator[None]:
+    """Keep node sockets in a temporary directory, because a killed node leaves its socket behind.
 
-    Not below pytest's own folder, for the path of a socket must be short.
+    Pytest's own temporary directory is too deep for the length limit on socket paths.
     """
     with (
-        tempfile.TemporaryDirectory(prefix="molecule-tests-") as folder,
+        tempfile.TemporaryDirectory(prefix="molecule-tests-") as directory,
         pytest.MonkeyPatch.context() as patch,
     ):
-        patch.setenv("XDG_RUNTIME_DIR", folder)
+        patch.setenv("XDG_RUNTIME_DIR", directory)
         yield
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_fixture_setup() -> None:
-    """Nodes share what was loaded for others while the environment is the same: see `nurseries`."""
-    _all_tests_are_one()
+    _pin_current_test_variable()
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_pyfunc_call() -> None:
-    """As before a fixture."""
-    _all_tests_are_one()
+    _pin_current_test_variable()
 
 
-def _all_tests_are_one() -> None:
-    # Here pytest names the test that runs, and takes the name away behind it.
-    os.environ["PYTEST_CURRENT_TEST"] = "one of all"
+def _pin_current_test_variable() -> None:
+    # Local nodes share a fork server only while their environment is the same, and pytest changes
+    # this variable for every test. It cannot be unset, because pytest removes it after each test.
+    os.environ["PYTEST_CURRENT_TEST"] = "any test"

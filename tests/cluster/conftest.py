@@ -19,11 +19,13 @@ _HERE = f"{Path(__file__).parent}/"
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """One event loop for all; `tests/together.py` keeps the tests of a file in one process."""
+    """Mark these tests as slow unless they are `quick`, and run them all on one event loop."""
     for item in items:
         if not str(item.path).startswith(_HERE):
             continue
         item.add_marker(pytest.mark.cluster)
+        if not item.get_closest_marker("quick"):
+            item.add_marker(pytest.mark.slow)
         if inspect.iscoroutinefunction(getattr(item, "function", None)):
             item.add_marker(pytest.mark.asyncio(loop_scope="session"), append=False)
 

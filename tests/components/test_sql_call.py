@@ -14,7 +14,7 @@ from tests.components import postgresql_server
 from tests.components.calls import a_client, a_step, performed
 from tests.components.postgresql_server import PASSWORD, Server
 
-pytestmark = pytest.mark.asyncio(loop_scope="module")
+pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
 MADE = (
     "DROP SCHEMA public CASCADE",

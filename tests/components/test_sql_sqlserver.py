@@ -160,6 +160,7 @@ async def test_a_procedure_gives_its_outputs(monkeypatch: pytest.MonkeyPatch) ->
     await client.close()
 
 
+@pytest.mark.server
 async def test_the_driver_itself_meets_tls_and_a_refused_login(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -178,6 +179,8 @@ async def test_the_driver_itself_meets_tls_and_a_refused_login(
                 await client.test()
             await client.close()
             assert "sec-ret" not in str(raised.value)
+            if raised.value.error_code == "missing_library":
+                pytest.skip("the SQL Server driver lacks a system library (Debian: libltdl7)")
             return raised.value.error_code
 
         assert await refused("verify") == "certificate"

@@ -17,7 +17,7 @@ from tests.components import postgresql_server
 from tests.components.calls import a_call, a_client, a_context, a_document, a_step
 from tests.components.postgresql_server import PASSWORD, Server
 
-pytestmark = pytest.mark.asyncio(loop_scope="module")
+pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
 ALL = """
     type: sql.upsert

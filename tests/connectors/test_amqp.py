@@ -22,7 +22,7 @@ from tests.connectors.consuming import a_trigger, dies, living
 from tests.connectors.programs import WITHIN_S, free_port
 from tests.connectors.rabbitmq_server import PASSWORD, Server
 
-pytestmark = pytest.mark.asyncio(loop_scope="module")
+pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
 DEFINITE, UNKNOWN = ErrorClass.TRANSIENT_DEFINITE, ErrorClass.TRANSIENT_UNKNOWN
 

@@ -17,7 +17,7 @@ from tests.connectors import certificates, kafka_cluster, kafka_gate, wire
 from tests.connectors.kafka_cluster import PASSWORD, Cluster, opened
 from tests.connectors.programs import free_port
 
-pytestmark = pytest.mark.asyncio(loop_scope="module")
+pytestmark = [pytest.mark.xdist_group("kafka"), pytest.mark.asyncio(loop_scope="module")]
 
 SEND = "{type: kafka.publish, connection: k, topic: late, key: '${flight}'}"
 ROW = {"flight": "UA1"}

@@ -16,7 +16,7 @@ from tests.connectors import kafka_cluster
 from tests.connectors.consuming import A_DATE_MS, a_trigger, dies, living
 from tests.connectors.kafka_cluster import Cluster
 
-pytestmark = pytest.mark.asyncio(loop_scope="module")
+pytestmark = [pytest.mark.xdist_group("kafka"), pytest.mark.asyncio(loop_scope="module")]
 
 TAKE = {"connection": "k", "topics": "late"}
 

@@ -18,7 +18,7 @@ from tests.connectors.consuming import a_trigger, dies, living
 from tests.connectors.mail_servers import PASSWORD, Boxes, Post
 from tests.connectors.wire import between
 
-pytestmark = pytest.mark.asyncio(loop_scope="module")
+pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
 DEFINITE, UNKNOWN = ErrorClass.TRANSIENT_DEFINITE, ErrorClass.TRANSIENT_UNKNOWN
 PERMANENT = ErrorClass.PERMANENT

@@ -22,7 +22,7 @@ from tests.connectors.consuming import a_trigger, dies, living
 from tests.connectors.mosquitto_server import PASSWORD, Server
 from tests.connectors.programs import free_port
 
-pytestmark = pytest.mark.asyncio(loop_scope="module")
+pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
 DEFINITE, UNKNOWN = ErrorClass.TRANSIENT_DEFINITE, ErrorClass.TRANSIENT_UNKNOWN
 VERSIONS = pytest.mark.parametrize("version", ["5", "3.1.1"])

@@ -15,7 +15,7 @@ from tests.connectors import nats_server, wire
 from tests.connectors.nats_server import PASSWORD, settings, streams
 from tests.connectors.programs import Program, free_port
 
-pytestmark = pytest.mark.asyncio(loop_scope="module")
+pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
 SEND = "{type: nats.publish, connection: n, subject: 'late.${flight}'}"
 ROW = {"flight": "UA1"}

@@ -17,7 +17,7 @@ from tests.connectors.consuming import A_DATE_MS, a_trigger, dies, living
 from tests.connectors.nats_server import PASSWORD, settings, streams
 from tests.connectors.programs import Program
 
-pytestmark = pytest.mark.asyncio(loop_scope="module")
+pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
 TAKE = {"connection": "n", "subject": "'late.*'"}
 GROUP = "molecule-dev-late"

@@ -28,7 +28,7 @@ from tests.components.files import Cluster, Context, Died, Idle
 from tests.connectors import seaweedfs_server, wire
 from tests.connectors.seaweedfs_server import KEY, READER, SECRETS, Server
 
-pytestmark = pytest.mark.asyncio(loop_scope="module")
+pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
 PUT = "{type: object.put, connection: lake, path: 'late/${name}.json'%s}"
 NEW = PUT % ", if_exists: fail"

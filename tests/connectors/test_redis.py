@@ -15,7 +15,7 @@ from tests.connectors import certificates, redis_server, wire
 from tests.connectors.programs import Program, free_port
 from tests.connectors.redis_server import PASSWORD, asked, entries, settings
 
-pytestmark = pytest.mark.asyncio(loop_scope="module")
+pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
 ADD = "{type: redis.publish, connection: r, stream: late}"
 ONCE = "{type: redis.publish, connection: r, stream: late, exactly_once: true}"

@@ -16,7 +16,7 @@ from tests.connectors.consuming import A_DATE_MS, a_trigger, dies, living
 from tests.connectors.programs import Program
 from tests.connectors.redis_server import PASSWORD, asked, settings
 
-pytestmark = pytest.mark.asyncio(loop_scope="module")
+pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
 TAKE = {"connection": "r", "stream": "late"}
 GROUP = "molecule-dev-late"

@@ -19,7 +19,7 @@ from tests.components.calls import Fence, let_pass, performed
 from tests.connectors import wire
 from tests.connectors.file_servers import SERVERS, WORD, FileServer
 
-pytestmark = pytest.mark.asyncio(loop_scope="module")
+pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
 
 @pytest_asyncio.fixture(loop_scope="module", scope="module", params=list(SERVERS))

@@ -15,7 +15,7 @@ from tests.components.calls import a_client, performed
 from tests.connectors.file_servers import WORD, FileServer, openssh, vsftpd
 from tests.connectors.programs import free_port
 
-pytestmark = pytest.mark.asyncio(loop_scope="module")
+pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
 
 @pytest_asyncio.fixture(loop_scope="module", scope="module")

@@ -16,7 +16,7 @@ from tests.components.calls import REGISTRY
 from tests.components.files import Cluster, Context, Died, Idle
 from tests.connectors.file_servers import SERVERS, FileServer
 
-pytestmark = pytest.mark.asyncio(loop_scope="module")
+pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
 CSV = "carrier,delay\n" + "".join(f"UA,{number}\n" for number in range(1100))
 

@@ -15,7 +15,7 @@ from tests.connectors import mariadb_server
 from tests.connectors.mariadb_server import ROW, UPSERT, a_sql, asked, of, rows
 from tests.connectors.programs import Program
 
-pytestmark = pytest.mark.asyncio(loop_scope="module")
+pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
 
 @pytest_asyncio.fixture(loop_scope="module", scope="module")

@@ -18,7 +18,7 @@ from tests.connectors.mariadb_server import ROW, UPSERT, a_sql, asked, of, rows,
 from tests.connectors.programs import Program
 from tests.connectors.wire import between
 
-pytestmark = pytest.mark.asyncio(loop_scope="module")
+pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
 
 @pytest_asyncio.fixture(loop_scope="module", scope="module")

@@ -21,7 +21,7 @@ from tests.connectors import mariadb_server
 from tests.connectors.consuming import a_trigger, dies, living
 from tests.connectors.programs import Program
 
-pytestmark = pytest.mark.asyncio(loop_scope="module")
+pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
 CHANGES = {"connection": "w", "table": "changes", "key": "number"}
 PLANES = {"connection": "w", "table": "planes", "key": "tail", "watermark": "at", "margin": "10s"}

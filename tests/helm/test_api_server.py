@@ -20,7 +20,7 @@ from tests.helm.kubernetes import Kubernetes, until
 from tests.helm.pods import decoded
 from tests.tidy.source import ROOT
 
-pytestmark = pytest.mark.cluster
+pytestmark = [pytest.mark.server, pytest.mark.cluster]
 
 _CORE: Final = f"/api/v1/namespaces/{NAMESPACE}"
 _LEVEL: Final = "pod-security.kubernetes.io/enforce"

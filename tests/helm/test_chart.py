@@ -17,6 +17,8 @@ from molecule.cli import alert_rules, context, serve
 from molecule.config import Limits, NodeConfig
 from tests.helm.chart import CHART, Manifest, helm, one, pod_specs, program, refusal, render
 
+pytestmark = pytest.mark.server
+
 GIB: Final = 1024**3
 OLDEST: Final = 27
 NEWEST: Final = int(kubernetes_validate.latest_version().split(".")[1])

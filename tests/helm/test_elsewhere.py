@@ -56,6 +56,7 @@ def test_an_image_without_extras_is_smaller() -> None:
     assert names.isdisjoint({"duckdb", "aiokafka"})
 
 
+@pytest.mark.server
 def test_pods_run_as_the_user_that_the_image_has() -> None:
     users = {
         str(one(render(), kind)["spec"]["template"]["spec"]["securityContext"]["runAsUser"])
@@ -127,6 +128,7 @@ def test_a_cluster_that_makes_no_sense_is_refused(tmp_path: Path, nodes: tuple[s
     assert not (tmp_path / "new").exists()
 
 
+@pytest.mark.server
 def test_systemd_understands_the_unit(tmp_path: Path) -> None:
     text = (ROOT / "docs" / "operations" / "molecule.service").read_text(encoding="utf-8")
     # Neither program nor user are on this machine.

@@ -17,7 +17,7 @@ from molecule.rpc import authorities
 from tests.helm.chart import render
 from tests.helm.pods import Pod, Pods
 
-pytestmark = pytest.mark.cluster
+pytestmark = [pytest.mark.server, pytest.mark.cluster]
 
 WORK: Final = 20
 WITHIN_S: Final = 300

@@ -3,6 +3,8 @@
 import re
 from pathlib import Path
 
+import pytest
+
 from molecule.cli import serve
 from molecule.node.opening import open_data
 from molecule.offline import copies
@@ -11,6 +13,8 @@ from tests.helm.chart import render
 from tests.helm.pods import Pods
 from tests.tidy.source import ROOT
 from tests.unit.cluster.builders import Replica
+
+pytestmark = pytest.mark.server
 
 PAGE = ROOT / "docs" / "operations" / "kubernetes.md"
 

@@ -1,9 +1,9 @@
 """Each guard is needed: without it, and in the unmodified library, an invariant breaks.
 
-Seeds are fresh in every run. A guard whose removal is not noticed here is not tested anywhere.
+A guard whose removal is not noticed here is not tested anywhere.
 """
 
-import secrets
+import random
 import socket
 
 import pytest
@@ -18,18 +18,21 @@ SEEDS_MAX = 200
 FAULTS = 60
 
 
-def _first_broken(setups: list[Setup], *, runs_max: int = SEEDS_MAX) -> Report | None:
+def _first_broken(
+    seeds: random.Random, setups: list[Setup], *, runs_max: int = SEEDS_MAX
+) -> Report | None:
     """The first run that breaks what an outsider can see."""
     for attempt in range(runs_max):
-        report = setups[attempt % len(setups)].run(secrets.randbits(40))
+        report = setups[attempt % len(setups)].run(seeds.getrandbits(40))
         if report.violation is not None:
             return report
     return None
 
 
 @pytest.mark.parametrize("row", ROWS)
-def test_replica_without_a_guard_breaks_an_invariant(row: int) -> None:
+def test_replica_without_a_guard_breaks_an_invariant(seeds: random.Random, row: int) -> None:
     broken = _first_broken(
+        seeds,
         [
             Setup(voters=voters, faults=FAULTS, guards_off=(row,))
             for voters in MISSED_BY.get(row, (3, 5))
@@ -41,18 +44,22 @@ def test_replica_without_a_guard_breaks_an_invariant(row: int) -> None:
 
 
 @pytest.mark.parametrize("row", ROWS)
-def test_unmodified_library_breaks_an_invariant_where_each_guard_stands(row: int) -> None:
+def test_unmodified_library_breaks_an_invariant_where_each_guard_stands(
+    seeds: random.Random, row: int
+) -> None:
     broken = _first_broken(
-        [Setup(voters=voters, faults=FAULTS, member="library", aim=row) for voters in (3, 5)]
+        seeds, [Setup(voters=voters, faults=FAULTS, member="library", aim=row) for voters in (3, 5)]
     )
 
     assert broken is not None, f"the library survived what row {row} is about"
 
 
 @pytest.mark.parametrize("row", ROWS)
-def test_replica_with_all_guards_survives_what_breaks_it_without(row: int) -> None:
+def test_replica_with_all_guards_survives_what_breaks_it_without(
+    seeds: random.Random, row: int
+) -> None:
     for voters in (3, 5):
-        seed = secrets.randbits(40)
+        seed = seeds.getrandbits(40)
         setup = Setup(voters=voters, faults=20, aim=row)
 
         report = setup.run(seed)

@@ -1,7 +1,7 @@
 """A failure is worth its seed: the same seed is the same run, in any process."""
 
 import os
-import secrets
+import random
 import subprocess
 import sys
 from pathlib import Path
@@ -17,8 +17,8 @@ ROOT = Path(__file__).parents[2]
 
 
 @pytest.mark.parametrize("member", ["replica", "library"])
-def test_same_seed_gives_the_same_run(member: str) -> None:
-    seed = secrets.randbits(32)
+def test_same_seed_gives_the_same_run(seeds: random.Random, member: str) -> None:
+    seed = seeds.getrandbits(32)
     setup = Setup(faults=40, member="library" if member == "library" else "replica")
 
     first, second = setup.run(seed), setup.run(seed)
@@ -27,8 +27,8 @@ def test_same_seed_gives_the_same_run(member: str) -> None:
     assert first == second
 
 
-def test_different_seeds_give_different_runs() -> None:
-    seed = secrets.randbits(32)
+def test_different_seeds_give_different_runs(seeds: random.Random) -> None:
+    seed = seeds.getrandbits(32)
 
     assert Setup(faults=5).run(seed).trace_hash != Setup(faults=5).run(seed + 1).trace_hash
 
@@ -46,8 +46,8 @@ def _told(arguments: str, *, hash_seed: int) -> list[str]:
 
 
 @pytest.mark.parametrize("what", ["--member replica", "--member library", "--whole"])
-def test_order_of_sets_does_not_matter(what: str) -> None:
-    arguments = f"{what} --faults 30 --voters 5 --seed {secrets.randbits(32)}"
+def test_order_of_sets_does_not_matter(seeds: random.Random, what: str) -> None:
+    arguments = f"{what} --faults 30 --voters 5 --seed {seeds.getrandbits(32)}"
 
     told = [_told(arguments, hash_seed=hash_seed)[0] for hash_seed in (1, 2)]
 
@@ -56,9 +56,9 @@ def test_order_of_sets_does_not_matter(what: str) -> None:
 
 
 @pytest.mark.slow
-def test_a_failure_of_whole_nodes_replays_ten_of_ten_times() -> None:
+def test_a_failure_of_whole_nodes_replays_ten_of_ten_times(seeds: random.Random) -> None:
     setup = WholeSetup(guard_off="document_majority")
-    reports = (setup.run(secrets.randbits(32)) for _ in range(limits.runs_max(setup.guard_off)))
+    reports = (setup.run(seeds.getrandbits(32)) for _ in range(limits.runs_max(setup.guard_off)))
     failed = next(report for report in reports if report.violation is not None)
 
     told = _told(setup.command(failed.seed).removeprefix("./dev simulate"), hash_seed=1)

@@ -1,6 +1,6 @@
-"""Fresh seeds in every run: no mix of faults breaks what consensus promises."""
+"""No mix of faults breaks what consensus promises."""
 
-import secrets
+import random
 from dataclasses import replace
 
 import pytest
@@ -10,8 +10,8 @@ from tests.simulation.faults import Fault, FaultKind
 from tests.simulation.host import Host
 from tests.simulation.setups import Setup
 
-# Together 4,000 faults, and others in every run of the suite; `./dev simulate` looks for what is
-# rarer. Each part is a test of its own, so that cores can share them.
+# 4,000 faults in total, with fixed seeds; `./dev simulate` explores fresh seeds.
+# Each part is a test of its own, so that cores can share them.
 PARTS = 2
 FAULTS_OF_A_PART = 2_000
 FAULTS_OF_A_RUN = 800
@@ -19,9 +19,9 @@ FAULTS_OF_A_RUN = 800
 ELECTION_TIMEOUT_S = 0.6
 
 
-def _run_until(faults: int) -> Sum:
+def _run_until(seeds: random.Random, faults: int) -> Sum:
     total = Sum()
-    for setup in all_setups(secrets.randbits(40), faults=FAULTS_OF_A_RUN):
+    for setup in all_setups(seeds.getrandbits(40), faults=FAULTS_OF_A_RUN):
         total.merge(run_some((setup,)))
         if total.failures or total.faults >= faults:
             break
@@ -30,8 +30,8 @@ def _run_until(faults: int) -> Sum:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("part", range(PARTS))
-def test_replicas_keep_every_promise_under_faults(part: int) -> None:
-    total = _run_until(FAULTS_OF_A_PART)
+def test_replicas_keep_every_promise_under_faults(seeds: random.Random, part: int) -> None:
+    total = _run_until(seeds, FAULTS_OF_A_PART)
 
     assert not total.failures, "\n\n".join(failure.text for failure in total.failures)
     # A run that proves nothing fails: work was done and leaders changed while faults struck.
@@ -45,19 +45,23 @@ def test_replicas_keep_every_promise_under_faults(part: int) -> None:
 
 
 @pytest.mark.parametrize("voters", [1, 3])
-def test_replicas_survive_disks_that_forget_what_a_failed_sync_was_to_keep(voters: int) -> None:
+def test_replicas_survive_disks_that_forget_what_a_failed_sync_was_to_keep(
+    seeds: random.Random, voters: int
+) -> None:
     setup = Setup(voters=voters, faults=60, disks_forget=True)
 
-    total = run_some((secrets.randbits(40), setup) for _ in range(3))
+    total = run_some((seeds.getrandbits(40), setup) for _ in range(3))
 
     assert not total.failures, "\n\n".join(failure.text for failure in total.failures)
     assert total.faults > 0
 
 
 @pytest.mark.parametrize("voters", [1, 3, 5])
-def test_replicas_without_faults_elect_once_and_answer_everything(voters: int) -> None:
+def test_replicas_without_faults_elect_once_and_answer_everything(
+    seeds: random.Random, voters: int
+) -> None:
     # Short runs: in one of them clients may ask for nothing of a kind.
-    reports = [Setup(voters=voters, faults=0).run(secrets.randbits(32)) for _ in range(5)]
+    reports = [Setup(voters=voters, faults=0).run(seeds.getrandbits(32)) for _ in range(5)]
 
     assert [report.violation for report in reports] == [None] * 5
     assert not any(report.struck for report in reports)

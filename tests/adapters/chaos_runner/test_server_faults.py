@@ -16,7 +16,7 @@ from chaos.runner.servers import BROKER, Server
 from chaos.runner.site import Site
 from tests.connectors.redis_server import PASSWORD
 
-pytestmark = pytest.mark.asyncio(loop_scope="module")
+pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 SOON_S = 0.05
 
 

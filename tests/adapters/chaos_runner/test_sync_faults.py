@@ -17,7 +17,7 @@ from molecule.cli.local_process import Member
 from molecule.cli.waiting import until
 
 _REFUSAL = why_not()
-pytestmark = pytest.mark.skipif(bool(_REFUSAL), reason=_REFUSAL or "-")
+pytestmark = [pytest.mark.server, pytest.mark.skipif(bool(_REFUSAL), reason=_REFUSAL or "-")]
 
 # Says how each sync ended, one after the other, for as long as somebody asks.
 _VICTIM = """

@@ -15,7 +15,7 @@ from chaos.crashpoints.syscalls import Operation, Sync
 # Of the steps of a script; with fewer the record would miss what the script says.
 TOLD_MIN = 8
 _REFUSAL = why_not()
-pytestmark = pytest.mark.skipif(bool(_REFUSAL), reason=_REFUSAL or "-")
+pytestmark = [pytest.mark.server, pytest.mark.skipif(bool(_REFUSAL), reason=_REFUSAL or "-")]
 
 
 @functools.cache

@@ -90,6 +90,7 @@ def written(folder: Path, name: str, tests: Sequence[dict[str, Any]]) -> str:
     return f"{name}.yaml"
 
 
+@pytest.mark.server
 def test_a_cluster_that_is_gone_is_missed_though_another_one_is_well(tmp_path: Path) -> None:
     told = rule("NoLeader")
     series = [
@@ -116,11 +117,13 @@ def test_every_alert_has_a_case() -> None:
     assert {case.alert for case in CASES} | {"Watchdog"} == set(ALERTS)
 
 
+@pytest.mark.server
 def test_promtool_has_nothing_to_say_of_the_rules(tmp_path: Path) -> None:
     (tmp_path / "rules.yaml").write_text(json.dumps(alert_rules.rules()), encoding="utf-8")
     promtool("check", "rules", "--lint-fatal", "rules.yaml", folder=tmp_path)
 
 
+@pytest.mark.server
 def test_each_alert_fires_when_it_should_and_is_quiet_near_by(tmp_path: Path) -> None:
     files = [
         written(tmp_path, case.alert, [tried(case, fires=fires) for fires in (True, False)])

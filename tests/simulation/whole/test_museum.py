@@ -1,6 +1,6 @@
-"""Each guard of the execution contract is needed: without it a promise breaks, with fresh seeds."""
+"""Each guard of the execution contract is needed: without it a promise breaks."""
 
-import secrets
+import random
 from dataclasses import replace
 
 import pytest
@@ -12,9 +12,9 @@ from tests.simulation.whole.setups import WholeSetup
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", GUARDS)
-def test_without_a_guard_a_promise_breaks(name: str) -> None:
+def test_without_a_guard_a_promise_breaks(seeds: random.Random, name: str) -> None:
     setup = WholeSetup(guard_off=name)
-    reports = (setup.run(secrets.randbits(40)) for _ in range(limits.runs_max(name)))
+    reports = (setup.run(seeds.getrandbits(40)) for _ in range(limits.runs_max(name)))
 
     broken = next((report for report in reports if report.violation is not None), None)
 

@@ -1,6 +1,6 @@
-"""Whole nodes under faults: fresh seeds in every run, and what a run must have shown."""
+"""Whole nodes under faults: the execution contract holds, and each run exercises what it tests."""
 
-import secrets
+import random
 from typing import Any
 
 import pytest
@@ -28,11 +28,11 @@ def _seen(world: WholeWorld) -> tuple[int, int, int]:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("part", range(PARTS))
-def test_whole_nodes_keep_the_contract_under_faults(part: int) -> None:
+def test_whole_nodes_keep_the_contract_under_faults(seeds: random.Random, part: int) -> None:
     executions = moved = effects = struck = 0
     for turn in range(RUNS_MAX):
         setup = WholeSetup(voters=5 if turn == 0 and part == 0 else 3, faults=FAULTS)
-        report, seen = run(secrets.randbits(40), setup, look=_seen)
+        report, seen = run(seeds.getrandbits(40), setup, look=_seen)
         assert report.violation is None, explain(report, setup)
         executions, moved, effects = executions + seen[0], moved + seen[1], effects + seen[2]
         struck += report.struck
@@ -51,12 +51,12 @@ def _emptied(world: WholeWorld) -> tuple[int, int]:
 
 
 @pytest.mark.slow
-def test_whole_nodes_keep_the_contract_while_somebody_empties_them() -> None:
+def test_whole_nodes_keep_the_contract_while_somebody_empties_them(seeds: random.Random) -> None:
     drains = moved = 0
     for turn in range(RUNS_MAX):
         toward = "options" if turn else "drains"
         setup = WholeSetup(faults=FAULTS, toward=toward)
-        report, seen = run(secrets.randbits(40), setup, look=_emptied)
+        report, seen = run(seeds.getrandbits(40), setup, look=_emptied)
         assert report.violation is None, explain(report, setup)
         drains, moved = drains + seen[0], moved + seen[1]
         if turn + 1 >= RUNS_OF_A_PART and moved and drains > RUNS_OF_A_PART:
@@ -71,10 +71,10 @@ def _came_and_went(world: WholeWorld) -> int:
 
 
 @pytest.mark.slow
-def test_whole_nodes_keep_the_contract_while_machines_come_and_go() -> None:
+def test_whole_nodes_keep_the_contract_while_machines_come_and_go(seeds: random.Random) -> None:
     setup = WholeSetup(faults=FAULTS, toward="members")
     for _ in range(RUNS_MAX):
-        report, changes = run(secrets.randbits(40), setup, look=_came_and_went)
+        report, changes = run(seeds.getrandbits(40), setup, look=_came_and_went)
         assert report.violation is None, explain(report, setup)
         if changes:
             break
@@ -86,10 +86,10 @@ def _spread(world: WholeWorld) -> tuple[int, int]:
 
 
 @pytest.mark.slow
-def test_whole_nodes_keep_the_contract_for_executions_with_parts() -> None:
+def test_whole_nodes_keep_the_contract_for_executions_with_parts(seeds: random.Random) -> None:
     setup = WholeSetup(faults=FAULTS, toward="parts")
     for _ in range(RUNS_MAX):
-        report, (parts, moved) = run(secrets.randbits(40), setup, look=_spread)
+        report, (parts, moved) = run(seeds.getrandbits(40), setup, look=_spread)
         assert report.violation is None, explain(report, setup)
         if parts and moved:
             break
@@ -104,19 +104,19 @@ def _emptied_by_watchdog(world: WholeWorld) -> list[str]:
 
 
 @pytest.mark.slow
-def test_a_node_that_is_alive_and_gets_nowhere_keeps_no_work() -> None:
+def test_a_node_that_is_alive_and_gets_nowhere_keeps_no_work(seeds: random.Random) -> None:
     setup = WholeSetup(toward="stuck")
-    report, emptied = run(secrets.randbits(40), setup, look=_emptied_by_watchdog)
+    report, emptied = run(seeds.getrandbits(40), setup, look=_emptied_by_watchdog)
 
     assert report.violation is None, explain(report, setup)
     assert len(emptied) == report.struck == 1
 
 
 @pytest.mark.slow
-def test_late_words_are_said_and_refused() -> None:
+def test_late_words_are_said_and_refused(seeds: random.Random) -> None:
     setup = WholeSetup(guard_off="checkpoint_token", is_control=True)
     for _ in range(limits.runs_max(setup.guard_off)):
-        report, late = run(secrets.randbits(40), setup, look=lambda w: w.promises.late_words)
+        report, late = run(seeds.getrandbits(40), setup, look=lambda w: w.promises.late_words)
         assert report.violation is None, explain(report, setup)
         if late:
             break
@@ -124,18 +124,18 @@ def test_late_words_are_said_and_refused() -> None:
 
 
 @pytest.mark.slow
-def test_whole_nodes_keep_the_contract_beside_slow_requests() -> None:
+def test_whole_nodes_keep_the_contract_beside_slow_requests(seeds: random.Random) -> None:
     setup = WholeSetup(toward="paths")
-    report = setup.run(secrets.randbits(40))
+    report = setup.run(seeds.getrandbits(40))
 
     assert report.violation is None, explain(report, setup)
     assert report.struck > 0
 
 
-def test_without_faults_everything_ends() -> None:
+def test_without_faults_everything_ends(seeds: random.Random) -> None:
     setup = WholeSetup(faults=0)
     for _ in range(RUNS_MAX):
-        report, (executions, _, effects) = run(secrets.randbits(40), setup, look=_seen)
+        report, (executions, _, effects) = run(seeds.getrandbits(40), setup, look=_seen)
         assert report.violation is None, explain(report, setup)
         if executions and effects:
             break
@@ -171,8 +171,8 @@ def test_a_brief_fault_that_meets_nothing_is_none(kind: Any) -> None:
     assert WholeSetup(voters=1, faults=0).run(1, (before_all,)).struck == 0
 
 
-def test_a_seed_replays_event_for_event() -> None:
-    seed = secrets.randbits(40)
+def test_a_seed_replays_event_for_event(seeds: random.Random) -> None:
+    seed = seeds.getrandbits(40)
     setup = WholeSetup(faults=60)
 
     hashes = {setup.run(seed).trace_hash for _ in range(2)}
