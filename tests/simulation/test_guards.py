@@ -29,6 +29,7 @@ def _first_broken(
     return None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("row", ROWS)
 def test_replica_without_a_guard_breaks_an_invariant(seeds: random.Random, row: int) -> None:
     broken = _first_broken(
@@ -43,6 +44,7 @@ def test_replica_without_a_guard_breaks_an_invariant(seeds: random.Random, row: 
     assert broken is not None, f"nobody noticed that the guard of row {row} is off"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("row", ROWS)
 def test_unmodified_library_breaks_an_invariant_where_each_guard_stands(
     seeds: random.Random, row: int
@@ -54,6 +56,7 @@ def test_unmodified_library_breaks_an_invariant_where_each_guard_stands(
     assert broken is not None, f"the library survived what row {row} is about"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("row", ROWS)
 def test_replica_with_all_guards_survives_what_breaks_it_without(
     seeds: random.Random, row: int

@@ -192,6 +192,7 @@ def test_a_tail_behind_a_large_entry_is_cut_when_another_leader_wrote_over_it() 
     assert [entry[1] for entry in view[1:]] == [2, 3]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("toward", "seed"),
     [("clocks", 1), ("clocks", 7), ("keys", 1), ("", 3), ("", 7)],

@@ -45,6 +45,7 @@ def _told(arguments: str, *, hash_seed: int) -> list[str]:
     ).stdout.splitlines()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("what", ["--member replica", "--member library", "--whole"])
 def test_order_of_sets_does_not_matter(seeds: random.Random, what: str) -> None:
     arguments = f"{what} --faults 30 --voters 5 --seed {seeds.getrandbits(32)}"

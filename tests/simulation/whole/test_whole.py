@@ -150,6 +150,7 @@ def test_a_busy_target_that_nobody_asks_is_no_fault() -> None:
     assert WholeSetup(faults=0).run(1, (before_all,)).struck == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", BRIEF)
 def test_a_brief_fault_counts_where_it_met_something(kind: Any) -> None:
     faults = tuple(
