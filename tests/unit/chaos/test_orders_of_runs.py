@@ -114,9 +114,11 @@ def test_rare_kinds_strike_both_clusters_and_their_figures_are_added(
 
     monkeypatch.setattr(main, "_run", play)
     monkeypatch.setattr(record, "main", recorded.append)
+    # The real check mounts volumes, which takes many seconds on a busy machine.
+    monkeypatch.setattr(main, "why_not", lambda name: "not here" if name == "damage" else "")
 
     assert main.rare(["--each", "3", "--record", "--out", str(tmp_path)]) == main.PROVES_NOTHING
-    long = [name for name in main.RARE if not KINDS[name].why_not()]
+    long = [name for name in main.RARE if name != "damage"]
     assert {"long_freeze", "damage", "leave_and_join"} <= set(main.RARE)
     for voters in (3, 5):
         named = [name for one, _ in played if one.voters == voters for name in one.named]
@@ -137,6 +139,7 @@ def test_rare_kinds_end_with_the_run_that_was_interrupted_or_never_began(
         return code
 
     monkeypatch.setattr(main, "_run", play)
+    monkeypatch.setattr(main, "why_not", lambda name: "")
 
     assert main.rare(["--out", str(tmp_path)]) == code
     assert played == [3]
