@@ -1,5 +1,5 @@
-"""What a component is: its spec, its configuration, the classes it works with, the registry.
+"""The component model: specs, configuration, runtime protocols and the registry.
 
-Layer 1: imports `model`, `config` and `expression`; no I/O, clock, asyncio or logging. Start with
-`contract.py` (what components and the engine say to each other), then `spec.py`.
+Layer 1: imports only `model`, `config` and `expression`, and uses no I/O, clock, asyncio or
+logging. Start with `contract.py` (the interface between components and the engine), then `spec.py`.
 """

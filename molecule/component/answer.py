@@ -1,6 +1,6 @@
-"""The answer that the step `respond` gives to the HTTP caller of its execution.
+"""The HTTP response that the `respond` step sends to the caller of an execution.
 
-What may stand in it is checked by the step, and its size again where it is committed.
+The step validates the contents. The size is checked again when the response is committed.
 """
 
 from dataclasses import dataclass
@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """What the HTTP caller of an execution gets; `body` is bytes already."""
+    """The response to the HTTP caller of an execution, with the body already encoded."""
 
     status: int
     headers: tuple[tuple[str, str], ...]

@@ -1,7 +1,8 @@
-"""A component's configuration: read from what a user wrote, by its spec, with every fault reported.
+"""Typed access to a component's validated configuration.
 
-Constructors take a `Config` and ask it for what their spec declares; asking for anything else is a
-broken invariant, found by the component's first test. Expressions and templates arrive compiled.
+A component's constructor receives a `Config` and reads the fields that its spec declares. Reading
+an undeclared field, or using the wrong getter for its kind, violates an invariant, so the
+component's first test catches the mistake. Expressions and templates are already compiled.
 """
 
 from collections.abc import Collection, Mapping
@@ -16,7 +17,11 @@ _T = TypeVar("_T")
 
 
 class Config:
-    """Checked values of a component's fields, defaults filled in; see `reading.read_config`."""
+    """The validated field values of one component, with defaults filled in.
+
+    Use the getter that matches the field's `FieldKind`. If a field can be omitted and has no
+    default, use the `optional_` getter or check `has` first.
+    """
 
     __slots__ = ("_paths", "_values", "catches", "in_verify", "named")
 
@@ -32,91 +37,97 @@ class Config:
         self._values = values
         self._paths = frozenset(paths)
         self.catches = catches
-        """Error classes and codes of each `catch` item; an empty item catches all."""
+        """The error classes and codes of each `catch` item. An empty item catches every error."""
         self.named: Mapping[str, Config] = named or {}
-        """The fields of each path that the user named, in file order."""
+        """The configuration of each user-named path, in file order."""
         self.in_verify = in_verify
-        """True: the step asks whether something happened; then no status is an error."""
+        """True if the step is inside a `verify`, which checks whether an effect happened. There, no
+        response status counts as an error.
+        """
 
     def expression(self, name: str) -> Expression:
-        """A required expression."""
+        """Return the compiled expression of a required field."""
         return self._get(name, Expression)
 
     def optional_expression(self, name: str) -> Expression | None:
-        """An expression, or None when it is not given."""
+        """Return the compiled expression of an optional field, or None if it is omitted."""
         return self._maybe(name, Expression)
 
     def expressions(self, name: str) -> Expressions:
-        """A mapping of names to expressions; empty when it is not given."""
+        """Return the named expressions of a mapping field; empty if the field is omitted."""
         return self._maybe(name, Expressions) or Expressions({}, None)
 
     def is_one_expression(self, name: str) -> bool:
-        """True when a mapping field was given as one expression."""
+        """Return True if a mapping field was written as a single expression (`or_expression`)."""
         return isinstance(self._values[name], Expression)
 
     def template(self, name: str) -> Template:
-        """A required literal."""
+        """Return the compiled template of a field that is required or has a default."""
         return self._get(name, Template)
 
     def optional_template(self, name: str) -> Template | None:
-        """A literal, or None when it is not given."""
+        """Return the compiled template of an optional field, or None if it is omitted."""
         return self._maybe(name, Template)
 
     def text(self, name: str) -> str:
-        """A required text, choice, table name or one with a default."""
+        """Return a string, choice or table name from a field that is required or has a default."""
         return self._get(name, str)
 
     def optional_text(self, name: str) -> str | None:
-        """A text, or None when it is not given."""
+        """Return the string of an optional field, or None if it is omitted."""
         return self._maybe(name, str)
 
     def texts(self, name: str) -> tuple[str, ...]:
-        """A list of texts; empty when it is not given."""
+        """Return a list of strings; empty if the field is omitted."""
         return self._get(name, tuple)
 
     def text_map(self, name: str) -> dict[str, str]:
-        """Names to texts; empty when it is not given."""
+        """Return a mapping of names to strings; empty if the field is omitted."""
         return self._get(name, dict)
 
     def rules(self, name: str) -> tuple[tuple[str, Expression], ...]:
-        """Names with their conditions; empty when there are none."""
+        """Return the `(name, condition)` pairs of a rules field; empty if it is omitted."""
         return self._get(name, tuple)
 
     def keys(self, name: str) -> tuple[SortKey, ...]:
-        """What to sort by, at least one."""
+        """Return the sort keys of a field, most significant first. There is at least one."""
         return self._get(name, tuple)
 
     def integer(self, name: str) -> int:
-        """A whole number within its bounds."""
+        """Return an integer that is within the field's minimum and maximum."""
         return self._get(name, int)
 
     def boolean(self, name: str) -> bool:
-        """True or false."""
+        """Return the value of a boolean field."""
         return self._get(name, bool)
 
     def duration_ms(self, name: str) -> int:
-        """A duration in milliseconds."""
+        """Return the value of a duration field, in milliseconds."""
         return self._get(name, int)
 
     def anything(self, name: str) -> Any:
-        """A JSON-shaped value that the constructor checks itself."""
+        """Return a field's value without checking its type. The constructor must validate it."""
         invariant(
-            name in self._values, "a component asks for a field that its spec lacks", name=name
+            name in self._values,
+            "a component read a field that its spec does not declare",
+            name=name,
         )
         return self._values[name]
 
     def has_path(self, name: str) -> bool:
-        """True when the user wrote steps down this path."""
+        """Return True if the user wrote steps for the path `name`."""
         return name in self._paths
 
     def has(self, name: str) -> bool:
-        """True when the field has a value, its default included."""
+        """Return True if the field has a value, either written by the user or a default."""
         return self._values.get(name) is not None
 
     def _get(self, name: str, type_: type[_T]) -> _T:
         found = self._maybe(name, type_)
-        invariant(found is not None, "a field without a value was not declared optional", name=name)
-        if found is None:  # for the type checker; the invariant stops before
+        invariant(
+            found is not None, "a component read an omitted field as if it were required", name=name
+        )
+        if found is None:  # Unreachable after the invariant; narrows the type.
             raise InvalidConfig(name)
         return found
 
@@ -124,7 +135,7 @@ class Config:
         value = self.anything(name)
         invariant(
             value is None or isinstance(value, type_),
-            "a component asks for a field by another kind than its spec says",
+            "a component read a field as a different kind than its spec declares",
             name=name,
         )
         return value  # type: ignore[no-any-return]  # checked by the invariant

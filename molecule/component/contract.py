@@ -1,9 +1,11 @@
-"""What steps, connectors and the engine say to each other: protocols and frozen values.
+"""The protocols and immutable values that steps and connectors exchange with the engine.
 
-A component decides nothing about retries, time-outs, effects' intents or checkpoints: the engine
-does, for every step alike (`when`, `output`, `retry`, `timeout`, `on_error`, `verify`). What must
-stay true: `process`, `process_list` and `prepare` are pure, and only `perform`, `open`, `close`
-and `test` do I/O. What a trigger may ask for stands in `triggering.py`.
+Components make no decisions about retries, timeouts, effect intents or checkpoints. The engine
+handles `when`, `output`, `retry`, `timeout`, `on_error` and `verify` the same way for every step.
+The interface for triggers is in `triggering.py`.
+
+Invariant: `process`, `process_list` and `prepare` are pure. Only `perform`, `open`, `close` and
+`test` do I/O.
 """
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -19,7 +21,7 @@ from molecule.model.ids import EffectKey
 
 @dataclass(frozen=True, slots=True)
 class Emit:
-    """A document that leaves a step down `path`; None: on to the next step."""
+    """A document that a step outputs on `path`, or to the next step if `path` is None."""
 
     path: str | None
     document: Document
@@ -27,18 +29,18 @@ class Emit:
 
 @dataclass(frozen=True, slots=True)
 class EndExecution:
-    """The execution ends COMPLETED here; documents still under way are dropped."""
+    """A step result that ends the execution as COMPLETED and drops documents still in flight."""
 
     reason: str = ""
 
 
 @dataclass(frozen=True, slots=True)
 class Pause:
-    """The document waits here, holding no slot: for a while, until an instant, or for a signal.
+    """A step result that suspends a document for a duration, until an instant, or until a signal.
 
-    `for_ms` counts from when the step began; `until_ms` is cluster time. A signal that comes first
-    gives its payload to the document, as `output` says; without one in time the document goes on as
-    it is, or fails when `fails`.
+    A paused document holds no worker slot. `for_ms` counts from the start of the step; `until_ms`
+    is cluster time. If the signal arrives in time, its payload is applied to the document according
+    to the step's `output`. Otherwise the document continues unchanged, or fails if `fails` is set.
     """
 
     for_ms: int | None = None
@@ -49,12 +51,15 @@ class Pause:
 
 
 Emitted = Emit | Sequence[Emit] | EndExecution | Pause
-"""What a step hands on. An empty sequence: this document's way ends here."""
+"""The result of `Step.process`. An empty sequence drops the document."""
 
 
 @dataclass(frozen=True, slots=True)
 class Table:
-    """A read-only table of the repository: first column -> row, both as text."""
+    """A read-only lookup table from the repository.
+
+    `rows` maps the value of the first column to the row. All values are strings.
+    """
 
     name: str
     columns: tuple[str, ...]
@@ -63,11 +68,12 @@ class Table:
 
 @dataclass(frozen=True, slots=True)
 class StepContext:
-    """What a step may know besides its document. Nothing here changes between a run and its repeat.
+    """The context that a step receives with its document. It is identical on every retry.
 
-    `names` holds what expressions see, and the instant and seed of `$now` and `$random`; for a list
-    it is that of the first document, and `each` has that of every one. `lines` is for `log` alone:
-    the engine writes them into the timeline of the step.
+    `names` holds the variables that expressions see, including the instant for `$now` and the seed
+    for `$random`. In a list step, `names` belongs to the first document and `each` has one entry
+    per document. `lines` collects the output of `log`, which the engine writes to the step's
+    timeline.
     """
 
     step: str
@@ -76,41 +82,45 @@ class StepContext:
     lines: list[str] = field(default_factory=list)
     each: tuple[Names, ...] = ()
     answers: list[Answer] = field(default_factory=list)
-    """For `respond` alone: the engine says them with its next word."""
+    """HTTP responses added by the `respond` step. The engine sends them with its next command."""
 
     def names_of(self, place: int) -> Names:
-        """What expressions see for the document at this place of the list."""
+        """Return the expression variables for the document at index `place` of the list."""
         return self.each[place] if self.each else self.names
 
     def log(self, text: str) -> None:
-        """A line for the timeline; the engine cuts it to its bound."""
+        """Add a line to the step's timeline. The engine truncates lines that are too long."""
         self.lines.append(text)
 
 
 @runtime_checkable
 class Step(Protocol):
-    """A pure step that sees one document at a time."""
+    """A pure step that processes one document at a time."""
 
     def process(self, document: Document, context: StepContext) -> Emitted:
-        """What becomes of the document. Raises `StepError` with its class; never anything else."""
+        """Process one document and return the documents to output, a pause or an end.
+
+        Raises only `StepError`, with the appropriate error class.
+        """
         ...
 
 
 @runtime_checkable
 class ListStep(Protocol):
-    """A pure step that must see all documents at once."""
+    """A pure step that needs all documents at once."""
 
     def process_list(self, documents: Sequence[Document], context: StepContext) -> Sequence[Emit]:
-        """What becomes of the list, in the order to hand on."""
+        """Process the whole list and return the documents to output, in order."""
         ...
 
 
 @dataclass(frozen=True, slots=True)
 class Request:
-    """What an operation is about to send: fixed before the send, and stored with its intent.
+    """The request that an operation will send. It is built first and stored with the intent.
 
-    `target` is for people ("POST https://desk/late"); `body` is a document value (JSON-shaped or
-    bytes inside) from which `perform` makes the same bytes each time.
+    `target` is a human-readable description, such as "POST https://example.com/orders". `body` is a
+    document value (JSON-like, possibly containing bytes) from which `perform` must produce the same
+    bytes on every attempt.
     """
 
     target: str
@@ -119,21 +129,26 @@ class Request:
 
 @dataclass(frozen=True, slots=True)
 class Reply:
-    """What came back: values that `output: replace` makes into documents, and a line for people."""
+    """The result of an operation.
+
+    With `output: replace`, each of `values` becomes a document. `detail` is a one-line,
+    human-readable summary.
+    """
 
     values: tuple[Any, ...] = ()
     detail: str = ""
     ends: bool = False
-    """True: the document's way ends here, whatever `output` says."""
+    """If True, the document is dropped after this step, regardless of `output`."""
 
 
 @dataclass(frozen=True, slots=True)
 class CallContext:
-    """One call of an operation.
+    """The context of one call to `Operation.perform`.
 
-    `before_send` must be called directly before bytes leave, without an await in between: it raises
-    when they may not leave, and what it raises must pass through `perform` unchanged. After
-    `deadline` (loop time) nothing may be sent any more; `perform` itself ends within `timeout_s`.
+    Call `before_send` immediately before any bytes are sent, with no `await` in between. It raises
+    if sending is no longer allowed, and `perform` must let that exception propagate unchanged.
+    Nothing may be sent after `deadline` (event loop time), and `perform` must finish within
+    `timeout_s`.
     """
 
     effect_key: EffectKey
@@ -141,16 +156,19 @@ class CallContext:
     deadline: float
     before_send: Callable[[], None]
     retry: int = 0
-    keep: Callable[[bytes], Awaitable[DocumentRef]] | None = None  # a part of a `Stored` value
+    # Stores one chunk of a `Stored` value.
+    keep: Callable[[bytes], Awaitable[DocumentRef]] | None = None
     trace: Mapping[str, str] = field(default_factory=dict)
-    """Headers by which the target goes on with the trace (W3C Trace Context); may be empty."""
+    """W3C Trace Context headers that let the target system continue the trace. May be empty."""
     may_repeat: bool = False
-    """The same request may have been carried out before: its answer, or who sent it, was lost."""
+    """True if this request may already have been executed, because its response or the worker that
+    sent it was lost.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class TableChange:
-    """What is asked of a row of a key table; see `TableChange` in `commands.proto`."""
+    """A read or write of one row of a key table. See `TableChange` in `commands.proto`."""
 
     table: str
     key: str
@@ -164,88 +182,104 @@ class TableChange:
 
 @dataclass(frozen=True, slots=True)
 class KeyAnswer:
-    """What a table or a claim answered: a word, and the row's value or a detail for people."""
+    """The result of a table operation or claim.
+
+    `answer` is a result code. `value` is the row's value or a human-readable detail.
+    """
 
     answer: str
     value: str = ""
 
 
 class ClusterKeys(Protocol):
-    """The client of operations whose target is the cluster itself (`Spec.inside`).
+    """The client of operations that target the cluster itself (see `Spec.inside`).
 
-    Saying the same under the same effect key is carried out once and answered the same. Raises
-    `StepError` when a bound is reached or the words make no sense.
+    Calls are idempotent: repeating a call with the same effect key applies it once and returns the
+    same result. Methods raise `StepError` if a limit is reached or the request is invalid.
     """
 
     async def table(self, change: TableChange, *, effect_key: EffectKey) -> KeyAnswer:
-        """Read or change a row."""
+        """Read or change one row of a key table."""
         ...
 
     async def claim(
         self, scope: str, key: str, *, window_ms: int, wait: bool, effect_key: EffectKey
     ) -> KeyAnswer:
-        """Claim a key for this effect."""
+        """Claim `key` within `scope` on behalf of this effect."""
         ...
 
 
 class Cache(Protocol):
-    """The client of `cache.*`: what this worker remembers. It may forget anything at any time."""
+    """The client of the `cache.*` steps: a per-worker cache that may evict entries at will."""
 
     def get(self, name: str, key: str) -> tuple[bool, Any]:
-        """Whether it is there, and the value."""
+        """Return `(True, value)` on a hit. On a miss, the first element is False."""
         ...
 
     def put(self, name: str, key: str, value: Any, *, for_ms: int) -> None:
-        """Remember it for so long at most."""
+        """Store a value for at most `for_ms` milliseconds."""
         ...
 
     def remove(self, name: str, key: str) -> None:
-        """Forget it."""
+        """Remove an entry from the cache."""
         ...
 
 
 class Connector(Protocol):
-    """The client of one connection in one worker: opened once, used by many calls at a time.
+    """The client for one connection in one worker. It is opened once and used concurrently.
 
-    Built as `Connector(settings, credential)`: the connection's `Config`, and a function that gives
-    the secret behind a reference (`env:NAME`, `file:PATH`).
+    It is constructed as `Connector(settings, credential)`. `settings` is the connection's `Config`,
+    and `credential` is a function that resolves a secret reference (`env:NAME` or `file:PATH`).
     """
 
     async def open(self) -> None:
-        """Make ready; does not need the target to be reachable."""
+        """Prepare the client for use.
+
+        This must succeed even if the target system is unreachable.
+        """
         ...
 
     async def close(self) -> None:
-        """Give back every resource; may be called without `open`."""
+        """Release all resources. This may be called even if `open` was not."""
         ...
 
     async def test(self) -> str:
-        """Ask the target the cheapest harmless thing; a short line of what was seen, for people.
+        """Send the cheapest harmless request and return a one-line, human-readable result.
 
-        Called once, after `open`, on a client of its own; cancelled when it takes too long. Raises
-        `StepError` that says why not (`connectors/unreachable.py`), never with a secret in it.
+        This is called once, after `open`, on a dedicated client, and is cancelled if it takes too
+        long. On failure, raise a `StepError` that explains the cause (see
+        `molecule.connectors.unreachable`). The message must never contain a secret.
         """
         ...
 
 
 @runtime_checkable
 class Operation(Protocol):
-    """One thing that a connector can do, in two phases: so a repeat can send the same bytes."""
+    """One action of a connector, split into `prepare` and `perform`.
+
+    The split lets a retry send exactly the same bytes as the first attempt.
+    """
 
     @property
     def effect(self) -> Effect:
-        """What repeating it would do, by its configuration."""
+        """The effect class for this configuration, which determines whether a retry is safe."""
         ...
 
     @property
     def default_output(self) -> str:
-        """`replace` for what reads, `keep` for what writes."""
+        """The default for the step's `output`: `replace` for reads, `keep` for writes."""
         ...
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """Pure: every expression is evaluated here. Raises `StepError` (data)."""
+        """Evaluate all expressions and build the request, without doing any I/O.
+
+        Raises `StepError` of class data if the document is unsuitable.
+        """
         ...
 
     async def perform(self, client: Any, request: Request, call: CallContext) -> Reply:
-        """The only I/O: `client` is the opened connector. Raises `StepError` with its class."""
+        """Send the request using `client`, the opened connector, and return the reply.
+
+        This is the only method that does I/O. Raises `StepError` with the appropriate error class.
+        """
         ...

@@ -1,8 +1,9 @@
-"""Numbers of documents as exact decimals, and back.
+"""Convert between document numbers and exact decimals.
 
-A number stands in a document as a number, or as its decimal text where it came from a source whose
-digits must stay ("12.30" of SQL, whole numbers beyond 2^53). What must stay true: nothing here
-rounds, but for `quotient`, whose purpose it is.
+A document holds a number either as a JSON number or, if its exact digits matter, as a decimal
+string (such as "12.30" from SQL, or an integer above 2^53).
+
+Invariant: only `quotient` rounds.
 """
 
 import re
@@ -13,19 +14,20 @@ from typing import Any, Final
 _TEXT: Final = re.compile(r"-?[0-9]{1,400}(?:\.[0-9]{1,400})?")
 _WHOLE_MAX: Final = 2**53 - 1
 _EXACT: Final = Context(prec=2_000, traps=[Inexact, InvalidOperation, Overflow])
-"""Room for the sum of the largest and the smallest number that JSON programs know."""
+"""Precise enough to add the largest and the smallest double-precision number exactly."""
 _ROUNDED: Final = Context(prec=28)
 
 
 def decimal_of(value: Any) -> Decimal | None:
-    """The number that a value is, or says as a text like `-12.30`; None for everything else."""
+    """Return a number, or a decimal string such as `-12.30`, as a `Decimal`; otherwise None."""
     match value:
         case bool():
             return None
         case int():
             return Decimal(value)
         case float():
-            # The shortest digits that mean this number are those that somebody wrote.
+            # `repr` gives the shortest digits for this float, which are the ones originally
+            # written.
             return Decimal(repr(value))
         case str() if _TEXT.fullmatch(value):
             return Decimal(value)
@@ -34,18 +36,18 @@ def decimal_of(value: Any) -> Decimal | None:
 
 
 def total(numbers: Iterable[Decimal]) -> Decimal:
-    """The exact sum. Raises `ValueError` when it has more digits than are kept."""
+    """Return the exact sum. Raises `ValueError` if it exceeds the available precision."""
     found = Decimal(0)
     try:
         for number in numbers:
             found = _EXACT.add(found, number)
     except DecimalException:
-        raise ValueError("the sum has too many digits") from None
+        raise ValueError("the sum has too many digits to be computed exactly") from None
     return found
 
 
 def quotient(number: Decimal, count: int, *, as_text: bool) -> int | float | str:
-    """Divided and rounded: to 28 digits as a text, else to the nearest number."""
+    """Return `number / count` as a string of up to 28 digits, or as the nearest JSON number."""
     found = _ROUNDED.divide(number, Decimal(count))
     if as_text:
         return format(found, "f")
@@ -53,7 +55,7 @@ def quotient(number: Decimal, count: int, *, as_text: bool) -> int | float | str
 
 
 def document_value(number: Decimal, *, as_text: bool) -> int | float | str:
-    """A number when it can be one without losing a digit and `as_text` is false; else its text."""
+    """Return a JSON number if that is lossless and `as_text` is false; otherwise a string."""
     if not as_text:
         if number == number.to_integral_value(context=_EXACT):
             whole = int(number)

@@ -1,4 +1,4 @@
-"""What a step that starts other executions says to the cluster and to the engine."""
+"""The client protocol and reply type for steps that start other executions."""
 
 from dataclasses import dataclass
 from typing import Protocol
@@ -9,21 +9,24 @@ from molecule.model.ids import EffectKey
 
 @dataclass(frozen=True, slots=True)
 class Started(Reply):
-    """An execution was started. With `waits` its result is that of the step, once it has ended."""
+    """The reply of a step that started an execution.
+
+    If `waits` is set, the step waits for that execution to finish and takes its result.
+    """
 
     execution: str = ""
     waits: bool = False
 
 
 class Dispatcher(Protocol):
-    """The client of such a step: the cluster.
+    """The cluster client used by steps that start executions.
 
-    Saying the same under the same effect key starts one execution. Raises `StepError` when it is
-    refused.
+    Repeating a call with the same effect key starts only one execution. Raises `StepError` if the
+    cluster rejects the request.
     """
 
     async def dispatch(
         self, process: str, content: bytes, *, wait: bool, effect_key: EffectKey
     ) -> str:
-        """Start `process` in the same environment with these encoded documents; the id."""
+        """Start `process` in this environment with encoded documents; return the execution ID."""
         ...

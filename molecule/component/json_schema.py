@@ -1,7 +1,8 @@
-"""JSON Schemas: compiled once, asked with every document.
+"""Compile a JSON Schema once and validate documents against it.
 
-The library is loaded at the first schema, because most processes have none. What must stay true:
-a schema reads nothing but itself, and its patterns cannot run for longer than the text is long.
+The library is imported on first use, because most processes have no schema.
+
+Invariant: a schema never loads external references, and its patterns run in linear time.
 """
 
 from functools import cached_property
@@ -11,28 +12,28 @@ from typing import Any, Final
 from molecule.model.errors import InvalidConfig
 
 REASONS_MAX: Final = 20
-"""Faults that are told of one document."""
+"""The maximum number of validation errors reported for one document."""
 _REASON_LENGTH_MAX: Final = 300
 
 
 class Schema:
-    """A compiled JSON Schema. Raises `InvalidConfig` for one that is none."""
+    """A compiled JSON Schema. The constructor raises `InvalidConfig` if the schema is invalid."""
 
     def __init__(self, schema: Any) -> None:
         if not isinstance(schema, dict | bool):
-            raise InvalidConfig("must be a JSON Schema, which is a map")
+            raise InvalidConfig("must be a JSON Schema, written as a map")
         self._schema = schema
         self._validator  # noqa: B018 - what is no schema is refused now
 
     def faults(self, value: Any) -> list[str]:
-        """What is wrong with a value, the place before the reason; empty when it fits."""
+        """Return the validation errors of `value` as `path: reason`; empty if it is valid."""
         try:
             return [
                 _shortened(f"{_place(error.instance_path)}: {error.message}")
                 for error in islice(self._validator.iter_errors(value), REASONS_MAX)
             ]
         except ValueError as error:
-            # Bytes are no JSON: no schema describes them.
+            # The value contains bytes, which are not JSON and match no schema.
             return [_shortened(f"$: {error}")]
 
     @cached_property
@@ -43,10 +44,10 @@ class Schema:
             return validator_for(self._schema, offline=True, pattern_options=RegexOptions())
         except ValidationError as error:
             told = " ".join(error.message.split())
-            raise InvalidConfig(_shortened(f"is no JSON Schema: {told}")) from None
+            raise InvalidConfig(_shortened(f"is not a valid JSON Schema: {told}")) from None
         except ValueError as error:
             told = " ".join(str(error).split())
-            raise InvalidConfig(_shortened(f"is no JSON Schema: {told}")) from None
+            raise InvalidConfig(_shortened(f"is not a valid JSON Schema: {told}")) from None
 
 
 def _place(path: list[str | int]) -> str:

@@ -1,4 +1,4 @@
-"""What triggers say that look at what comes, and those that run nowhere but in all gateways."""
+"""Protocols for triggers that validate their input or listen for HTTP requests."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -8,12 +8,14 @@ from molecule.expression.names import Names
 from molecule.model.document import Document
 
 CHECKED_AUTHS: Final = frozenset({"hmac", "basic"})
-"""Ways to know a caller for which a worker has the key; the others are the node process's."""
+"""Authentication methods that a worker verifies, because it has the key. The node process verifies
+all others.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class Listening:
-    """What the gateways of all nodes take for a process; fields as in the wire's `Listener`."""
+    """The HTTP endpoint that every gateway serves for a process. Mirrors protobuf's `Listener`."""
 
     method: str
     path: str
@@ -22,17 +24,17 @@ class Listening:
     timeout_ms: int
     body_bytes_max: int
     checked: bool
-    """True: a worker must look at each request before it is accepted."""
+    """True if a worker must check each request before it is accepted."""
     rate_per_ms: int = 0
     rate_limit: int = 0
-    """So many requests may come in `rate_per_ms` to each gateway; 0: any number."""
+    """Requests allowed per `rate_per_ms` at each gateway; 0 means unlimited."""
     rate_each: int = 0
-    """So many of them from one address; 0: any number."""
+    """Requests allowed from one client address in that period; 0 means unlimited."""
 
 
 @dataclass(frozen=True, slots=True)
 class Came:
-    """A request: headers by their names in small letters, and the body as it came."""
+    """An HTTP request, with lowercase header names and the raw body."""
 
     headers: Mapping[str, str]
     body: bytes
@@ -40,22 +42,25 @@ class Came:
 
 @runtime_checkable
 class AdmittingTrigger(Protocol):
-    """A trigger that looks at what comes to it before it is accepted."""
+    """A trigger that validates each input before it is accepted."""
 
     def admit(self, document: Document, names: Names) -> str:
-        """What names it for good, or nothing. Raises `StepError` (data) to refuse it."""
+        """Validate the input and return its idempotency key, or "" if it has none.
+
+        Raises `StepError` (data) to reject the input.
+        """
         ...
 
 
 @runtime_checkable
 class ListeningTrigger(AdmittingTrigger, Protocol):
-    """A trigger that runs nowhere: the gateways of all nodes listen for it."""
+    """A trigger without a task of its own: every node's gateway accepts requests for it."""
 
     listening: Listening
 
     def check_caller(self, came: Came, keys: Sequence[bytes], *, now_ms: int) -> None:
-        """For `CHECKED_AUTHS`: raises `Unauthenticated` for who may not call.
+        """Authenticate a request that uses one of `CHECKED_AUTHS`. Raises `Unauthenticated`.
 
-        `keys` are those of its connection, the newest first.
+        `keys` are the keys of the trigger's connection, newest first.
         """
         ...

@@ -1,7 +1,7 @@
-"""Splitting a stored document little by little: some records, and the place where the next begin.
+"""Split a stored document into records, one batch at a time.
 
-What must stay true: the same records come whoever reads them, from whatever place: a cursor is all
-that a checkpoint needs of them.
+Invariant: any worker that resumes from a cursor reads the same records, so a checkpoint only needs
+to store the cursor.
 """
 
 from collections.abc import Iterator, Sequence
@@ -15,12 +15,12 @@ from molecule.model.document import Document
 
 _RECORDS: Final = 1_000
 _BYTES: Final = 2 * 1024 * 1024
-"""Of the input; as documents they take some ten times that in memory."""
+"""The input bytes per batch. As documents they use about ten times as much memory."""
 
 
 @dataclass(frozen=True, slots=True)
 class Cursor:
-    """How far a document was split: the number of its next record, and where reading can begin."""
+    """The progress of a split: the next record number and the mark to resume reading from."""
 
     next: int = 0
     mark: Mark = field(default_factory=Mark)
@@ -31,7 +31,7 @@ START: Final = Cursor()
 
 @dataclass(frozen=True, slots=True)
 class BadPart:
-    """A record that cannot be read, as a document with its bytes; `reason` tells file and line."""
+    """An unreadable record, as a document with its bytes. `reason` includes file and line."""
 
     document: Document
     reason: str
@@ -39,24 +39,24 @@ class BadPart:
 
 @dataclass(frozen=True, slots=True)
 class Parts:
-    """Records of a document, and where the next ones begin."""
+    """A batch of records and the cursor for the next batch."""
 
     documents: tuple[Document, ...]
     bad: tuple[BadPart, ...]
     cursor: Cursor
     is_last: bool
-    """Certainly nothing comes behind them."""
+    """True if no more records can follow. False does not guarantee that any do."""
 
 
 def part_of(document: Document, number: int, value: Any) -> Document:
-    """The document of one record."""
+    """Return the child document for record `number` of `document`."""
     part = document.child(number, value)
     kind = "text/plain" if isinstance(value, str) else "application/json"
     return Document(part.id, value, kind, part.properties)
 
 
 class PartReader:
-    """Reads one document from a cursor on. Not for several threads at a time."""
+    """Reads the records of one document, starting at a cursor. Not thread-safe."""
 
     def __init__(
         self, document: Document, declared: Declared, chunks: ChunksFrom, cursor: Cursor
@@ -68,9 +68,9 @@ class PartReader:
         self._broken: Unreadable | None = None
 
     def take(self, *, size: int, until: int = 0) -> Parts:
-        """The next records: a multiple of `size`, or all those before the number `until`.
+        """Return the next batch: a multiple of `size` records, or all those before number `until`.
 
-        Raises `StepError` (data) where nothing more can be read.
+        Raises `StepError` (data) when the rest of the input is unreadable.
         """
         documents: list[Document] = []
         bad: list[BadPart] = []
@@ -109,6 +109,6 @@ class PartReader:
 
 
 def splits(steps: Sequence[Any], index: int) -> bool:
-    """True where a step can split stored bytes: a `foreach` directly behind takes the parts."""
+    """Return True if the step can split as a stream and is directly followed by a `foreach`."""
     behind = steps[index + 1 : index + 2]
     return steps[index].spec.streams and bool(behind) and behind[0].spec.per == "block:each"

@@ -1,4 +1,4 @@
-"""What a step asks a person: a pause that a decision ends."""
+"""A pause that ends when a user makes a decision."""
 
 from dataclasses import dataclass
 
@@ -7,14 +7,14 @@ from molecule.component.contract import Pause
 
 @dataclass(frozen=True, slots=True)
 class Question(Pause):
-    """The document waits until somebody chooses; the decision is its result, as `output` says.
+    """A pause until a user picks a choice. The decision is applied according to `output`.
 
-    `show` is a JSON object as text, for whoever decides. When nobody did in time `on_timeout`
-    counts as chosen; the document fails when that is empty.
+    `show` is a serialized JSON object that is displayed to the approver. On timeout, `on_timeout`
+    is used as the choice; if it is empty, the document fails.
     """
 
     choices: tuple[str, ...] = ()
     show: str = "{}"
     on_timeout: str = ""
     notify: str = ""
-    """Route by which people are told that it waits; empty: nobody is."""
+    """The notification route that announces the pending approval; empty for no notification."""

@@ -1,4 +1,4 @@
-"""What steps and triggers say to the cluster about documents that wait for others."""
+"""The cluster clients and value types for queues, `collect` and `diff`."""
 
 from dataclasses import dataclass
 from typing import Any, Protocol
@@ -10,7 +10,7 @@ from molecule.model.ids import EffectKey
 
 @dataclass(frozen=True, slots=True)
 class Waiting:
-    """An item that waits in a queue, for a trigger."""
+    """An item waiting in a queue, as seen by a trigger."""
 
     serial: int
     value: Any
@@ -20,15 +20,17 @@ class Waiting:
 
 @dataclass(frozen=True, slots=True)
 class Taken(Reply):
-    """Items that an execution took out of a queue."""
+    """The items that an execution took from a queue."""
 
     is_older: bool = False
-    """A restore may have brought them back: what is done with them may have been done before."""
+    """True if a restore may have brought the items back, so they may have been processed
+    already.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class Hearing:
-    """Whose ends a trigger is told: a process, and the states in which its executions end."""
+    """A trigger's subscription to the executions of a process that end in one of `states`."""
 
     process: str
     states: tuple[str, ...]
@@ -36,52 +38,55 @@ class Hearing:
 
 @dataclass(frozen=True, slots=True)
 class Added:
-    """A document for a list that executions bring together."""
+    """A document added to a list that is collected across executions."""
 
     document: Document
     step: str
-    """Path of the step that collects."""
+    """The path of the `collect` step."""
     key: str
-    """Documents with the same one belong together."""
+    """The grouping key. Documents with the same key go into the same list."""
     count: int
-    """With so many the list is complete; 0: that is not known."""
+    """The number of documents that completes the list; 0 if unknown."""
     is_last: bool
-    """It is complete with this one."""
+    """True if this document completes the list."""
     timeout_ms: int
-    """It is complete so long after its first document."""
+    """The time after its first document at which the list counts as complete."""
 
 
 class Queues(Protocol):
-    """The client of `queue.put` and `queue.get`: the cluster.
+    """The cluster client used by `queue.put` and `queue.get`.
 
-    Saying the same under the same effect key is carried out once and answered the same. Raises
-    `StepError` when it is refused.
+    Repeating a call with the same effect key applies it once and returns the same result. Methods
+    raise `StepError` if the cluster rejects the request.
     """
 
     async def put_item(
         self, queue: str, value: str, *, key: str, delay_ms: int, effect_key: EffectKey
     ) -> None:
-        """Put a value, as JSON text, behind all others; not handed out before the delay is over."""
+        """Append a JSON-encoded value to a queue. It becomes available after `delay_ms`."""
         ...
 
     async def take_items(
         self, queue: str, *, count: int, tries: int, effect_key: EffectKey
     ) -> Taken:
-        """The values of the next items, `count` at most; none when nothing can be had now."""
+        """Take up to `count` items. The result is empty if none are available now."""
         ...
 
 
 class Collector(Protocol):
-    """The client of `collect`: the cluster, under the same rules as `Queues`."""
+    """The cluster client used by `collect`. It is idempotent in the same way as `Queues`."""
 
     async def collect(self, added: Added, *, effect_key: EffectKey) -> str:
-        """Add a document to its list; the execution that goes on with the list, once it has one."""
+        """Add a document to its list. Return the execution that continues with it, if any yet."""
         ...
 
 
 class Comparer(Protocol):
-    """The client of `diff`: the cluster, under the same rules as `Queues`."""
+    """The cluster client used by `diff`. It is idempotent in the same way as `Queues`."""
 
     async def compare(self, step: str, brought: bytes, *, effect_key: EffectKey) -> bytes:
-        """The last set of this step, empty when it has none; `brought` is it after a completion."""
+        """Return the step's previous set, or empty bytes if it has none.
+
+        `new_set` replaces the previous set when the execution completes.
+        """
         ...

@@ -1,8 +1,11 @@
-"""Components by type. Built-ins are found by scanning packages, others by entry point.
+"""Declare components with decorators, and discover them by type name.
 
-The decorators only mark a class with its declarations; a `Registry` is built by a root or a worker,
-so nothing is registered by the mere import of a module. One type, one component: a second is
-refused. One class may be several components, such as the same operation of two connectors.
+Built-in components are found by scanning packages. Extensions are found through the
+`molecule.components` entry point group. The decorators only attach a declaration to a class, so
+importing a module registers nothing; each program builds its own `Registry`.
+
+A type name can be registered only once. One class can implement several components, such as the
+same operation for two connectors.
 """
 
 import importlib
@@ -28,7 +31,7 @@ _PARTS: Final = {
     "connector": ("open", "close", "test"),
     "trigger": ("run",),
 }
-"""What an instance must have, by kind; `contract.py` and `triggering.py` tell what each is."""
+"""The members required for each kind. They are documented in `contract.py` and `triggering.py`."""
 
 Kind = Literal["step", "connector", "operation", "trigger"]
 _MARK = "__molecule_component__"
@@ -37,7 +40,7 @@ _Class = TypeVar("_Class", bound=type[Any])
 
 @dataclass(frozen=True, slots=True)
 class Component:
-    """A class with its declaration; `spec` is a `ConnectorSpec` when `kind` is connector."""
+    """A component class and its declaration. For a connector, `spec` is a `ConnectorSpec`."""
 
     kind: Kind
     type: str
@@ -46,36 +49,41 @@ class Component:
 
     @property
     def connector(self) -> str:
-        """The connector of an operation or watching trigger: `http` of `http.request`."""
+        """The connector that an operation or trigger belongs to: `http` for `http.request`."""
         return self.type.partition(".")[0]
 
     def make(self, *given: Any) -> Any:
-        """An instance. Raises `InvalidConfig`, also when the class lacks a part of its kind."""
+        """Create an instance, passing the arguments to the class's constructor.
+
+        Raises `InvalidConfig` if the configuration is invalid or a required member is missing.
+        """
         made = self.build(*given)
         missing = [name for name in _PARTS[self.kind] if not hasattr(made, name)]
         if missing:
-            lacks = f"its class {self.build.__qualname__} lacks {', '.join(missing)}"
-            raise InvalidConfig(f"{self.type} is not a whole {self.kind}: {lacks}")
+            lacks = f"class {self.build.__qualname__} is missing {', '.join(missing)}"
+            raise InvalidConfig(
+                f"{self.type} does not implement the {self.kind} interface: {lacks}"
+            )
         return made
 
 
 def step(type_: str, spec: Spec) -> Callable[[_Class], _Class]:
-    """Declare a step: `Step`, `ListStep`, or a block whose control flow the engine knows."""
+    """Declare a class as a step: a `Step`, a `ListStep` or a block that the engine controls."""
     return _marking("step", type_, spec)
 
 
 def connector(type_: str, spec: ConnectorSpec) -> Callable[[_Class], _Class]:
-    """Declare a connector; its operations are named `<type>.<operation>`."""
+    """Declare a class as a `Connector`. Its operations are named `<type>.<operation>`."""
     return _marking("connector", type_, spec)
 
 
 def operation(type_: str, spec: Spec) -> Callable[[_Class], _Class]:
-    """Declare an operation of a connector."""
+    """Declare a class as an `Operation`, with a type such as `http.request`."""
     return _marking("operation", type_, spec)
 
 
 def trigger(type_: str, spec: Spec) -> Callable[[_Class], _Class]:
-    """Declare a trigger."""
+    """Declare a class as a `Trigger`."""
     return _marking("trigger", type_, spec)
 
 
@@ -89,48 +97,57 @@ def _marking(kind: Kind, type_: str, spec: Spec | ConnectorSpec) -> Callable[[_C
 
 @dataclass(slots=True)
 class Registry:
-    """Components by kind and type. Filled once by who builds it, then only read."""
+    """The available components by kind and type. It is filled once and then only read."""
 
     steps: dict[str, Component] = field(default_factory=dict)
-    """Steps and operations: everything that may stand as `type:` in a list of steps."""
+    """Steps and operations: every valid `type:` in a list of steps."""
     connectors: dict[str, Component] = field(default_factory=dict)
     triggers: dict[str, Component] = field(default_factory=dict)
     expressions: Engine = field(default_factory=lambda: make("jlens", Limits()))
-    """The engine that compiles the expressions of every configuration."""
+    """The expression engine that compiles the expressions in all component configurations."""
 
     def add(self, cls: type[Any]) -> None:
-        """Take a marked class. Raises `InvalidConfig` for another class or a type taken twice."""
+        """Register a decorated class.
+
+        Raises `InvalidConfig` if the class is not decorated or another class already has its type.
+        """
         declared: tuple[Component, ...] = cls.__dict__.get(_MARK, ())
         if not declared:
-            raise InvalidConfig(f"{cls.__qualname__} is not declared as a component")
+            raise InvalidConfig(
+                f"{cls.__qualname__} is not declared as a component; decorate it with @step, "
+                "@connector, @operation or @trigger"
+            )
         for found in declared:
             place = self._of(found.kind)
             known = place.get(found.type)
             if known is not None and known.build is not cls:
-                raise InvalidConfig(f"two components are called {found.type}", type=found.type)
+                raise InvalidConfig(
+                    f"two components have the type {found.type}; rename or uninstall one of them",
+                    type=found.type,
+                )
             place[found.type] = found
 
     def add_module(self, module: ModuleType) -> None:
-        """Take every marked class that the module itself defines."""
+        """Register every decorated class that `module` defines. Imported classes are ignored."""
         for value in vars(module).values():
             own = isinstance(value, type) and value.__module__ == module.__name__
             if own and _MARK in value.__dict__:
                 self.add(value)
 
     def step(self, type_: str) -> Component:
-        """A step or operation. Raises `UnknownComponent`."""
+        """Return the step or operation of this type. Raises `UnknownComponent`."""
         return _found(self.steps, type_, "step")
 
     def connector(self, type_: str) -> Component:
-        """A connector. Raises `UnknownComponent`."""
+        """Return the connector of this type. Raises `UnknownComponent`."""
         return _found(self.connectors, type_, "connector")
 
     def trigger(self, type_: str) -> Component:
-        """A trigger. Raises `UnknownComponent`."""
+        """Return the trigger of this type. Raises `UnknownComponent`."""
         return _found(self.triggers, type_, "trigger")
 
     def components(self) -> Iterable[Component]:
-        """All of them, in order of kind and type."""
+        """Yield all steps and operations, then connectors, then triggers, each sorted by type."""
         for place in (self.steps, self.connectors, self.triggers):
             yield from (place[type_] for type_ in sorted(place))
 
@@ -144,7 +161,7 @@ def _found(place: Mapping[str, Component], type_: str, what: str) -> Component:
     try:
         return place[type_]
     except KeyError:
-        raise UnknownComponent(f"there is no {what} called {type_}", type=type_) from None
+        raise UnknownComponent(f"unknown {what} type {type_}", type=type_) from None
 
 
 def discover(
@@ -153,7 +170,7 @@ def discover(
     extensions: bool = True,
     expressions: Engine | None = None,
 ) -> Registry:
-    """All built-in components and, unless refused, those of installed extensions."""
+    """Return a registry of the components in `packages` and, by default, in extensions."""
     registry = Registry() if expressions is None else Registry(expressions=expressions)
     for module in modules(packages):
         registry.add_module(module)
@@ -165,7 +182,7 @@ def discover(
 
 
 def modules(packages: tuple[str, ...] = BUILT_IN) -> Iterator[ModuleType]:
-    """Every module of these packages, imported."""
+    """Import and yield every module of these packages."""
     for package in packages:
         names = _names_built_in(package) if package in BUILT_IN else _names(package)
         yield from map(importlib.import_module, names)
@@ -177,13 +194,15 @@ def _names(package: str) -> tuple[str, ...]:
 
 
 _names_built_in: Final = cache(_names)
-"""Looked up once: a fork that is made after an upgrade on disk would find another version."""
+"""Cached, because a process forked after an on-disk upgrade would list another version's
+modules.
+"""
 
 
 def _loaded(point: EntryPoint) -> Any:
     try:
         return point.load()
     except Exception as error:
-        what = f"the extension {point.name} ({point.value}) cannot be loaded"
-        hint = "mend or uninstall it"
+        what = f"cannot load the extension {point.name} ({point.value})"
+        hint = "fix or uninstall the extension"
         raise InvalidConfig(f"{what}: {type(error).__name__}: {error}; {hint}") from error

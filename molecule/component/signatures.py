@@ -1,7 +1,7 @@
-"""How an HTTP request is signed with a common key: the same words for who sends and who listens.
+"""Create and verify HMAC signatures of HTTP requests, for both senders and listeners.
 
-Pure. What must stay true: what is compared with a secret is compared in constant time, and no text
-of an error holds more than names of headers.
+Invariant: secrets are compared in constant time, and error messages reveal nothing about a request
+except header names.
 """
 
 import base64
@@ -26,16 +26,16 @@ _HEADER: Final = re.compile(r"[a-z0-9!#$%&'*+.^_`|~-]+")
 _BODY: Final = "body"
 METHOD: Final = ":method"
 PATH: Final = ":path"
-"""With its query, as it was asked for. No header can have these names."""
+"""The request path with its query string, as sent. Neither name is a valid header name."""
 _SIGNATURES_MAX: Final = 8
-"""In one header; while keys change, some send one for each."""
+"""The maximum signatures in one header. During key rotation, some senders include one per key."""
 _DIGITS_MAX: Final = 16
 _SECONDS_MAX: Final = 100_000_000_000
-"""A larger number counts milliseconds: as seconds it would be the year 5138."""
+"""Larger timestamps are read as milliseconds. As seconds they would be after the year 5138."""
 
 
 class Signature:
-    """Which header holds the signature, how it is written, and what of a request it is made of."""
+    """A signature scheme: the header, the encoding and the parts of a request that are signed."""
 
     def __init__(
         self,
@@ -47,13 +47,16 @@ class Signature:
         timestamp: str = "",
         signed: str = "",
     ) -> None:
-        """`signed` is a text with `{body}`, `{HEADER}`, `{:method}`, `{:path}`.
+        """Validate the scheme. Raises `InvalidConfig`.
 
-        Raises `InvalidConfig`.
+        `signed` is a template with the placeholders `{body}`, `{HEADER}`, `{:method}` and
+        `{:path}`.
         """
         self.header = _header(header, "signature")
         if not self.header:
-            raise InvalidConfig("signature is missing: name the header that holds it")
+            raise InvalidConfig(
+                "signature is missing: set it to the name of the header that carries the signature"
+            )
         if algorithm not in HASHES:
             raise InvalidConfig(f"algorithm: must be one of {', '.join(HASHES)}")
         if written not in WRITTEN:
@@ -63,36 +66,48 @@ class Signature:
         self._algorithm = algorithm
         self._written = written
         default = f"{{{self.timestamp}}}.{{body}}" if self.timestamp else "{body}"
-        # What stands between the names is at even places, names are at odd ones.
+        # After the split, literal text is at even indexes and placeholder names are at odd ones.
         self._parts = _PART.split(signed or default)
         self._parts[1::2] = self.names = [name.lower() for name in self._parts[1::2]]
         if self.names.count(_BODY) != 1:
-            raise InvalidConfig("signed: must hold {body}, once")
+            raise InvalidConfig("signed: must contain {body} exactly once")
         if self.timestamp and self.timestamp not in self.names:
-            told = f"must hold {{{self.timestamp}}}, or anybody could write a new one"
+            told = (
+                f"must contain {{{self.timestamp}}}; otherwise an attacker could replay a "
+                "request with a new timestamp"
+            )
             raise InvalidConfig(f"signed: {told}")
         if any(not _HEADER.fullmatch(name) and name not in (METHOD, PATH) for name in self.names):
-            told = "must be body, :method, :path or the name of a header"
-            raise InvalidConfig(f"signed: what stands in {{ }} {told}")
+            told = "must be body, :method, :path or a header name"
+            raise InvalidConfig(f"signed: a placeholder in {{ }} {told}")
 
     def made(self, came: Came, key: bytes) -> str:
-        """The value of the header. Raises `Unauthenticated` when a header lacks that is signed."""
+        """Return the signature header value.
+
+        Raises `Unauthenticated` if a signed header is absent.
+        """
         return self._prefix + self._digest(self._content(came), key)
 
     def check(self, came: Came, keys: Sequence[bytes], *, now_ms: int, tolerance_ms: int) -> None:
-        """Raises `Unauthenticated` unless one of the keys made it, at about this time."""
+        """Raise `Unauthenticated` unless one of `keys` signed the request within the tolerance."""
         whole = _needed(came, self.header).strip()
-        # A prefix may hold a blank itself, as in `Authorization: HMAC ...`.
+        # The prefix itself may contain a space, as in `Authorization: HMAC ...`.
         given = [whole, *whole.split()[:_SIGNATURES_MAX]]
         content = self._content(came)
         wanted = [self._prefix + self._digest(content, key) for key in keys]
-        # All are compared, so that the time it takes tells nothing.
+        # Compare every pair without short-circuiting, so that timing reveals nothing.
         right = [_same(self._plain(one), self._plain(two)) for one in given for two in wanted]
         if not any(right):
-            told = f"the signature in {self.header} was not made with this key over this request"
+            told = (
+                f"the signature in {self.header} does not match this request; check the key "
+                "and the signed content"
+            )
             raise Unauthenticated(told)
         if self.timestamp and abs(now_ms - _at_ms(came.headers[self.timestamp])) > tolerance_ms:
-            raise Unauthenticated(f"{self.timestamp} is too far from now: sign it again")
+            raise Unauthenticated(
+                f"the timestamp in {self.timestamp} is too far from the current time; sign "
+                "the request again"
+            )
 
     def _content(self, came: Came) -> bytes:
         return b"".join(
@@ -106,14 +121,14 @@ class Signature:
         return _WRITTEN[self._written](hmac.digest(key, content, self._algorithm))
 
     def _plain(self, text: str) -> bytes:
-        """Some write capital digits, some leave out the padding."""
+        """Normalize a signature, because senders differ in hex case and base64 padding."""
         return _bytes(text.lower() if self._written == "hex" else text.rstrip("="))
 
 
 def _header(name: str, field: str) -> str:
     found = name.lower()
     if found and (not _HEADER.fullmatch(found) or found == _BODY):
-        raise InvalidConfig(f"{field}: must be the name of a header")
+        raise InvalidConfig(f"{field}: must be a valid HTTP header name")
     return found
 
 
@@ -125,7 +140,7 @@ def _needed(came: Came, name: str) -> str:
 
 
 def _bytes(text: str) -> bytes:
-    """Of a header, as they came."""
+    """Return the original bytes of a header value."""
     return text.encode("latin-1", "replace")
 
 
@@ -134,7 +149,7 @@ def _same(given: bytes, wanted: bytes) -> bool:
 
 
 def _at_ms(told: str) -> int:
-    """When it was signed; 1970 for what nobody can read."""
+    """Parse a signature timestamp to epoch milliseconds. Return 0 if it is invalid."""
     text = told.strip()
     if text.isascii() and text.isdigit() and len(text) <= _DIGITS_MAX:
         number = int(text)

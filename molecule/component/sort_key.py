@@ -1,4 +1,4 @@
-"""One of the things that a list is sorted by."""
+"""One key by which a list of documents is sorted."""
 
 from dataclasses import dataclass
 from typing import Final
@@ -11,7 +11,10 @@ KINDS: Final = ("number", "text")
 
 @dataclass(frozen=True, slots=True)
 class SortKey:
-    """An expression, its direction, and as what its values are compared; "": as what they are."""
+    """A sort expression and direction.
+
+    `kind` is `number`, `text` or "" for the value's own type.
+    """
 
     expression: Expression
     descending: bool = False

@@ -1,7 +1,7 @@
-"""Declarations of components: fields, paths, effect, example.
+"""Component declarations: fields, paths, effect class and example.
 
-Parser, checker, docs and editors read specs; components never read another's. Every field a user
-may write on a component stands in its spec, so what is not there is refused.
+The parser, the linter, the reference documentation and the editor schema are all driven by specs. A
+component never reads another component's spec. Any field that a spec does not declare is rejected.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -16,43 +16,46 @@ if TYPE_CHECKING:
 
 
 class FieldKind(StrEnum):
-    """What a field holds, and so how `Config` gives it."""
+    """The type of a field's value, which determines the `Config` getter to use."""
 
     EXPRESSION = "expression"
     MAPPING = "mapping"
-    """name -> expression."""
+    """A map of names to expressions."""
     TEMPLATE = "template"
-    """A literal in which `${...}` is replaced; of any JSON shape."""
+    """A literal of any JSON type in which `${...}` is interpolated."""
     TEXT = "text"
     CODE = "code"
-    """A text that is taken as it is: `${` means nothing in it."""
+    """A string that is used verbatim; `${` has no special meaning."""
     INTEGER = "integer"
     BOOLEAN = "boolean"
     DURATION = "duration"
     CHOICE = "choice"
     TEXTS = "texts"
-    """A list of texts; a single text is a list of one."""
+    """A list of strings. A single string is accepted as a list of one."""
     TEXT_MAP = "text_map"
-    """name -> text, without templates."""
+    """A map of names to strings, without interpolation."""
     TABLE = "table"
     TABLES = "tables"
-    """A list of them; a single name is a list of one."""
+    """A list of table names. A single name is accepted as a list of one."""
     CREDENTIAL = "credential"
     KEYS = "keys"
-    """What to sort by: an expression, or a list of them and of `{by, order, as}`."""
+    """Sort keys: an expression, or a list of expressions and `{by, order, as}` maps."""
     RULES = "rules"
-    """A list of `{name, that}`: names with a condition each."""
+    """A list of named conditions, each written as `{name, that}`."""
     SCHEMA = "schema"
-    """A JSON Schema; references to other places are not followed."""
+    """A JSON Schema. External references are not resolved."""
     LAYOUT = "layout"
-    """Settings of a format, as `formats/layouts.py` checks them."""
+    """The settings of a file format, validated by `formats/layouts.py`."""
     ANY = "any"
-    """JSON-shaped, checked by the component's constructor."""
+    """Any JSON value. The component's constructor validates it."""
 
 
 @dataclass(frozen=True, slots=True)
 class Field:
-    """One field of a component. Built by the class methods, which name the kind."""
+    """The declaration of one configuration field. Create it with the class method for its kind.
+
+    `doc` is the field's description in the reference documentation and in editors.
+    """
 
     kind: FieldKind
     doc: str
@@ -62,77 +65,84 @@ class Field:
     minimum: int | None = None
     maximum: int | None = None
     or_expression: bool = False
-    """MAPPING: one expression that gives the whole is accepted too."""
+    """For a mapping field: True if a single expression that returns the whole map is also
+    accepted.
+    """
     of_answer: bool = False
-    """EXPRESSION: over what the target answered or the steps inside hand on, not the document."""
+    """For an expression field: True if it is evaluated against the target system's response or the
+    output of the nested steps, instead of the input document.
+    """
 
     @classmethod
     def expression(cls, doc: str, *, required: bool = True, of_answer: bool = False) -> "Field":
-        """JSONata over the document, or over what the target answered."""
+        """Declare a JSONata expression over the document or, with `of_answer`, the response."""
         return cls(FieldKind.EXPRESSION, doc, required, of_answer=of_answer)
 
     @classmethod
     def mapping(cls, doc: str, *, required: bool = True, or_expression: bool = False) -> "Field":
-        """Names to JSONata."""
+        """Declare a map of names to JSONata expressions."""
         return cls(FieldKind.MAPPING, doc, required, or_expression=or_expression)
 
     @classmethod
     def template(cls, doc: str, *, required: bool = True, default: Any = None) -> "Field":
-        """A literal in which `${...}` is replaced."""
+        """Declare a literal in which `${...}` is interpolated."""
         return cls(FieldKind.TEMPLATE, doc, required and default is None, default)
 
     @classmethod
     def text(cls, doc: str, *, required: bool = True, default: str | None = None) -> "Field":
-        """A plain text; `${` in it is refused."""
+        """Declare a plain string. A value that contains `${` is rejected."""
         return cls(FieldKind.TEXT, doc, required and default is None, default)
 
     @classmethod
     def keys(cls, doc: str) -> "Field":
-        """What to sort by, the first key first."""
+        """Declare a list of sort keys, most significant first."""
         return cls(FieldKind.KEYS, doc)
 
     @classmethod
     def code(cls, doc: str) -> "Field":
-        """A text in another language; the constructor checks it."""
+        """Declare source code in another language. The component's constructor validates it."""
         return cls(FieldKind.CODE, doc)
 
     @classmethod
     def rules(cls, doc: str) -> "Field":
-        """A list of `{name, that}`."""
+        """Declare an optional list of named conditions, each written as `{name, that}`."""
         return cls(FieldKind.RULES, doc, required=False, default=())
 
     @classmethod
     def schema(cls, doc: str) -> "Field":
-        """A JSON Schema."""
+        """Declare an optional JSON Schema."""
         return cls(FieldKind.SCHEMA, doc, required=False)
 
     @classmethod
     def texts(cls, doc: str, *, required: bool = True) -> "Field":
-        """A list of plain texts."""
+        """Declare a list of plain strings."""
         return cls(FieldKind.TEXTS, doc, required, None if required else ())
 
     @classmethod
     def text_map(cls, doc: str, *, required: bool = False) -> "Field":
-        """Names to plain texts."""
+        """Declare a map of names to plain strings."""
         return cls(FieldKind.TEXT_MAP, doc, required, None if required else {})
 
     @classmethod
     def integer(
         cls, doc: str, *, default: int | None = None, minimum: int = 0, maximum: int
     ) -> "Field":
-        """A whole number within bounds; required when it has no default."""
+        """Declare an integer from `minimum` to `maximum`.
+
+        It is required unless it has a default.
+        """
         return cls(
             FieldKind.INTEGER, doc, default is None, default, minimum=minimum, maximum=maximum
         )
 
     @classmethod
     def boolean(cls, doc: str, *, default: bool = False) -> "Field":
-        """`true` or `false`."""
+        """Declare an optional boolean."""
         return cls(FieldKind.BOOLEAN, doc, required=False, default=default)
 
     @classmethod
     def duration(cls, doc: str, *, default: str | None = None, required: bool = False) -> "Field":
-        """`250ms`, `5s`, `30m`, `2h`, `1d`; given in milliseconds."""
+        """Declare a duration such as `250ms`, `5s`, `30m`, `2h` or `1d`, read as milliseconds."""
         return cls(FieldKind.DURATION, doc, required, default)
 
     @classmethod
@@ -145,7 +155,11 @@ class Field:
         required: bool = True,
         or_number_max: int | None = None,
     ) -> "Field":
-        """One of a few words, or a number from 1 as text; required when it has no default."""
+        """Declare a string that must be one of `choices`.
+
+        With `or_number_max`, an integer from 1 to that maximum is also accepted and is read as a
+        string. A field with a default is never required.
+        """
         return cls(
             FieldKind.CHOICE,
             doc,
@@ -158,67 +172,75 @@ class Field:
 
     @classmethod
     def table(cls, doc: str, *, required: bool = True) -> "Field":
-        """The name of a table of the repository."""
+        """Declare the name of a lookup table in the repository."""
         return cls(FieldKind.TABLE, doc, required)
 
     @classmethod
     def tables(cls, doc: str) -> "Field":
-        """Names of tables of the repository."""
+        """Declare an optional list of names of lookup tables in the repository."""
         return cls(FieldKind.TABLES, doc, required=False, default=())
 
     @classmethod
     def credential(cls, doc: str) -> "Field":
-        """A reference to a secret: `env:NAME` or `file:PATH`; never the secret itself."""
+        """Declare a secret reference (`env:NAME` or `file:PATH`), never the secret itself."""
         return cls(FieldKind.CREDENTIAL, doc, required=False)
 
     @classmethod
     def layout(cls) -> "Field":
-        """The settings of what the field `format` names; the same for each component."""
-        doc = "Settings of the format: see [formats](formats.md)."
+        """Declare the standard `layout` field, which configures the format chosen by `format`."""
+        doc = (
+            "Settings for the chosen format, such as its delimiter or columns. See "
+            "[formats](formats.md)."
+        )
         return cls(FieldKind.LAYOUT, doc, required=False)
 
     @classmethod
     def any(cls, doc: str, *, required: bool = False, default: Any = None) -> "Field":
-        """Any JSON shape; the constructor checks it."""
+        """Declare a field that accepts any JSON value. The component's constructor validates it."""
         return cls(FieldKind.ANY, doc, required, default)
 
 
 @dataclass(frozen=True, slots=True)
 class Example:
-    """A configuration as a user writes it, and what comes of it. The contract test runs it.
+    """An example configuration and its expected result. The contract test runs it.
 
-    `config` is YAML: the step without its id (a connection's settings for a connector). `gives`
-    lists `(path or None, value)`, one per document handed on; for an operation it is the one
-    `Request` as `(target, body)`. `tables` holds CSV text by name, `connection` the connection's
-    settings as YAML.
+    `config` is the YAML of the step without its `id`, or a connection's settings for a connector.
+    `given` holds the input values. `gives` lists one `(path or None, value)` per output document;
+    for an operation it holds the single `Request` as `(target, body)`. `tables` maps table names to
+    CSV text.
     """
 
     config: str
     given: tuple[Any, ...] = ()
     gives: tuple[tuple[str | None, Any], ...] = ()
     properties: Mapping[str, Any] | None = None
-    """Properties that each document handed on must have."""
+    """Properties that every output document must have."""
     tables: Mapping[str, str] = field(default_factory=dict)
     error: Mapping[str, Any] | None = None
-    """`$error`, for a step that reads it."""
+    """The value of `$error`, for a step that reads it."""
     processes: Mapping[str, str] = field(default_factory=dict)
-    """Texts of processes by name, for a step that calls them."""
+    """The YAML source of each process that the step calls, by name."""
 
 
 Per = Literal["document", "list", "block", "block:each", "block:rounds", "block:paths"]
-"""`block:each`: a block whose failed documents fail alone (`foreach`). `block:rounds`: one that
-runs its steps again and again (`repeat`). `block:paths`: one that sends the same documents down
-each of its paths (`branch`, `parallel`)."""
+"""How a step receives documents: one at a time (`document`), all at once (`list`), or as a block of
+nested steps (`block`). In a `block:each`, documents fail independently (`foreach`). A
+`block:rounds` runs its steps repeatedly (`repeat`). A `block:paths` sends the same documents down
+each of its paths (`branch`, `parallel`).
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class Spec:
-    """Declaration of a step, operation or trigger.
+    """The declaration of a step, operation or trigger.
 
-    `effect` is the class of a plain step (pure); None for an operation, whose class tells it by
-    configuration. `paths` are fields that hold lists of steps; `catch_path` one that holds
-    `{errors, steps}` items; `named_paths` one that holds paths by names of the user's choice:
-    lists of steps, or `{steps, ...}` with `path_fields`.
+    `effect` is the effect class of a plain step (pure). It is None for an operation, whose `effect`
+    property depends on its configuration.
+
+    Three attributes declare fields that contain nested steps. Each field in `paths` holds a list of
+    steps. The `catch_path` field holds `{errors, steps}` items. The `named_paths` field maps
+    user-chosen names to lists of steps, or to `{steps, ...}` maps whose other keys are declared in
+    `path_fields`.
     """
 
     summary: str
@@ -230,62 +252,73 @@ class Spec:
     named_paths: str | None = None
     path_fields: Mapping[str, Field] = field(default_factory=dict)
     closed_paths: tuple[str, ...] = ()
-    """Paths whose documents end there: the step does not hand them on."""
+    """Paths whose documents do not continue to the next step."""
     calls: str | None = None
-    """The field that names a process whose steps run inside of this one."""
+    """The field that names a process whose steps run inside this step."""
     keeps: bool = False
-    """True: of a list it hands on documents as they came, fewer perhaps or in another order. Others
-    may make one of several, and then nobody can tell whose error a later one is."""
+    """True if a list step only filters or reorders its input documents. Other list steps may merge
+    documents, so a later error cannot be attributed to one input.
+    """
     hands_back: bool = False
-    """What it gives goes to the end of the called process, or of the execution."""
+    """True if the step's output goes directly to the end of the called process or the execution."""
     per: Per = "document"
     effect: Effect | None = Effect.PURE
     connection: bool = False
-    """True: the field `connection` is required and names a connection of this connector."""
+    """True if the component requires a `connection` field that names a connection of its
+    connector.
+    """
     may_name: str = ""
-    """Of a trigger: the connector of the connection that its own field `connection` may name."""
+    """For a trigger: the connector type that its own, optional `connection` field may refer to."""
     reads_outside: bool = False
-    """True: an operation that is there for its answer. A case must say what that is, and lint warns
-    when it goes nowhere."""
+    """True if the operation's purpose is to read data. A test case must mock its response, and lint
+    warns if the response is unused.
+    """
     sends_many: bool = False
-    """True: one call of it may send several requests, so no `rate` can hold for it."""
+    """True if one call may send several requests, so a connection's `rate` cannot be enforced."""
     second: str = ""
-    """The connector of a second connection, which the field `to_connection` names. Its operation
-    performs with the clients of both: `(first, second)`. Gates are those of the first."""
+    """The connector type of a second connection, named by the `to_connection` field. `perform` then
+    receives both clients as `(first, second)`. Only the first connection's circuit breaker, rate
+    limit and concurrency limit apply.
+    """
     inside: Literal["", "cluster", "worker"] = ""
-    """Of an operation without a connection: its client is the cluster (`ClusterKeys`), which
-    remembers its answers, or this worker's `Cache`."""
+    """The client of an operation that has no connection: `cluster` for the cluster (`ClusterKeys`),
+    which records its results, or `worker` for this worker's `Cache`.
+    """
     guards: bool = False
-    """True: a block that holds back the requests of the steps inside."""
+    """True for a block that throttles or blocks the requests of its nested steps (`guard`)."""
     at_top: bool = False
-    """True: it stands among the steps of the process itself, for executions begin behind it."""
+    """True if the step must be at the top level of a process, because executions start after it."""
     of_whole: bool = False
-    """True: what it does belongs to the whole execution, so no part of one can do it (`spread`)."""
+    """True if the step affects the whole execution, so it cannot run in a `foreach` with
+    `spread`.
+    """
     waits: bool = False
-    """True: its documents may wait for a time or a signal, so a `verify` cannot hold it."""
+    """True if the step can wait for a time or a signal, so it is not allowed inside `verify`."""
     has_timeout: bool = False
-    """True: a plain step that obeys `timeout`; operations always do."""
+    """True if a plain step honors `timeout`. Operations always do."""
     slow: bool = False
-    """True: one document may take long, so a plain step never runs on its worker's loop."""
+    """True if a plain step can be slow, so it never runs on the worker's event loop."""
     streams: bool = False
-    """True: a plain step that can split stored bytes little by little (`component/parts.py`)."""
+    """True if a plain step can split stored bytes incrementally (see `streaming_split.py`)."""
     runs_always: bool = False
-    """A trigger without a connection that runs all the same, on exactly one node."""
+    """True if a trigger without a connection still needs to run, on exactly one node."""
     errors: str = ""
-    """How its errors are sorted into the classes; required for operations."""
-    across_failover: str = "Repeated from the last checkpoint; nothing outside has changed."
+    """Documentation of how the component's errors map to error classes. Required for operations."""
+    across_failover: str = (
+        "The step runs again from the last checkpoint. It has no external effects."
+    )
 
     @property
     def runs(self) -> bool:
-        """A trigger: true when it must run on exactly one node."""
+        """True if this is a trigger that must run on exactly one node."""
         return self.connection or self.runs_always
 
 
 @dataclass(frozen=True, slots=True)
 class ConnectorSpec:
-    """Declaration of a connector: the fields of its connections, wherever they are written.
+    """The declaration of a connector and the fields of its connections.
 
-    A field marked in `addresses` belongs into the environment only.
+    The fields listed in `addresses` may be set only in an environment file.
     """
 
     summary: str
@@ -293,6 +326,6 @@ class ConnectorSpec:
     example: Example
     addresses: tuple[str, ...] = ()
     cautions: "Callable[[Config], Sequence[str]] | None" = None
-    """What works with these settings and may hurt, for whoever applies or lints them."""
+    """A function that returns warnings about valid but risky settings, shown by apply and lint."""
     libraries: tuple[str, ...] = ()
-    """Modules that `open` imports: a worker loads them beforehand, beside its loop."""
+    """The modules that `open` imports. A worker preloads them off its event loop."""

@@ -1,7 +1,10 @@
-"""How a round of a `foreach` becomes a part: an execution of its own, for whose end the step waits.
+"""The operation that runs one iteration of a distributed `foreach` as a child execution.
 
-The engine puts this operation in place of the steps of a round. What must stay true: the content is
-a list of encoded documents, as executions have it, so that people can read it.
+The engine substitutes this operation for the iteration's steps and waits for the child execution (a
+"part") to finish.
+
+Invariant: the content is a list of encoded documents, like any execution's input, so that operators
+can read it.
 """
 
 from typing import Any, Final, Protocol
@@ -14,38 +17,40 @@ from molecule.model.effect import Effect
 from molecule.model.ids import EffectKey
 
 PART: Final = Spec(
-    summary="Run a round as an execution of its own.",
+    summary="Run one iteration as a child execution.",
     effect=None,
     inside="cluster",
-    errors="transient.definite `overloaded`: nothing more is accepted now.",
+    errors=(
+        "transient.definite `overloaded`: the cluster is not accepting new executions right now."
+    ),
 )
-"""In no registry: nobody writes it."""
+"""Not in any registry, because users never write this step."""
 
 
 class Spreader(Protocol):
-    """The client: the cluster.
+    """The cluster client that starts child executions.
 
-    Saying the same under the same effect key begins one part. Raises `StepError`.
+    Repeating a call with the same effect key starts only one child execution. Raises `StepError`.
     """
 
     async def begin_part(self, step: str, documents: Any, *, effect_key: EffectKey) -> str:
-        """Begin a part with these documents, as plain values; its id."""
+        """Start a child execution with these documents, given as plain values; return its ID."""
         ...
 
 
 class Part:
-    """The operation."""
+    """The operation that starts a child execution and waits for it."""
 
     effect = Effect.IDEMPOTENT
     default_output = "replace"
     waits_for_end = True
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """The documents of the round, as they stand in the one that is given."""
+        """Build the request from the iteration's documents, which are the value of `document`."""
         return Request("a part", {"step": context.step, "documents": document.value})
 
     async def perform(self, client: Spreader, request: Request, call: CallContext) -> Started:
-        """Begun, now or by an earlier owner."""
+        """Start the child execution, or find the one that a previous owner started."""
         call.before_send()
         step, documents = request.body["step"], request.body["documents"]
         part = await client.begin_part(step, documents, effect_key=call.effect_key)

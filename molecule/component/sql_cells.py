@@ -1,6 +1,6 @@
-"""Cells of a result as document values.
+"""Convert the cells of a DuckDB result to document values.
 
-What must stay true: no digit is lost; what no document can hold is refused.
+Invariant: no digit is lost. Values that a document cannot represent are rejected.
 """
 
 import base64
@@ -21,17 +21,19 @@ _PLAIN: Final = frozenset(
         "timestamp", "timestamp_s", "timestamp_ms", "timestamp with time zone",
     }
 )  # fmt: skip
-"""Types whose values arrive whole; intervals lose their months, nanoseconds their digits."""
+"""Types that convert losslessly. Intervals would lose their months, and nanosecond timestamps their
+last digits.
+"""
 
 Reader = Callable[[Any], Any]
 
 
 class Untellable(ValueError):
-    """A document cannot hold this."""
+    """A cell or column type cannot be represented in a document."""
 
 
 def readers(columns: Iterable[tuple[str, Any]]) -> list[Reader]:
-    """For each column (its name, the database's description of its type) what reads its cells."""
+    """Return a cell converter for each `(column name, DuckDB type)` pair."""
     return [_or_null(_reader(name, kind)) for name, kind in columns]
 
 
@@ -53,7 +55,9 @@ def _reader(name: str, kind: Any) -> Reader:
     if kind.id == "map" and str(kind.children[0][1]) == "VARCHAR":
         _, item = readers(kind.children)
         return lambda cell: {key: item(each) for key, each in cell.items()}
-    raise Untellable(f"no document can hold {name} of type {kind}: cast it to VARCHAR")
+    raise Untellable(
+        f"column {name} has type {kind}, which a document cannot represent; cast it to VARCHAR"
+    )
 
 
 def _plain(name: str, cell: Any) -> Any:
@@ -65,7 +69,7 @@ def _plain(name: str, cell: Any) -> Any:
         case float() if math.isfinite(cell):
             return cell
         case float():
-            raise Untellable(f"{name} is {cell}, which no document can hold")
+            raise Untellable(f"column {name} contains {cell}, which a document cannot represent")
         case Decimal():
             return format(cell, "f")
         case bytes():

@@ -1,6 +1,6 @@
-"""Documents as the columns of an SQL table.
+"""Convert documents to the columns of an SQL table.
 
-What must stay true: no digit is lost; what does not fit a declared type is a data error.
+Invariant: no digit is lost. A value that does not fit its declared type is a data error.
 """
 
 import base64
@@ -19,7 +19,7 @@ TYPES: Final = re.compile(
     r"BOOLEAN|INTEGER|BIGINT|HUGEINT|DOUBLE|VARCHAR|DATE|TIME|TIMESTAMP|TIMESTAMPTZ|UUID|JSON"
     r"|DECIMAL\([0-9]{1,2}(?:, ?(?P<places>[0-9]{1,2}))?\)"
 )
-"""What a designer may say that a column is."""
+"""The column types that a process designer may declare."""
 _WHOLE: Final = ("INTEGER", "BIGINT", "HUGEINT")
 _EXACT_MAX: Final = 2**53 - 1
 _BIGINT_MAX: Final = 2**63 - 1
@@ -27,7 +27,7 @@ _BIGINT_MAX: Final = 2**63 - 1
 
 @dataclass(frozen=True, slots=True)
 class Column:
-    """A column: its type, the type in which its cells are handed over, and how they are made."""
+    """A table column: its SQL type, the type its cells are passed as, and their converter."""
 
     name: str
     kind: str
@@ -35,7 +35,7 @@ class Column:
     convert: Callable[[Any], Any] | None = None
 
     def cells(self, rows: Iterable[Mapping[str, Any]]) -> list[Any]:
-        """The rows' values as the database takes them."""
+        """Return this column's values from `rows`, converted for the database."""
         found = [row.get(self.name) for row in rows]
         if self.convert is None:
             return found
@@ -43,7 +43,7 @@ class Column:
 
 
 def columns_of(rows: Iterable[Mapping[str, Any]], declared: Mapping[str, str]) -> list[Column]:
-    """Columns for all fields of these rows: first those declared, then as they come."""
+    """Return the declared columns, then inferred ones for other fields in order of appearance."""
     kinds: dict[str, set[str]] = {}
     for row in rows:
         for name, value in row.items():
@@ -56,7 +56,7 @@ def columns_of(rows: Iterable[Mapping[str, Any]], declared: Mapping[str, str]) -
 def table(
     name: str, columns: Sequence[Column], rows: Sequence[Mapping[str, Any]]
 ) -> dict[str, Any]:
-    """The table as `sql_database.answer` takes it."""
+    """Return a table in the form that the SQL subprocess expects."""
     return {
         "name": name,
         "columns": [[column.name, column.kind, column.given] for column in columns],
@@ -65,7 +65,7 @@ def table(
 
 
 def text_columns(names: Iterable[str]) -> list[Column]:
-    """Columns whose values are all texts."""
+    """Return a VARCHAR column for each name."""
     return [Column(name, "VARCHAR", "VARCHAR") for name in names]
 
 
@@ -112,13 +112,13 @@ def _declared(name: str, kind: str) -> Column:
 
 
 def _number(name: str, kind: str, places: int) -> Callable[[Any], str]:
-    """The database would round what does not fit."""
+    """Return a converter that rejects numbers which the database would silently round."""
 
     def convert(value: Any) -> str:
         number = decimal_of(value)
         if number is None or not _has_places(number, places):
             where = f"columns.{name}"
-            raise data_error(f"{where}: {told(value)} is no {kind}", field=where)
+            raise data_error(f"{where}: {told(value)} is not a valid {kind}", field=where)
         return format(number, "f")
 
     return convert
@@ -140,4 +140,4 @@ def _json(value: Any) -> str:
 def _in_json(value: Any) -> str:
     if isinstance(value, bytes):
         return base64.b64encode(value).decode()
-    raise TypeError(f"a document cannot hold {type(value).__name__}")
+    raise TypeError(f"a document cannot contain a value of type {type(value).__name__}")

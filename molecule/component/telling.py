@@ -1,4 +1,4 @@
-"""What a step says to the cluster when people are to hear something."""
+"""The client protocol for steps that send notifications."""
 
 from collections.abc import Mapping
 from typing import Protocol
@@ -7,9 +7,10 @@ from molecule.model.ids import EffectKey
 
 
 class People(Protocol):
-    """The client of `notify`: the cluster, which tells people by a route.
+    """The cluster client used by `notify`. The cluster delivers notifications through a route.
 
-    Saying the same under the same effect key is kept once. Raises `StepError` when it is refused.
+    Repeating a call with the same effect key stores only one notification. Raises `StepError` if
+    the cluster rejects the request.
     """
 
     async def notify(
@@ -22,5 +23,5 @@ class People(Protocol):
         labels: Mapping[str, str],
         effect_key: EffectKey,
     ) -> None:
-        """Return when a majority has it; it is delivered from then on, whatever fails."""
+        """Return once a majority has stored the notification, so that it survives failures."""
         ...

@@ -1,8 +1,10 @@
-"""What triggers and the worker say to each other: protocols and frozen values.
+"""The protocols and immutable values that triggers exchange with the worker.
 
-A trigger turns what it sees outside into submissions; it decides nothing about where executions
-run, nor how often a submission is repeated. What must stay true: a trigger acknowledges at its
-source only after `submit` returned, and the same event always carries the same idempotency key.
+A trigger turns external events into submissions. It does not decide where executions run or how
+often a submission is retried.
+
+Invariant: a trigger acknowledges an event at its source only after `submit` has returned, and the
+same event always has the same idempotency key.
 """
 
 from collections.abc import Awaitable, Mapping, Sequence
@@ -16,30 +18,41 @@ from molecule.model.errors import MoleculeError
 from molecule.model.ids import DocumentId
 
 TRIGGER_PROPERTY = "trigger"
-"""The document property in which a trigger's facts travel; the engine binds it as `$trigger`."""
+"""The document property that holds a trigger's metadata. Expressions see it as `$trigger`."""
 
 
 @dataclass(frozen=True, slots=True)
 class Stamp:
-    """What the door must know of a submission: concurrency key ("" = none), business keys."""
+    """The keys that admission needs for a submission.
+
+    `concurrency_key` is empty if the process has none. `track` holds the business keys.
+    """
 
     concurrency_key: str = ""
     track: Mapping[str, str] = field(default_factory=dict)
     idempotency_key: str = ""
-    """What the trigger's `dedup` gives; empty: the submission keeps its own."""
+    """The result of the trigger's `dedup` expression. If empty, the submission's own key is
+    used.
+    """
 
 
 class Door(Protocol):
-    """Evaluates `concurrency.by` and `track`, and what a trigger asks of what comes to it."""
+    """Computes a submission's `Stamp` and applies the trigger's checks to its input.
+
+    The stamp comes from the process's `concurrency.by` and `track` expressions.
+    """
 
     def stamp(self, documents: Sequence[Document], *, now_ms: int) -> Stamp:
-        """Reads the first document. Raises `StepError` (data) for a value that is no text."""
+        """Compute the stamp from the first document.
+
+        Raises `StepError` (data) if an expression returns a value that cannot be used as a string.
+        """
         ...
 
 
 @dataclass(frozen=True, slots=True)
 class BadRecord:
-    """A record that could not be submitted: where it stood, why, and its bytes as far as known."""
+    """A record that could not be submitted, with its position, the reason and any content read."""
 
     id: DocumentId
     place: str
@@ -47,34 +60,41 @@ class BadRecord:
     content: Any
     number: int = 0
     facts: Mapping[str, Any] | None = None
-    """What `$trigger` would have been."""
+    """The value that `$trigger` would have had for this record."""
 
 
 @dataclass(frozen=True, slots=True)
 class TriggerSubmission:
-    """One execution that a trigger asks for. The same key again is the same execution."""
+    """A trigger's request for one execution. Equal idempotency keys mean the same execution."""
 
     documents: tuple[Document, ...]
     idempotency_key: str
     stamp: Stamp = Stamp()
     content: str = ""
-    """What makes two submissions under one key equal; empty: the documents, byte by byte."""
+    """A fingerprint for comparing two submissions with the same key. If empty, the documents are
+    compared byte by byte.
+    """
     through: int = 0
-    """How far its group is read once it is accepted; 0: only the record of the group tells."""
+    """The group's read position once this submission is accepted. If 0, only the `GroupRecord`
+    advances the position.
+    """
     queue: str = ""
     item: int = 0
-    """Serial of the item that it takes out of `queue` when it is accepted."""
+    """The serial number of the item that is removed from `queue` when the submission is
+    accepted.
+    """
     traceparent: str = ""
-    """Where the event stands in a trace, as its sender said by W3C Trace Context."""
+    """The W3C Trace Context `traceparent` that the event's sender provided."""
     came_at_ms: int = 0
-    """Since when it is at its source, by the clock there; 0: nobody knows."""
+    """When the event arrived at its source, by the source's clock; 0 if unknown."""
     names_event: bool = False
-    """Its key names one message or row of the source, which may give that out again and again, and
-    not what somebody calls it or what it holds."""
+    """True if the key identifies one message or row that the source may redeliver indefinitely, as
+    opposed to a key chosen by the sender or derived from the content.
+    """
 
 
 class SubmissionRefused(MoleculeError):
-    """The cluster will never accept this submission; `reason_code` is its reason."""
+    """The cluster permanently rejected a submission. `reason_code` gives the reason."""
 
     code = "submission_refused"
 
@@ -85,10 +105,11 @@ class SubmissionRefused(MoleculeError):
 
 @dataclass(frozen=True, slots=True)
 class GroupRecord:
-    """Progress of one event that becomes many executions; commits together with a submit.
+    """The progress of an event that produces many executions, such as the records of a file.
 
-    Records below `through` are submitted or kept apart. `rejected` counts all kept apart so far,
-    `bad_records` holds those since the last record of this group.
+    It is committed atomically with the submissions passed to the same `submit` call. Every record
+    numbered below `through` has been submitted or rejected. `rejected` is the total number of
+    rejected records so far. `bad_records` holds those rejected since the previous `GroupRecord`.
     """
 
     group: str
@@ -98,14 +119,14 @@ class GroupRecord:
     rejected: int = 0
     bad_records: tuple[BadRecord, ...] = ()
     next_ms: int = 0
-    """Of a schedule: when it fires next."""
+    """For a schedule: the time at which it fires next."""
     fired: int = 0
-    """The order to fire (`GroupProgress.fire`) that the submissions with it carry out."""
+    """The manual fire request (`GroupProgress.fire`) that the accompanying submissions fulfil."""
 
 
 @dataclass(frozen=True, slots=True)
 class GroupProgress:
-    """What the cluster knows of a group; all zero when it does not know it."""
+    """The committed progress of a group. All fields are zero or empty for an unknown group."""
 
     known: bool = False
     through: int = 0
@@ -114,78 +135,83 @@ class GroupProgress:
     failed: int = 0
     rejected: int = 0
     done: bool = False
-    """Closed, and every execution of it is terminal."""
+    """True if the group is closed and all its executions have finished."""
     name: str = ""
-    """What the last record of it called it."""
+    """The name from the group's latest `GroupRecord`."""
     fire: int = 0
-    """Not 0: a person wants it to fire once now."""
+    """Non-zero if an operator has asked the trigger to fire once now."""
     round: int = 0
-    """How often a person let it go back: part of the keys, or nothing would be submitted again."""
+    """How often an operator has rewound the group. Include it in idempotency keys, or the replayed
+    events are dropped as duplicates.
+    """
     accepted: int = 0
-    """Executions of it, ended ones too."""
+    """The number of executions accepted for the group, including finished ones."""
 
 
 class TriggerContext(Protocol):
-    """What a running trigger may ask for. Calls raise when the trigger was moved elsewhere."""
+    """The services available to a running trigger.
+
+    Calls raise once the trigger has been moved to another node.
+    """
 
     process: str
     environment: str
     client: Any
-    """The opened connector of the trigger's connection; None when it names none."""
+    """The opened connector for the trigger's connection, or None if it has no connection."""
     door: Door
     tables: Mapping[str, Table]
     on_since_ms: int
-    """Cluster time since which the trigger is switched on without a break."""
+    """The cluster time since which the trigger has been continuously enabled."""
     activated_at_ms: int
-    """Cluster time since which this version is the active one."""
+    """The cluster time at which this process version became active."""
 
     def submit(
         self, submissions: Sequence[TriggerSubmission], group: GroupRecord | None = None
     ) -> Awaitable[Sequence[str]]:
-        """Done when all of it, `group` included, is committed; waits and repeats until then.
+        """Submit executions and the group's progress, retrying until everything is committed.
 
-        Gives the earlier executions that had these keys and came to nothing: none runs again.
-        Raises `SubmissionRefused` when a part of it can never be accepted.
+        Returns the IDs of earlier executions with these keys that failed or were cancelled; they
+        are not run again. Raises `SubmissionRefused` if any submission is permanently rejected.
         """
         ...
 
     def group(self, group: str) -> Awaitable[GroupProgress]:
-        """What is committed of this group."""
+        """Return the committed progress of a group."""
         ...
 
     def settle_group(self, group: str) -> Awaitable[None]:
-        """The end of the group was acted upon: the cluster may forget it."""
+        """Acknowledge the group's completion, so that the cluster may delete the group."""
         ...
 
     def waiting(self, queue: str) -> Awaitable[Sequence[Waiting]]:
-        """The next items of a queue, in order; they stay there until they are submitted."""
+        """Return the next items of a queue, in order. They stay queued until they are submitted."""
         ...
 
     def set_aside(self, queue: str, item: int) -> Awaitable[None]:
-        """Put an item that can never be submitted into the queue of what failed."""
+        """Move an item that can never be submitted to the queue of failed items."""
         ...
 
     def wait(self, seconds: float) -> Awaitable[None]:
-        """Let time pass."""
+        """Sleep for `seconds`."""
         ...
 
     def tell_lag(self, messages: int) -> None:
-        """Show people how many messages wait at the source."""
+        """Report the number of messages waiting at the source."""
 
     def tell_fired(self, late_ms: int) -> None:
-        """Count an execution that a clock caused, so long after its time."""
+        """Count a scheduled execution that fired `late_ms` after its due time."""
 
     def tell_missed(self, times: int) -> None:
-        """Count times that are not fired any more."""
+        """Count scheduled times that were missed and will not be fired."""
 
     def now_ms(self) -> int:
-        """Cluster time."""
+        """Return the current cluster time in milliseconds."""
         ...
 
 
 class Trigger(Protocol):
-    """Causes executions: built from its `Config`, runs on one node until cancelled."""
+    """A source of executions. It is built from its `Config` and runs on one node."""
 
     async def run(self, context: TriggerContext) -> None:
-        """Returns only when there is nothing left to do for ever (`manual`)."""
+        """Run until cancelled. Return only if there will never be any more work (`manual`)."""
         ...

@@ -1,7 +1,7 @@
-"""Lists that an operation takes as one: documents as a value, and back.
+"""Pack a list of documents into a single value, and unpack it again.
 
-An operation sees one document at a time. One that is declared `per: list` is given a single one,
-whose value is made here of all that there are.
+An operation receives one document at a time. An operation declared with `per: list` receives a
+single document whose value is the whole packed list.
 """
 
 from collections.abc import Iterable
@@ -12,12 +12,12 @@ from molecule.model.ids import DocumentId
 
 
 def joined(documents: Iterable[Document]) -> list[dict[str, Any]]:
-    """The value of the one document."""
+    """Return the values and properties of `documents` as one document value."""
     return [{"value": one.value, "properties": one.properties} for one in documents]
 
 
 def separated(whole: Document) -> list[Document]:
-    """The documents again, with ids of their own."""
+    """Return the documents packed in `packed`, each with a new ID."""
     return [
         Document(DocumentId(f"{whole.id}.{place}"), one["value"], properties=one["properties"])
         for place, one in enumerate(whole.value)

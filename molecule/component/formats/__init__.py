@@ -1,4 +1,5 @@
-"""Bytes to records and back, streamed: CSV, JSON, JSON lines, text, bytes; gzip; declared charset.
+"""Streaming readers and writers for file formats, with compression and charset handling.
 
-Layer 1: works on iterables of bytes it is handed. Start with `reading.py`.
+Supports CSV, fixed width, X12, EDIFACT, XML, Excel, Parquet, JSON, JSON Lines, text and bytes.
+Layer 1: works only on the byte iterables passed in. Start with `reading.py`.
 """

@@ -1,7 +1,8 @@
-"""CSV as RFC 4180 has it: a header row unless the layout names the columns, then equal rows.
+"""Read CSV (RFC 4180). The first row is the header unless the layout disables it.
 
-A row is bad when it has another number of fields, cannot be decoded, is longer than the bound, or
-opens a quote that nobody closes; then its first line alone is given up and reading goes on.
+A row is a bad record if it has the wrong number of fields, cannot be decoded, exceeds the size
+limit or has an unclosed quote. For an unclosed quote, only the first line is rejected and reading
+continues with the next line.
 """
 
 import csv
@@ -24,7 +25,10 @@ _TOLD_LENGTH: Final = 120
 
 
 def csv_records(lines: Iterator[bytes], declared: Declared, layout: CsvLayout) -> Iterator[Read]:
-    """Each row as a mapping of column names to texts. Raises `Unreadable` without a good header."""
+    """Yield each row as a mapping of column names to strings.
+
+    Raises `UnreadableInput` if the header is invalid.
+    """
     rows = _Rows(lines, declared, layout)
     columns = _header(rows, declared, layout) if layout.has_header else list(layout.columns)
     number = 0
@@ -40,16 +44,22 @@ def _header(rows: "_Rows", declared: Declared, layout: CsvLayout) -> list[str]:
     try:
         names = _fields(content, declared, layout)
     except (UnicodeDecodeError, csv.Error) as error:
-        raise Unreadable(f"the header in line {line} cannot be read: {error}") from None
+        raise Unreadable(f"cannot read the CSV header on line {line}: {error}") from None
     if not names or not all(names) or len(set(names)) != len(names):
-        raise Unreadable("the first line must name each column once")
+        raise Unreadable(
+            "invalid CSV header: the first line must give every column a unique, non-empty name"
+        )
     is_quoted = bool(layout.quote) and layout.quote.encode() in content
     if b"\r" in content.rstrip(b"\r\n") and not is_quoted:
-        # Else the whole file would be its header, and hold no record.
-        raise Unreadable("its lines end with CR alone, as those of old Macs: they must end with LF")
+        # Otherwise the whole file would be read as one header with no records.
+        raise Unreadable(
+            "CR-only (classic Mac) line endings are not supported; convert them to LF or CRLF"
+        )
     if layout.columns and set(names) != set(layout.columns):
         told = ", ".join(names)[:_TOLD_LENGTH]
-        raise Unreadable(f"the columns of the file are not those of the layout: {told}")
+        raise Unreadable(
+            f"the CSV header does not match layout.columns; the file has these columns: {told}"
+        )
     return names
 
 
@@ -59,18 +69,18 @@ def _record(
     line, content = row
     try:
         if len(content) > declared.record_bytes_max:
-            reason = f"longer than {declared.record_bytes_max} bytes"
+            reason = f"the row is longer than the limit of {declared.record_bytes_max} bytes"
         else:
             fields = _fields(content, declared, layout)
             if len(fields) == len(columns):
                 value = dict(zip(columns, fields, strict=True))
                 return Record(number, line, value, len(content))
-            whose = "the header has" if layout.has_header else "the layout names"
-            reason = f"{len(fields)} fields, {whose} {len(columns)}"
+            whose = "the header has" if layout.has_header else "layout.columns has"
+            reason = f"the row has {len(fields)} fields, but {whose} {len(columns)}"
     except UnicodeDecodeError as error:
-        reason = f"not {declared.charset}: byte {error.start} of the row"
+        reason = f"invalid {declared.charset} at byte {error.start} of the row"
     except csv.Error as error:
-        reason = f"not CSV: {error}"
+        reason = f"invalid CSV: {error}"
     return BadRecord(number, line, reason, content[:KEPT_BYTES])
 
 
@@ -78,14 +88,14 @@ def _fields(content: bytes, declared: Declared, layout: CsvLayout) -> list[str]:
     text = content.decode(declared.codec).rstrip("\r\n")
     if not layout.quote or layout.quote not in text:
         return text.split(layout.delimiter)
-    # The library would refuse fields of 128 KiB; the bound of the whole row was checked before.
+    # By default the csv module rejects fields over 128 KiB. The row size was already checked.
     csv.field_size_limit(_FIELD_LENGTH_MAX)
     rows = list(csv.reader([text], delimiter=layout.delimiter, quotechar=layout.quote, strict=True))
     return rows[0] if rows else []
 
 
 class _Rows:
-    """Lines joined into rows where a quoted field goes over a line end; with their line numbers."""
+    """Iterates over `(line number, row)`, joining lines when a quoted field contains a newline."""
 
     def __init__(self, lines: Iterator[bytes], declared: Declared, layout: CsvLayout) -> None:
         self._lines = lines
@@ -113,7 +123,7 @@ class _Rows:
             whole += more[1]
             if self._quote in more[1] and not self._is_open(more[1], inside=True):
                 return line, bytes(whole)
-        # Nobody closes the quote: the first line is the bad one, the others are rows of their own.
+        # The quote is never closed. Return the first line as a bad row and reread the others.
         self._ready.extendleft(reversed(taken))
         return line, content
 
@@ -125,7 +135,7 @@ class _Rows:
         return self._line, content
 
     def _is_open(self, line: bytes, *, inside: bool = False) -> bool:
-        """True when the line ends inside a quoted field; `inside`: it begins in one."""
+        """Return True if the line ends inside a quoted field. Set `inside` if it starts in one."""
         quote, at = self._quote, 0
         while at < len(line):
             if inside or line[at : at + 1] == quote:

@@ -1,8 +1,8 @@
-"""X12 and EDIFACT to documents: one for each transaction set or message, with its envelopes.
+"""Read X12 and EDIFACT: one document per transaction set or message, with its envelopes.
 
-Counts and control numbers of all envelopes are compared. A message that is not what its end says is
-a bad record; so is the end of a group or interchange that does not fit, told behind its messages.
-An interchange without an end is cut off: that is `Unreadable`.
+The counts and control numbers of all envelopes are verified. A message that does not match its
+trailer is a bad record. A mismatched group or interchange trailer is also a bad record, reported
+after its messages. A truncated interchange raises `UnreadableInput`.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -35,20 +35,20 @@ def edi_records(
     standard: Standard,
     below: Mapping[str, frozenset[str]],
 ) -> Iterator[Read]:
-    """The messages of all interchanges. Raises `Unreadable`."""
+    """Yield the messages of all interchanges. Raises `UnreadableInput`."""
     reader = _Reader(Source(chunks, declared.record_bytes_max), declared, standard, below)
     try:
         while reader.source.ahead(1):
             yield from reader.interchange()
     except NoInterchange as error:
-        raise Unreadable(f"no interchange begins here: {error}") from None
+        raise Unreadable(f"expected the start of an interchange: {error}") from None
     if not reader.number and not reader.interchanges:
-        raise Unreadable("there is no interchange in it")
+        raise Unreadable("the input contains no interchange")
 
 
 @dataclass(slots=True)
 class _Envelope:
-    """One that has begun, with the number of what it holds."""
+    """An open interchange, group or message, with the number of items read in it so far."""
 
     level: Level
     header: Segment
@@ -56,30 +56,35 @@ class _Envelope:
     count: int = 0
 
     def mismatch(self, end: Segment) -> str:
-        """What its last segment says wrongly; empty when all is right."""
+        """Describe how the trailer segment disagrees with the envelope; empty if it matches."""
         count, control = _text(end, 1), _text(end, 2)
         own = _text(self.header, self.level.control)
         if not _equal(count, str(self.count)):
-            return f"counts {count or 'nothing'}, there are {self.count}"
+            return (
+                f"the trailer's count is {count or 'missing'}, but the actual count is {self.count}"
+            )
         if not _equal(control, own):
-            return f"has the control number {control or 'nothing'}, {self.level.begin} has {own}"
+            return (
+                f"the trailer's control number is {control or 'missing'}, but "
+                f"{self.level.begin} has {own}"
+            )
         return ""
 
 
 @dataclass(slots=True)
 class _Message(_Envelope):
-    """The one that is being read."""
+    """The message currently being read."""
 
     segments: list[Segment] = field(default_factory=list)
     open: list[Segment] = field(default_factory=list)
-    """Segments that others may stand below, from the outermost."""
+    """The open parent segments that later segments can nest under, outermost first."""
     size_bytes: int = 0
     fault: tuple[Raw, str] | None = None
-    """The first segment that spoils it, and why."""
+    """The first invalid segment and the reason."""
 
 
 class _Spoiled(ValueError):
-    """Why the bytes between two delimiters are no segment."""
+    """The bytes between two terminators are not a valid segment."""
 
 
 class _Reader:
@@ -101,12 +106,14 @@ class _Reader:
         self._message: _Message | None = None
 
     def interchange(self) -> Iterator[Read]:
-        """All of the next one."""
+        """Yield all records of the next interchange."""
         self._delimiters = begin_reading(self.source, self._standard)
         standard = self._standard
         first = self._next(standard.interchange)
         if self._tag(first) != standard.interchange.begin:
-            raise NoInterchange(f"{self._tag(first)!r} instead of {standard.interchange.begin}")
+            raise NoInterchange(
+                f"found {self._tag(first)!r} instead of {standard.interchange.begin}"
+            )
         try:
             interchange = _Envelope(standard.interchange, self._shape(first), first)
         except _Spoiled as error:
@@ -118,7 +125,10 @@ class _Reader:
             raw = self._next(standard.interchange)
             tag = self._tag(raw)
             if tag == standard.interchange.begin:
-                raise Unreadable(f"{_place(raw, tag)}: the one before has no end")
+                raise Unreadable(
+                    f"{_place(raw, tag)}: a new interchange starts before the previous one "
+                    "has ended"
+                )
             if tag == standard.message.end and self._message is not None:
                 yield self._end_message(interchange, self._message, raw)
             elif tag in envelopes:
@@ -129,10 +139,10 @@ class _Reader:
             elif self._message is not None:
                 self._take(self._message, raw)
             else:
-                yield self._bad(raw, f"{_place(raw, tag)}: stands outside of a message")
+                yield self._bad(raw, f"{_place(raw, tag)}: the segment is outside any message")
 
     def _envelope(self, interchange: _Envelope, raw: Raw, tag: str) -> Iterator[Read]:
-        """Begin a group or message, end a group or the interchange."""
+        """Handle a group or message header, or a group or interchange trailer."""
         standard = self._standard
         if tag == standard.message.begin:
             (self._group or interchange).count += 1
@@ -156,7 +166,7 @@ class _Reader:
             yield from self._end(interchange, raw, tag)
 
     def _end(self, envelope: _Envelope | None, raw: Raw, tag: str) -> Iterator[Read]:
-        wrong = self._mismatch(envelope, raw) if envelope else "ends what never began"
+        wrong = self._mismatch(envelope, raw) if envelope else "the trailer has no matching header"
         if wrong:
             yield self._bad(raw, f"{_place(raw, tag)}: {wrong}")
 
@@ -172,7 +182,10 @@ class _Reader:
             self._message = None
 
     def _no_end(self, envelope: _Envelope, raw: Raw) -> BadRecord:
-        told = f"{_place(envelope.raw, envelope.level.begin)}: has no {envelope.level.end}"
+        told = (
+            f"{_place(envelope.raw, envelope.level.begin)}: missing the {envelope.level.end} "
+            "trailer"
+        )
         return self._bad(envelope.raw, f"{told} before segment {raw.number}")
 
     def _begin_message(self, raw: Raw) -> _Message:
@@ -184,14 +197,20 @@ class _Reader:
         except _Spoiled as error:
             message.fault = (raw, str(error))
         if standard.has_groups and self._group is None:
-            message.fault = (raw, f"stands outside of {standard.group.begin}")
+            message.fault = (raw, f"the message is not inside a {standard.group.begin} group")
         return message
 
     def _take(self, message: _Message, raw: Raw) -> None:
         message.count += 1
         message.size_bytes += raw.size_bytes
         if message.size_bytes > self._declared.record_bytes_max and message.fault is None:
-            message.fault = (raw, f"longer than {self._declared.record_bytes_max} bytes")
+            message.fault = (
+                raw,
+                (
+                    f"the message is longer than the limit of {self._declared.record_bytes_max} "
+                    "bytes"
+                ),
+            )
         if message.fault is not None:
             message.segments.clear()
             return
@@ -202,7 +221,7 @@ class _Reader:
 
     def _place_below(self, message: _Message, segment: Segment) -> None:
         tag = segment["tag"]
-        # Nothing stands below one of its own kind, so that no message is nested without end.
+        # Never nest a segment under one with the same tag. This keeps the nesting depth finite.
         while message.open and (
             tag not in self._below[message.open[-1]["tag"]]
             or any(tag == above["tag"] for above in message.open)
@@ -238,7 +257,9 @@ class _Reader:
     def _next(self, interchange: Level) -> Raw:
         raw = self.source.next()
         if raw is None:
-            raise Unreadable(f"the interchange is cut off: it ends without {interchange.end}")
+            raise Unreadable(
+                f"the interchange is truncated: the input ends before the {interchange.end} trailer"
+            )
         return raw
 
     def _tag(self, raw: Raw) -> str:
@@ -247,14 +268,18 @@ class _Reader:
 
     def _shape(self, raw: Raw) -> Segment:
         if raw.is_long:
-            raise _Spoiled(f"longer than {self._declared.record_bytes_max} bytes")
+            raise _Spoiled(
+                f"the segment is longer than the limit of {self._declared.record_bytes_max} bytes"
+            )
         try:
             text = raw.content.decode(self._declared.codec)
             if self._standard is X12 and text.startswith("ISA"):
                 return isa_shape(text, self._delimiters)
             return parsed(text, self._delimiters)
         except UnicodeDecodeError as error:
-            raise _Spoiled(f"not {self._declared.charset}: byte {error.start}") from None
+            raise _Spoiled(
+                f"invalid {self._declared.charset} at byte {error.start} of the segment"
+            ) from None
         except ValueError as error:
             raise _Spoiled(str(error)) from None
 
@@ -269,7 +294,7 @@ def _text(segment: Segment, place: int) -> str:
 
 
 def _equal(one: str, other: str) -> bool:
-    """Numbers are equal whatever zeros they begin with."""
+    """Compare two values, ignoring leading zeros if both are numbers."""
     if one.isdecimal() and other.isdecimal():
         return one.lstrip("0") == other.lstrip("0")
     return one == other

@@ -1,8 +1,8 @@
-"""Segments of X12 and EDIFACT: from bytes to the shape that documents have, and back to a text.
+"""Parse X12 and EDIFACT segments into document values, and format them again.
 
-A segment is `{"tag": "DTM", "e1": [{"c1": "137", "c2": "20260301"}]}`: elements and components are
-named by their place, from 1. An element is always a list, because it may repeat; a component is
-always a text. What is empty is left out, so that equal segments have equal shapes.
+A segment looks like `{"tag": "DTM", "e1": [{"c1": "137", "c2": "20260301"}]}`. Elements and
+components are named by their 1-based position. An element is always a list, because it may repeat,
+and a component is always a string. Empty parts are omitted, so equal segments produce equal values.
 """
 
 import re
@@ -18,26 +18,26 @@ _TAG: Final = re.compile(r"[A-Z][A-Z0-9]{1,2}")
 _PLACE: Final = re.compile(r"([ec])([1-9][0-9]{0,2})")
 _LINE_ENDS: Final = b"\r\n"
 _SPACE: Final = b" \t\r\n\0\x1a"
-"""What may stand between interchanges; some systems fill files up with the last two."""
+"""Bytes allowed between interchanges. Some systems pad files with NUL or Ctrl-Z."""
 
 
 @dataclass(frozen=True, slots=True)
 class Delimiters:
-    """What stands between the parts of a text; empty: there is no such character."""
+    """The delimiter characters of an interchange. An empty string means "not used"."""
 
     element: str
     component: str
     repetition: str
     segment: str
     release: str = ""
-    """Behind it a delimiter is a letter like any other."""
+    """The escape character: a delimiter that follows it is ordinary data."""
     decimal: str = "."
-    """In writing: what numbers have; texts stay as they are."""
+    """The decimal mark used when writing numbers. Strings are written unchanged."""
 
 
 @dataclass(frozen=True, slots=True)
 class Raw:
-    """A segment's bytes and where they stand: the how many-th segment, its line, its column."""
+    """The unparsed bytes of a segment, with its sequence number, line and column."""
 
     content: bytes
     number: int
@@ -45,11 +45,11 @@ class Raw:
     column: int
     size_bytes: int
     is_long: bool = False
-    """It was longer than the bound: `content` is its beginning."""
+    """True if the segment exceeded the size limit, in which case `content` is truncated."""
 
 
 class Source:
-    """The bytes of an input, taken segment by segment. Holds one piece and one segment."""
+    """Splits a byte stream into segments, buffering one chunk and one segment at most."""
 
     def __init__(self, chunks: Iterable[bytes], bytes_max: int) -> None:
         self._chunks = iter(chunks)
@@ -62,19 +62,19 @@ class Source:
         self._column = 1
 
     def delimit(self, delimiters: Delimiters) -> None:
-        """From here on segments end like this."""
+        """Use these delimiters for all following segments."""
         self._terminator = delimiters.segment.encode()
         self._release = delimiters.release.encode()
 
     def ahead(self, length: int) -> bytes:
-        """The next bytes behind white space, which stay there; fewer at the end of the input."""
+        """Skip whitespace and return the next `length` bytes, or fewer, without consuming them."""
         self._skip(_SPACE)
         while len(self._waiting) < length and self._more():
             pass
         return bytes(self._waiting[:length])
 
     def drop(self, length: int) -> None:
-        """Pass over bytes that are no segment."""
+        """Consume `length` bytes and update the line and column."""
         passed = self._waiting[:length]
         lines = passed.count(b"\n")
         self._line += lines
@@ -82,7 +82,7 @@ class Source:
         del self._waiting[:length]
 
     def next(self) -> Raw | None:
-        """The next segment; None when the input ends before one does."""
+        """Return the next segment, or None if the input ends before a terminator."""
         self._skip(_LINE_ENDS)
         line, column, size, searched = self._line, self._column, 0, 0
         beginning = b""
@@ -90,7 +90,8 @@ class Source:
             searched = end + 1 if end >= 0 else len(self._waiting)
             if searched > self._bytes_max:
                 beginning = beginning or bytes(self._waiting[: self._bytes_max])
-                # Of the rest it matters only whether its last byte releases the next one.
+                # Discard the excess, but keep a final release character, which escapes the next
+                # byte.
                 gone = searched - self._releases(searched) % 2
                 size += gone
                 self.drop(gone)
@@ -105,7 +106,7 @@ class Source:
         return Raw(content, self._number, line, column, size, is_long)
 
     def _releases(self, end: int) -> int:
-        """How many release characters stand right before this place."""
+        """Count the consecutive release characters immediately before offset `end`."""
         if not self._release:
             return 0
         start = end
@@ -133,10 +134,10 @@ class Source:
 
 
 def parsed(text: str, delimiters: Delimiters) -> Segment:
-    """The shape of one segment. Raises `ValueError` when it begins with no tag."""
+    """Parse one segment. Raises `ValueError` if it does not start with a valid tag."""
     tag, *elements = _split(text, delimiters.element, delimiters.release)
     if _TAG.fullmatch(tag) is None:
-        raise ValueError(f"begins with no tag: {text[:20]!r}")
+        raise ValueError(f"expected a segment tag at the start of {text[:20]!r}")
     found: Segment = {"tag": tag}
     for place, element in enumerate(elements, start=1):
         repeated = [
@@ -160,7 +161,7 @@ def _components(text: str, delimiters: Delimiters) -> dict[str, str]:
 
 
 def _split(text: str, delimiter: str, release: str) -> list[str]:
-    """The parts, still with their release characters."""
+    """Split on unescaped delimiters, keeping the release characters in the parts."""
     if not delimiter:
         return [text]
     parts = text.split(delimiter)
@@ -183,22 +184,26 @@ def _plain(text: str, release: str) -> str:
 
 
 class Unwritable(ValueError):
-    """Why a value is no segment, and where in the document that is."""
+    """A document value cannot be written as EDI. The message starts with the value's path."""
 
     def __init__(self, place: str, reason: str) -> None:
         super().__init__(f"{place}: {reason}")
 
 
 def segment_text(segment: Any, delimiters: Delimiters, place: str) -> str:
-    """One segment with its terminator. Raises `Unwritable`.
+    """Format one segment, including its terminator. Raises `UnwritableSegment`.
 
-    A text or number stands for an element of one component, a map for one that does not repeat.
+    A string or number is shorthand for an element with one component. A map is shorthand for an
+    element that does not repeat.
     """
     if not isinstance(segment, Mapping):
-        raise Unwritable(place, "must be a segment: {tag, e1, e2 ...}")
+        raise Unwritable(place, "must be a segment: a map such as {tag, e1, e2, ...}")
     tag = segment.get("tag")
     if not isinstance(tag, str) or _TAG.fullmatch(tag) is None:
-        raise Unwritable(f"{place}.tag", f"must be the tag of a segment, is {tag!r}")
+        raise Unwritable(
+            f"{place}.tag",
+            f"must be a segment tag of 2 or 3 capital letters or digits, got {tag!r}",
+        )
     values = {name: value for name, value in segment.items() if name != "tag"}
     elements = [
         _element_text(value, delimiters, f"{place}.{name}") if value is not None else ""
@@ -218,14 +223,17 @@ def _element_text(value: Any, delimiters: Delimiters, place: str) -> str:
         ]
         texts.append(_joined(parts, delimiters.component))
     if len(texts) > 1 and not delimiters.repetition:
-        raise Unwritable(place, "repeats, which this version of the interchange does not know")
+        raise Unwritable(
+            place,
+            "has several values, but this interchange version does not support repeating elements",
+        )
     return _joined(texts, delimiters.repetition)
 
 
 def single(value: Any, place: str) -> str:
-    """The text of an element that neither repeats nor has components; empty for nothing.
+    """Return the value of a simple, non-repeating element, or "" if it is absent.
 
-    Raises `Unwritable`.
+    Raises `UnwritableSegment` for any other element.
     """
     if isinstance(value, list) and len(value) == 1:
         value = value[0]
@@ -236,7 +244,7 @@ def single(value: Any, place: str) -> str:
     if isinstance(value, int) and not isinstance(value, bool):
         return str(value)
     if not isinstance(value, str):
-        raise Unwritable(place, "must be one text")
+        raise Unwritable(place, "must be a single string")
     return value
 
 
@@ -261,17 +269,19 @@ def _component_text(value: Any, delimiters: Delimiters, place: str) -> str:
         return text
     if not delimiters.release:
         found = min(special & set(text))
-        raise Unwritable(place, f"holds the delimiter {found!r}: choose another one in layout")
+        raise Unwritable(
+            place, f"contains the delimiter {found!r}; choose a different delimiter in `layout`"
+        )
     return "".join(delimiters.release + one if one in special else one for one in text)
 
 
 def _placed(values: Mapping[str, Any], kind: str, place: str) -> Iterator[tuple[str, Any]]:
-    """Each place from 1 to the last that is given, with its value."""
+    """Return `(name, value)` for every position from 1 to the highest one present."""
     given = {}
     for name, value in values.items():
         found = _PLACE.fullmatch(name)
         if found is None or found[1] != kind:
-            raise Unwritable(f"{place}.{name}", f"no such part: write {kind}1, {kind}2 ...")
+            raise Unwritable(f"{place}.{name}", f"unknown key; expected {kind}1, {kind}2 and so on")
         given[int(found[2])] = value
     return ((f"{kind}{at}", given.get(at)) for at in range(1, max(given, default=0) + 1))
 

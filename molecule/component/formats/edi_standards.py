@@ -1,4 +1,4 @@
-"""What X12 and EDIFACT do differently: their envelopes, and how an interchange begins."""
+"""The differences between X12 and EDIFACT: envelopes and interchange headers."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
@@ -16,9 +16,10 @@ from molecule.component.formats.edi_segments import (
 
 @dataclass(frozen=True, slots=True)
 class Level:
-    """An envelope: the tags it begins and ends with.
+    """One envelope level, with the tags of its header and trailer segments.
 
-    `control` is the place of its control number in the first; the last has a count and that number.
+    `control` is the position of the control number in the header. The trailer holds a count and
+    repeats that number.
     """
 
     name: str
@@ -29,14 +30,14 @@ class Level:
 
 @dataclass(frozen=True, slots=True)
 class Standard:
-    """The three levels, from the outermost."""
+    """An EDI standard and its three envelope levels, outermost first."""
 
     name: Literal["x12", "edifact"]
     interchange: Level
     group: Level
     message: Level
     has_groups: bool
-    """True: each message stands in a group."""
+    """True if every message must be inside a group."""
 
 
 X12: Final = Standard(
@@ -58,41 +59,44 @@ DELIMITERS: Final = {
     "x12": Delimiters("*", ":", "^", "~"),
     "edifact": Delimiters("+", ":", "*", "'", "?"),
 }
-"""Those that are used when nothing else is said."""
+"""The default delimiters of each standard."""
 
 _ISA_WIDTHS: Final = (2, 10, 2, 10, 2, 15, 2, 15, 6, 4, 1, 5, 9, 1, 1, 1)
 _ISA_PADDED: Final = frozenset({2, 4, 6, 8})
 _ISA_LENGTH: Final = 106
 _ISA_USUAL: Final = {"e1": "00", "e3": "00", "e14": "0"}
 _ISA_NEEDED: Final = {
-    "e5": "kind of the sender's id, such as ZZ",
-    "e7": "kind of the receiver's id",
+    "e5": "sender ID qualifier, such as ZZ",
+    "e7": "receiver ID qualifier",
     "e9": "date, such as 260301",
     "e10": "time, such as 1200",
     "e12": "version, such as 00501",
     "e13": "control number",
-    "e15": "P, or T for a test",
+    "e15": "usage indicator: P for production or T for test",
 }
-"""What nobody can guess, and what it means: told together when it is missing."""
+"""The ISA elements that have no default, with descriptions for the error message."""
 _REPEATING_SINCE: Final = {"x12": "00402", "edifact": "4"}
-"""Versions from which on elements may repeat."""
+"""The first version of each standard that supports repeating elements."""
 _UNA_LENGTH: Final = 9
 
 
 class NoInterchange(ValueError):
-    """What stands here does not begin one."""
+    """The input at the current position is not the start of an interchange."""
 
 
 def begin_reading(source: Source, standard: Standard) -> Delimiters:
-    """The delimiters that the interchange itself declares. Raises `NoInterchange`.
+    """Detect and return the delimiters that the interchange declares. Raises `NoInterchange`.
 
-    What declares them in EDIFACT is passed over; the ISA segment of X12 stays.
+    The UNA segment of EDIFACT is consumed. The ISA segment of X12 is left in the input.
     """
     found = _isa_delimiters(source) if standard is X12 else _una_delimiters(source)
     used = [one for one in (found.element, found.component, found.repetition, found.segment) if one]
     odd = [one for one in used if not one.isascii() or one.isalnum()]
     if odd or len(set(used)) < len(used):
-        raise NoInterchange(f"its delimiters cannot be told apart: {' '.join(map(repr, used))}")
+        raise NoInterchange(
+            "the delimiters must be distinct ASCII characters other than letters and digits, "
+            f"got {' '.join(map(repr, used))}"
+        )
     source.delimit(found)
     return found
 
@@ -102,7 +106,9 @@ def _isa_delimiters(source: Source) -> Delimiters:
     is_whole = text.startswith("ISA") and len(text) == _ISA_LENGTH
     elements = text[:-1].split(text[3]) if is_whole else []
     if tuple(map(len, elements[1:])) != _ISA_WIDTHS:
-        raise NoInterchange(f"no ISA segment of {_ISA_LENGTH} characters: {text[:20]!r}")
+        raise NoInterchange(
+            f"found {text[:20]!r} instead of an ISA segment of {_ISA_LENGTH} characters"
+        )
     repetition = elements[11]
     is_letter = repetition.isalnum() or repetition == " "
     return Delimiters(text[3], elements[16], "" if is_letter else repetition, text[-1])
@@ -116,20 +122,21 @@ def _una_delimiters(source: Source) -> Delimiters:
         component, element, _, release, repetition, segment = tuple(text[3:])
         found = Delimiters(element, component, repetition.strip(), segment, release.strip())
     elif not text.startswith("UNB"):
-        raise NoInterchange(f"neither UNA nor UNB: {text!r}")
-    # Before version 4 that place is reserved: some write `*` there, and mean a letter by it.
+        raise NoInterchange(f"found {text!r} instead of UNA or UNB")
+    # Before version 4 the repetition position is reserved. Some senders put `*` there and still use
+    # `*` as ordinary data.
     version = source.ahead(_UNA_LENGTH + 2).decode("latin-1").rpartition(found.component)[2]
     repeats = version[:1] >= _REPEATING_SINCE["edifact"]
     return found if repeats else without_repetition(found)
 
 
 def without_repetition(delimiters: Delimiters) -> Delimiters:
-    """For versions in which no element repeats."""
+    """Return the delimiters without a repetition separator, for versions that have none."""
     return replace(delimiters, repetition="")
 
 
 def isa_shape(text: str, delimiters: Delimiters) -> Segment:
-    """The shape of an ISA segment without padding and without the delimiters that it declares."""
+    """Parse an ISA segment, omitting its padding and the elements that declare delimiters."""
     elements = text.split(delimiters.element)[1:]
     return {"tag": "ISA"} | {
         f"e{place}": [{"c1": element.rstrip(" ")}]
@@ -141,9 +148,9 @@ def isa_shape(text: str, delimiters: Delimiters) -> Segment:
 def begin_writing(
     header: Mapping[str, Any], standard: Standard, delimiters: Delimiters
 ) -> tuple[list[str], Delimiters]:
-    """The segments an interchange of this header begins with, and the delimiters of the others.
+    """Return the opening segments of an interchange and the delimiters for the rest of it.
 
-    Raises `Unwritable`.
+    Raises `UnwritableSegment`.
     """
     if standard is X12:
         version = single(header.get("e12"), "interchange.e12")
@@ -168,7 +175,7 @@ def _isa_text(header: Mapping[str, Any], delimiters: Delimiters) -> str:
         if not single(header.get(name), f"interchange.{name}")
     ]
     if missing:
-        raise Unwritable("interchange", f"without {', '.join(missing)}")
+        raise Unwritable("interchange", f"missing required elements: {', '.join(missing)}")
     elements = ["ISA"]
     declared = {11: delimiters.repetition or "U", 16: delimiters.component}
     for place, width in enumerate(_ISA_WIDTHS, start=1):
@@ -181,6 +188,10 @@ def _isa_text(header: Mapping[str, Any], delimiters: Delimiters) -> str:
         elif place == X12.interchange.control:
             text = text.zfill(width)
         if len(text) != width or not text.isascii() or {delimiters.element, "\n"} & set(text):
-            raise Unwritable(f"interchange.{name}", f"must have {width} characters, is {text!r}")
+            raise Unwritable(
+                f"interchange.{name}",
+                f"must be {width} ASCII characters with no element delimiter or newline, got "
+                f"{text!r}",
+            )
         elements.append(text)
     return delimiters.element.join(elements) + delimiters.segment

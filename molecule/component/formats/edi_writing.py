@@ -1,8 +1,8 @@
-"""Documents to X12 and EDIFACT: the shape that reading gives, back in envelopes that are right.
+"""Write documents as X12 or EDIFACT, in the structure that the reader produces.
 
-Neighbours with equal headers share an interchange and a group. Counts are counted here, and control
-numbers at the ends repeat those at the beginnings; a message without one gets its place in the
-group, so that equal documents give equal bytes.
+Consecutive documents with equal headers share an interchange and a group. Trailers are generated,
+with their counts and control numbers. A message without a control number is numbered by its
+position in the group, so equal documents produce equal bytes.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -16,12 +16,12 @@ from molecule.expression.expression import data_error
 
 _PARTS: Final = frozenset({"interchange", "group", "message", "segments"})
 _CONTROL_WIDTH: Final = 4
-"""Of the control numbers that messages get here."""
+"""The number of digits in generated message control numbers."""
 _ISA_CONTROL_WIDTH: Final = 9
 
 
 def edi_text(rows: list[Any], layout: EdiLayout) -> str:
-    """All interchanges of these messages. Raises `StepError` (data)."""
+    """Format the messages as one or more interchanges. Raises `StepError` (data)."""
     try:
         return "".join(segment + layout.line_end for segment in _Writer(layout).segments(rows))
     except Unwritable as error:
@@ -35,7 +35,7 @@ class _Writer:
         self._delimiters = layout.delimiters
 
     def segments(self, rows: list[Any]) -> Iterator[str]:
-        """Each with its terminator."""
+        """Yield every segment, including its terminator."""
         messages = [self._checked(row, at) for at, row in enumerate(rows)]
         used: set[str] = set()
         for header, inner in groupby(messages, key=lambda each: each["interchange"]):
@@ -47,7 +47,7 @@ class _Writer:
             yield self._end(level, count, control)
 
     def _groups(self, messages: Iterable[dict[str, Any]]) -> Any:
-        """The groups, or messages without one; gives their number."""
+        """Yield the segments of all groups and ungrouped messages, and return their count."""
         level, count = self._standard.group, 0
         used: set[str] = set()
         controls: set[str] = set()
@@ -79,7 +79,7 @@ class _Writer:
         return written
 
     def _flat(self, segments: Any, place: str) -> Iterator[str]:
-        """Segments with those that stand below them."""
+        """Yield the segments and their nested segments, depth first."""
         if not isinstance(segments, list):
             raise Unwritable(place, "must be a list of segments")
         for at, segment in enumerate(segments):
@@ -93,12 +93,17 @@ class _Writer:
                 yield from self._flat(inner, f"{here}.segments")
 
     def _checked(self, row: Any, at: int) -> dict[str, Any]:
-        """The message with the tags of its headers, which need not be given."""
+        """Validate a message document and fill in the optional tags of its headers."""
         if not isinstance(row, Mapping):
-            raise Unwritable(f"document {at + 1}", "must have interchange, message and segments")
+            raise Unwritable(
+                f"document {at + 1}",
+                "must be a map with the keys interchange, message and segments",
+            )
         unknown = row.keys() - _PARTS
         if unknown:
-            raise Unwritable(min(unknown), f"no such part, there are {', '.join(sorted(_PARTS))}")
+            raise Unwritable(
+                min(unknown), f"unknown key; valid keys are {', '.join(sorted(_PARTS))}"
+            )
         found = {"segments": row.get("segments")}
         standard = self._standard
         for level in (standard.interchange, standard.group, standard.message):
@@ -106,7 +111,9 @@ class _Writer:
             if header is None and level is standard.group and not standard.has_groups:
                 continue
             if not isinstance(header, Mapping):
-                raise Unwritable(level.name, f"must be the elements of {level.begin}")
+                raise Unwritable(
+                    level.name, f"must be a map of the elements of the {level.begin} segment"
+                )
             if header.get("tag", level.begin) != level.begin:
                 raise Unwritable(f"{level.name}.tag", f"must be {level.begin}")
             found[level.name] = {"tag": level.begin} | dict(header)
@@ -116,7 +123,7 @@ class _Writer:
         place = f"{level.name}.e{level.control}"
         text = single(header.get(f"e{level.control}"), place)
         if not text:
-            raise Unwritable(place, "must be the control number")
+            raise Unwritable(place, "the control number is required")
         return text.zfill(_ISA_CONTROL_WIDTH) if level is X12.interchange else text
 
     def _end(self, level: Level, count: int, control: str) -> str:
@@ -127,6 +134,8 @@ class _Writer:
 
 def _once(control: str, used: set[str], level: Level) -> str:
     if control in used:
-        raise Unwritable(f"{level.name}.e{level.control}", f"{control} is used twice")
+        raise Unwritable(
+            f"{level.name}.e{level.control}", f"the control number {control} is used more than once"
+        )
     used.add(control)
     return control

@@ -1,9 +1,10 @@
-"""What an Excel file unpacks to, looked through before any of it is trusted.
+"""Check an Excel archive against size limits before it is parsed.
 
-Such a file is a zip archive of XML. The library that reads it believes what the archive says of its
-sizes, and keeps a tree of what it reads; so each part is unpacked here first, piece by piece, and
-its elements are counted as the library would keep them. What must stay true: whatever passes takes
-no more memory than its bounds say.
+An .xlsx file is a zip archive of XML parts. openpyxl trusts the sizes that the archive declares and
+keeps a tree of what it parses. So each part is first decompressed here in chunks, counting the
+elements that openpyxl would keep in memory.
+
+Invariant: a file that passes the check can be read within these memory limits.
 """
 
 import struct
@@ -19,7 +20,7 @@ from molecule.component.formats.records import Unreadable
 _UNPACKED_BYTES_MAX: Final = 1024 * 1024 * 1024
 _PARTS_MAX: Final = 10_000
 _ELEMENTS_MAX: Final = 3_000_000
-"""Kept at the same time. A sheet has up to a million rows, and three texts for each are many."""
+"""Elements held in memory at once: three strings for each of a sheet's one million rows."""
 _TAGLESS_BYTES_MAX: Final = 16 * 1024 * 1024
 _PIECE_BYTES: Final = 256 * 1024
 _OLD: Final = b"\xd0\xcf\x11\xe0"
@@ -28,31 +29,37 @@ _LEFT_ALONE: Final = (
     "customXml/", "xl/charts/", "xl/comments", "xl/drawings/", "xl/embeddings/", "xl/media/",
     "xl/pivotCache/", "xl/pivotTables/", "xl/queryTables/", "xl/tables/",
 )  # fmt: skip
-"""Parts that hold no cells; the library does not open them."""
+"""Parts that contain no cells, which openpyxl does not open."""
 _MAIN: Final = "http://schemas.openxmlformats.org/spreadsheetml/2006/main "
 _FORMULA: Final = f"{_MAIN}f"
 _CLEARED: Final = frozenset({f"{_MAIN}row", f"{_MAIN}si"})
-"""Of these only a shell is kept once they have ended."""
+"""Elements whose children openpyxl discards after parsing them."""
 _STRICT: Final = "http://purl.oclc.org/ooxml/"
 _IS_ENCRYPTED: Final = 1
 _PLAIN_FORMS: Final = (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED)
 _LOCAL: Final = struct.Struct("<26x2H")
-"""What stands before a part: the lengths of its name and of more, behind them its bytes."""
+"""The local file header, reduced to the lengths of the name and the extra field."""
 _DAMAGED: Final = (
     zipfile.BadZipFile, zlib.error, struct.error, ValueError, RuntimeError, expat.ExpatError,
 )  # fmt: skip
 
 
 def has_formulas(content: bytes) -> bool:
-    """Whether a sheet has any. Raises `Unreadable` for what is damaged, or would be too large."""
+    """Check the archive and return True if any sheet contains a formula.
+
+    Raises `UnreadableInput` if the file is corrupt or exceeds a limit.
+    """
     if content.startswith(_OLD):
-        raise Unreadable("an old .xls file, or one with a password: save it as an open .xlsx")
+        raise Unreadable(
+            "legacy .xls and password-protected files are not supported; save the file as "
+            ".xlsx without a password"
+        )
     found, left = False, _UNPACKED_BYTES_MAX
     try:
         with zipfile.ZipFile(BytesIO(content)) as archive:
             parts = archive.infolist()
         if len(parts) > _PARTS_MAX:
-            raise Unreadable(f"not Excel: more than {_PARTS_MAX} parts")
+            raise Unreadable(f"invalid Excel file: the archive has more than {_PARTS_MAX} parts")
         for part in parts:
             name = part.filename
             is_read = name.endswith(_READ) and not name.startswith(_LEFT_ALONE)
@@ -60,23 +67,26 @@ def has_formulas(content: bytes) -> bool:
             for piece in _unpacked(content, part):
                 left -= len(piece)
                 if left < 0:
-                    raise Unreadable(f"it unpacks to more than {_UNPACKED_BYTES_MAX} bytes")
+                    raise Unreadable(
+                        "the Excel file decompresses to more than the limit of "
+                        f"{_UNPACKED_BYTES_MAX} bytes"
+                    )
                 if elements is not None:
                     elements.feed(piece)
             found = found or (elements is not None and elements.has_formulas)
     except _DAMAGED as error:
-        raise Unreadable(f"not Excel: {error}") from None
+        raise Unreadable(f"invalid Excel file: {error}") from None
     return found
 
 
 class _Elements:
-    """Counts those of one part."""
+    """Counts the XML elements of one part that openpyxl would keep in memory."""
 
     def __init__(self, name: str) -> None:
         self._name = name
         self._kept = 0
         self._open: list[int] = []
-        """How many were kept when each row or text began that has not ended."""
+        """The element count at the start of each row or shared string that is still open."""
         self._tagless_bytes = 0
         self.has_formulas = False
         self._parser = expat.ParserCreate(namespace_separator=" ")
@@ -85,11 +95,13 @@ class _Elements:
         self._parser.StartDoctypeDeclHandler = self._refuse
 
     def feed(self, piece: bytes) -> None:
-        """More of the part. Raises `Unreadable` and `ExpatError`."""
+        """Parse the next chunk of the part. Raises `UnreadableInput` or `ExpatError`."""
         self._tagless_bytes += len(piece)
         self._parser.Parse(piece)
         if self._tagless_bytes > _TAGLESS_BYTES_MAX:
-            raise Unreadable(f"{self._name}: {_TAGLESS_BYTES_MAX} bytes without a tag")
+            raise Unreadable(
+                f"{self._name}: more than {_TAGLESS_BYTES_MAX} bytes without an XML tag"
+            )
 
     def _begin(self, tag: str, attributes: dict[str, str]) -> None:
         del attributes
@@ -100,32 +112,38 @@ class _Elements:
         elif tag == _FORMULA:
             self.has_formulas = True
         elif tag.startswith(_STRICT):
-            raise Unreadable("a Strict Open XML file: save it as an ordinary .xlsx")
+            raise Unreadable(
+                "Strict Open XML files are not supported; save the file as a regular .xlsx workbook"
+            )
         if self._kept > _ELEMENTS_MAX:
-            raise Unreadable(f"{self._name}: more than {_ELEMENTS_MAX} elements")
+            raise Unreadable(f"{self._name}: more XML elements than the limit of {_ELEMENTS_MAX}")
 
     def _end(self, tag: str) -> None:
         if tag in _CLEARED:
             self._kept = self._open.pop()
 
     def _refuse(self, *_: object) -> None:
-        raise Unreadable(f"{self._name} declares entities, which are not read")
+        raise Unreadable(
+            f"{self._name} has a DOCTYPE; DTDs and entity declarations are not supported"
+        )
 
 
 def _unpacked(content: bytes, part: zipfile.ZipInfo) -> Iterator[bytes]:
-    """All that is there, not only as much as the archive says that there is."""
+    """Yield a part's decompressed bytes, without trusting its declared uncompressed size."""
     start = part.header_offset + _LOCAL.size
     start += sum(_LOCAL.unpack_from(content, part.header_offset))
     end = start + part.compress_size
     packed = (content[at : min(at + _PIECE_BYTES, end)] for at in range(start, end, _PIECE_BYTES))
     if part.flag_bits & _IS_ENCRYPTED or part.compress_type not in _PLAIN_FORMS:
-        raise ValueError(f"{part.filename} is packed in a way that is not read")
+        raise ValueError(f"{part.filename} is encrypted or uses an unsupported compression method")
     size = 0
     for piece in packed if part.compress_type == zipfile.ZIP_STORED else _inflated(packed):
         size += len(piece)
         yield piece
     if size != part.file_size:
-        raise ValueError(f"{part.filename} has another size than the archive says")
+        raise ValueError(
+            f"the size of {part.filename} does not match the size that the archive declares"
+        )
 
 
 def _inflated(packed: Iterable[bytes]) -> Iterator[bytes]:

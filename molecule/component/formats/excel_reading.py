@@ -1,8 +1,8 @@
-"""Excel to documents: each row of one sheet becomes one, with the columns that its header names.
+"""Read one Excel sheet: each row becomes a document whose fields are the column names.
 
-Formulas are never computed: their cells have the result that was saved with them. What cannot be
-read spoils its row alone, and is named as people find it: the sheet and the cell. Macros, links and
-all other parts of the file are left alone.
+Formulas are never evaluated; the result saved in the file is used. An unreadable cell makes only
+its own row a bad record, reported by sheet and cell. Macros, links and all other parts of the file
+are ignored.
 """
 
 import datetime as dt
@@ -30,23 +30,23 @@ from molecule.model.errors import StepError
 ROWS_MAX: Final = 1_048_576
 COLUMNS_MAX: Final = 16_384
 DIGITS: Final = 15
-"""So many digits of a number Excel shows and keeps; more are left over from a computation."""
+"""The significant digits that Excel keeps. Any further digits are rounding noise."""
 _EXACT_MAX: Final = 2**53 - 1
 _DAMAGED: Final = (
     ArithmeticError, AssertionError, AttributeError, EOFError, LookupError, OSError, SyntaxError,
     TypeError, ValueError, zipfile.BadZipFile,
 )  # fmt: skip
-"""What the library raises, one for this damage and one for that."""
+"""The exceptions that openpyxl raises for various kinds of corrupt files."""
 _TOLD_LENGTH: Final = 120
 _NUMBER_BYTES: Final = 8
 
 
 class _Bad(ValueError):
-    """Why a cell has no value."""
+    """A cell cannot be converted to a document value."""
 
 
 def library() -> Any:
-    """`openpyxl`, imported by the first who needs it. `StepError` (permanent) without it."""
+    """Import and return `openpyxl`. Raises `StepError` (permanent) if it is not installed."""
     try:
         import openpyxl
     except ImportError:
@@ -55,9 +55,10 @@ def library() -> Any:
 
 
 def missing(name: str) -> StepError:
-    """The error of a node without a library."""
+    """Return the error for an Excel library that is not installed on this node."""
     return StepError(
-        f"format excel needs the library {name} at this node: install molecule-runtime[excel]",
+        f"format excel requires the {name} library, which is not installed on this node; "
+        "install molecule-runtime[excel]",
         error_class=ErrorClass.PERMANENT,
         error_code="missing_library",
     )
@@ -66,7 +67,7 @@ def missing(name: str) -> StepError:
 def excel_records(
     chunks: Iterable[bytes], declared: Declared, layout: ExcelLayout
 ) -> Iterator[Read]:
-    """The rows of the sheet in their order; empty ones are none. Raises `Unreadable`."""
+    """Yield the sheet's rows in order, skipping empty ones. Raises `UnreadableInput`."""
     content = gathered(chunks)
     computed = has_formulas(content)
     try:
@@ -76,11 +77,11 @@ def excel_records(
             rows = _with_formulas(rows, _numbered(_sheet(content, layout, computed=False)))
         yield from _Reading(sheet.title, declared, layout).records(rows)
     except _DAMAGED as error:
-        raise Unreadable(f"not Excel: {error}"[:_TOLD_LENGTH]) from None
+        raise Unreadable(f"invalid Excel file: {error}"[:_TOLD_LENGTH]) from None
 
 
 def _sheet(content: bytes, layout: ExcelLayout, *, computed: bool) -> Any:
-    """With results instead of formulas when `computed`."""
+    """Open the selected sheet. If `computed`, cells hold saved results instead of formulas."""
     openpyxl = library()
     invalid = openpyxl.utils.exceptions.InvalidFileException
     try:
@@ -88,16 +89,16 @@ def _sheet(content: bytes, layout: ExcelLayout, *, computed: bool) -> Any:
             BytesIO(content), read_only=True, data_only=computed, keep_links=False
         )
     except invalid as error:
-        raise Unreadable(f"not Excel: {error}") from None
+        raise Unreadable(f"invalid Excel file: {error}") from None
     sheets = {sheet.title: sheet for sheet in book.worksheets}
     shown = [sheet for sheet in sheets.values() if sheet.sheet_state == "visible"]
     if layout.sheet and layout.sheet not in sheets:
         told = ", ".join(sheets)[:_TOLD_LENGTH]
-        raise Unreadable(f"it has no sheet {layout.sheet}, there are {told}")
+        raise Unreadable(f"the workbook has no sheet named {layout.sheet}; its sheets are {told}")
     if not sheets:
-        raise Unreadable("it has no sheet")
+        raise Unreadable("the workbook has no sheets")
     sheet = sheets[layout.sheet] if layout.sheet else (shown or list(sheets.values()))[0]
-    # What files say of their own extent is often wrong, and would cut rows off.
+    # The dimensions that a file declares are often wrong and would truncate the sheet.
     sheet.reset_dimensions()
     return sheet
 
@@ -108,12 +109,14 @@ _Row = tuple[int, Sequence[Any]]
 def _numbered(sheet: Any) -> Iterator[_Row]:
     for number, cells in enumerate(sheet.iter_rows(), start=1):
         if number > ROWS_MAX or len(cells) > COLUMNS_MAX:
-            raise Unreadable(f"more than {ROWS_MAX} rows or {COLUMNS_MAX} columns")
+            raise Unreadable(
+                f"the sheet exceeds Excel's limit of {ROWS_MAX} rows or {COLUMNS_MAX} columns"
+            )
         yield number, cells
 
 
 def _with_formulas(rows: Iterator[_Row], written: Iterator[_Row]) -> Iterator[_Row]:
-    """Refuses formulas without a result, which else would look like empty cells."""
+    """Mark formulas that have no saved result, which would otherwise look like empty cells."""
     for (number, cells), (_, formulas) in zip(rows, written, strict=True):
         yield (
             number,
@@ -125,7 +128,7 @@ def _with_formulas(rows: Iterator[_Row], written: Iterator[_Row]) -> Iterator[_R
 
 
 class _NotComputed:
-    """Stands for a cell whose formula was saved without its result."""
+    """A placeholder for a cell whose formula was saved without a result."""
 
     value = "formula"
     data_type = "f"
@@ -135,7 +138,7 @@ _NOT_COMPUTED: Final = _NotComputed()
 
 
 class _Reading:
-    """Makes records of rows."""
+    """Converts the rows of a sheet to records."""
 
     def __init__(self, title: str, declared: Declared, layout: ExcelLayout) -> None:
         self._title = title
@@ -143,7 +146,7 @@ class _Reading:
         self._layout = layout
 
     def records(self, rows: Iterator[_Row]) -> Iterator[Read]:
-        """All below the header."""
+        """Yield a record for each non-empty row below the header."""
         columns = self._layout.columns
         table = (row for row in rows if row[0] >= self._layout.first_row)
         if self._layout.has_header:
@@ -159,14 +162,22 @@ class _Reading:
         try:
             names = [_text(value_of(cell)) for cell in cells]
         except _Bad as error:
-            raise Unreadable(f"the header in row {line} of {self._title} {error}") from None
+            raise Unreadable(
+                f"invalid header in row {line} of sheet {self._title}: {error}"
+            ) from None
         while names and not names[-1]:
             names.pop()
         if not names or not all(names) or len(set(names)) < len(names):
-            raise Unreadable(f"row {line} of {self._title} must name each column once")
+            raise Unreadable(
+                f"invalid header in row {line} of sheet {self._title}: every column needs a "
+                "unique, non-empty name"
+            )
         if self._layout.columns and set(names) != set(self._layout.columns):
             told = ", ".join(names)[:_TOLD_LENGTH]
-            raise Unreadable(f"the columns of {self._title} are not those of the layout: {told}")
+            raise Unreadable(
+                f"the header of sheet {self._title} does not match layout.columns; the sheet "
+                f"has these columns: {told}"
+            )
         return tuple(names)
 
     def _record(self, number: int, line: int, cells: Sequence[Any], columns: Sequence[str]) -> Read:
@@ -177,13 +188,13 @@ class _Reading:
                 continue
             try:
                 if at >= len(columns):
-                    raise _Bad("stands outside of the columns")
+                    raise _Bad("the cell has a value but is beyond the last column")
                 value = value_of(cell)
                 if kind := self._layout.kinds.get(columns[at]):
                     value = _READ[kind](value)
                 size += len(value) if isinstance(value, str) else _NUMBER_BYTES
                 if size > self._bytes_max:
-                    raise _Bad(f"its row is longer than {self._bytes_max} characters")
+                    raise _Bad(f"the row is longer than the limit of {self._bytes_max} characters")
             except _Bad as error:
                 place = f"{self._title}!{library().utils.get_column_letter(at + 1)}{line}"
                 shown = str(cell.value)[:KEPT_BYTES].encode(errors="replace")
@@ -193,17 +204,20 @@ class _Reading:
 
 
 def value_of(cell: Any) -> Any:
-    """A cell's value as documents have it. Raises `_Bad`."""
+    """Convert a cell to a document value. Raises `_InvalidCell`."""
     value = cell.value
     if cell.data_type == "e":
-        raise _Bad(f"holds the error {value}")
+        raise _Bad(f"the cell contains the Excel error {value}")
     if cell.data_type == "f":
-        raise _Bad("its formula was saved without a result, and is not computed here")
+        raise _Bad(
+            "the cell's formula has no saved result, and formulas are not evaluated; "
+            "recalculate and save the file in Excel"
+        )
     match value:
         case None | bool():
             return value
         case str():
-            # So the file writes a CR, which XML would lose; the library leaves it as it is.
+            # Excel escapes CR this way because XML would drop it. openpyxl does not unescape it.
             return value.replace("_x000D_", "\r")
         case int():
             return document_value(Decimal(value), as_text=False)
@@ -217,7 +231,7 @@ def value_of(cell: Any) -> Any:
         case dt.timedelta():
             return _duration(value)
         case _:
-            raise _Bad(f"holds what no document can: {type(value).__name__}")
+            raise _Bad(f"the cell has an unsupported value type: {type(value).__name__}")
 
 
 def _shown_as(cell: Any) -> str | None:
@@ -226,7 +240,7 @@ def _shown_as(cell: Any) -> str | None:
 
 
 def _duration(value: dt.timedelta) -> str:
-    """As ISO 8601 writes it, in hours, minutes and seconds."""
+    """Format a duration as ISO 8601, in hours, minutes and seconds."""
     sign = "-" if value < dt.timedelta() else ""
     seconds, rest = divmod(abs(value), dt.timedelta(seconds=1))
     minutes, seconds = divmod(seconds, 60)
@@ -236,7 +250,7 @@ def _duration(value: dt.timedelta) -> str:
 
 
 def _text(value: Any) -> str:
-    """A number as Excel shows it: article 4711 is a number in most files, whatever was meant."""
+    """Convert a value to the string that Excel shows. IDs are often stored as numbers."""
     match value:
         case None:
             return ""
@@ -251,13 +265,13 @@ def _text(value: Any) -> str:
 def _number(value: Any) -> Any:
     found = None if isinstance(value, bool) else decimal_of(value)
     if found is None:
-        raise _Bad(f"is no number: {_shown(value)}")
+        raise _Bad(f"expected a number, got {_shown(value)}")
     return document_value(found, as_text=False)
 
 
 def _flag(value: Any) -> bool:
     if not isinstance(value, bool):
-        raise _Bad(f"is neither true nor false: {_shown(value)}")
+        raise _Bad(f"expected true or false, got {_shown(value)}")
     return value
 
 
@@ -265,14 +279,14 @@ def _date(value: Any) -> str:
     try:
         return dt.date.fromisoformat(value).isoformat()
     except (TypeError, ValueError):
-        raise _Bad(f"is no date: {_shown(value)}") from None
+        raise _Bad(f"expected a date, got {_shown(value)}") from None
 
 
 def _date_time(value: Any) -> str:
     try:
         return dt.datetime.fromisoformat(value).isoformat()
     except (TypeError, ValueError):
-        raise _Bad(f"is no date with a time: {_shown(value)}") from None
+        raise _Bad(f"expected a date and time, got {_shown(value)}") from None
 
 
 def _shown(value: Any) -> str:

@@ -1,7 +1,7 @@
-"""Documents to Excel: one sheet, with a header and a row for each.
+"""Write documents as one Excel sheet, with a header and one row per document.
 
-A text stays a text, whatever it begins with: nothing that came from outside becomes a formula. What
-Excel would cut, round or change is a data error instead. Equal documents give equal bytes.
+Strings are always written as text, so external data can never become a formula. A value that Excel
+would truncate, round or alter raises a data error. Equal documents produce equal bytes.
 """
 
 import datetime as dt
@@ -24,14 +24,14 @@ _FORMS: Final = {"date": "yyyy-mm-dd", "date_time": "yyyy-mm-dd hh:mm:ss"}
 
 
 def excel_bytes(names: Sequence[str], rows: Sequence[Any], layout: ExcelLayout) -> bytes:
-    """The file; `names` are the columns in their order. Raises `StepError` (data)."""
+    """Return an .xlsx file with the columns `names`, in order. Raises `StepError` (data)."""
     try:
         import xlsxwriter
     except ImportError:
         raise missing("xlsxwriter") from None
     if len(rows) + layout.first_row > ROWS_MAX or len(names) > COLUMNS_MAX:
-        told = f"a sheet of Excel has {ROWS_MAX} rows and {COLUMNS_MAX} columns"
-        raise data_error(f"format excel: {told}, this is more", field="format")
+        told = f"Excel's limit of {ROWS_MAX} rows and {COLUMNS_MAX} columns per sheet"
+        raise data_error(f"format excel: the data exceeds {told}", field="format")
     packed = BytesIO()
     book = xlsxwriter.Workbook(packed, {"in_memory": True})
     book.set_properties({"created": _MADE})
@@ -56,7 +56,7 @@ class _Writer:
         self._layout = layout
 
     def write(self, line: int, column: int, value: Any, kind: str, *, name: str) -> None:
-        """One cell; lines and columns count from 0."""
+        """Write one cell. `line` and `column` are 0-based."""
         try:
             self._write(line, column, value, kind or _kind_of(value))
         except ValueError as error:
@@ -66,7 +66,7 @@ class _Writer:
         match kind:
             case "boolean":
                 if not isinstance(value, bool):
-                    raise ValueError(f"neither true nor false: {_shown(value)}")  # noqa: TRY004
+                    raise ValueError(f"expected true or false, got {_shown(value)}")  # noqa: TRY004
                 self._sheet.write_boolean(line, column, value)
             case "number":
                 self._sheet.write_number(line, column, _number(value))
@@ -86,9 +86,11 @@ def _kind_of(value: Any) -> str:
 def _text(value: Any) -> str:
     text = value if isinstance(value, str) else decimals.written(value)
     if len(text) > _TEXT_LENGTH_MAX:
-        raise ValueError(f"longer than {_TEXT_LENGTH_MAX} characters, which no cell can hold")
+        raise ValueError(
+            f"the string is longer than Excel's limit of {_TEXT_LENGTH_MAX} characters per cell"
+        )
     if found := _UNWRITABLE.search(text):
-        raise ValueError(f"a cell cannot hold {found[0]!r}")
+        raise ValueError(f"an Excel cell cannot contain the character {found[0]!r}")
     return text
 
 
@@ -96,7 +98,10 @@ def _number(value: Any) -> float:
     text = decimals.written(value)
     number = float(text)
     if Decimal(repr(number)) != Decimal(text):
-        raise ValueError(f"{text[:40]} has more digits than a number of Excel")
+        raise ValueError(
+            f"{text[:40]} has more digits than an Excel number can store; round it or write "
+            "it as text"
+        )
     return number
 
 
@@ -104,11 +109,13 @@ def _instant(value: Any, kind: str) -> dt.date:
     try:
         found = dt.date.fromisoformat(value) if kind == "date" else dt.datetime.fromisoformat(value)
     except (TypeError, ValueError):
-        raise ValueError(f"no {kind.replace('_', ' with ')}: {_shown(value)}") from None
+        raise ValueError(
+            f"expected an ISO 8601 {kind.replace('_', ' and ')}, got {_shown(value)}"
+        ) from None
     if isinstance(found, dt.datetime) and (found.tzinfo or found.microsecond % 1_000):
-        raise ValueError(f"Excel knows neither zones nor microseconds: {_shown(value)}")
+        raise ValueError(f"Excel cannot store time zones or microseconds, got {_shown(value)}")
     if found.year < _FIRST_YEAR:
-        raise ValueError(f"Excel knows no days before {_FIRST_YEAR}: {_shown(value)}")
+        raise ValueError(f"Excel cannot store dates before {_FIRST_YEAR}, got {_shown(value)}")
     return found
 
 

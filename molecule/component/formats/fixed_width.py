@@ -1,7 +1,8 @@
-"""Fixed width: a record is a line, a value the characters between two columns of it.
+"""Read and write fixed-width files, with one record per line.
 
-Widths count characters, not bytes. What is not as declared is a bad record, told with its column;
-in writing it is an error of the document: nothing is ever cut off.
+Widths count characters, not bytes. When reading, a line that does not match the layout is a bad
+record, reported with its column. When writing, a value that does not fit is a data error; values
+are never truncated.
 """
 
 from collections.abc import Iterator, Mapping
@@ -14,7 +15,7 @@ from molecule.expression.expression import data_error
 
 
 class _Bad(ValueError):
-    """Why a line is no record, and at which of its columns, from 1."""
+    """A line does not match the layout. `column` is the 1-based position, or 0 if unknown."""
 
     def __init__(self, reason: str, column: int = 0) -> None:
         super().__init__(reason)
@@ -24,14 +25,16 @@ class _Bad(ValueError):
 def fixed_records(
     lines: Iterator[bytes], declared: Declared, layout: FixedLayout
 ) -> Iterator[Read]:
-    """Each line as a mapping of column names to texts; empty lines are none."""
+    """Yield each line as a mapping of column names to strings, skipping empty lines."""
     number = 0
     for line, content in enumerate(lines, start=1):
         if not content.strip(b"\r\n"):
             continue
         try:
             if len(content) > declared.record_bytes_max:
-                raise _Bad(f"longer than {declared.record_bytes_max} bytes")
+                raise _Bad(
+                    f"the line is longer than the limit of {declared.record_bytes_max} bytes"
+                )
             value = _values(_text(content, declared), layout)
             yield Record(number, line, value, len(content))
         except _Bad as error:
@@ -44,7 +47,7 @@ def _text(content: bytes, declared: Declared) -> str:
         return content.decode(declared.codec).removesuffix("\n").removesuffix("\r")
     except UnicodeDecodeError as error:
         before = len(content[: error.start].decode(declared.codec))
-        raise _Bad(f"not {declared.charset}", before + 1) from None
+        raise _Bad(f"invalid {declared.charset} byte sequence", before + 1) from None
 
 
 def _values(text: str, layout: FixedLayout) -> dict[str, str]:
@@ -53,14 +56,19 @@ def _values(text: str, layout: FixedLayout) -> dict[str, str]:
     code = text[: layout.code_width]
     columns = layout.records.get(code)
     if columns is None:
-        raise _Bad(f"{code!r} is the code of no record", 1)
+        raise _Bad(f"the record code {code!r} is not defined in layout.records", 1)
     width = sum(column.width for column in columns)
     if len(text) < width:
         if not layout.trimmed:
-            raise _Bad(f"{len(text)} characters, the columns need {width}", len(text) + 1)
+            raise _Bad(
+                f"the line has {len(text)} characters, but the layout requires {width}",
+                len(text) + 1,
+            )
         text = text.ljust(width)
     if text[width:].strip(" "):
-        raise _Bad(f"something stands behind the last column, which ends at {width}", width + 1)
+        raise _Bad(
+            f"unexpected data after the last column, which ends at position {width}", width + 1
+        )
     found, at = {}, 0
     for column in columns:
         try:
@@ -79,20 +87,25 @@ def _value(text: str, column: Column) -> str:
 
 
 def fixed_text(rows: list[Any], layout: FixedLayout) -> str:
-    """The rows as lines. Raises `StepError` (data) for a value that has no room."""
+    """Format the rows as lines. Raises `StepError` (data) if a value does not fit."""
     return "".join(_line(row, layout) + layout.line_end for row in rows)
 
 
 def _line(row: Any, layout: FixedLayout) -> str:
     if not isinstance(row, dict):
-        raise data_error("format fixed_width needs documents with fields", field="format")
+        raise data_error(
+            "format fixed_width requires each document to be an object", field="format"
+        )
     columns = _columns(row, layout)
     unknown = row.keys() - {column.name for column in columns}
     if unknown:
         name = min(unknown)
-        raise data_error(f"{name}: the layout has no such column", field=name)
+        raise data_error(
+            f"{name}: this field is not a column in the layout; remove the field or add the column",
+            field=name,
+        )
     line = "".join(_field(row.get(column.name), column) for column in columns)
-    # One space stays: an empty line would be no record.
+    # Keep one space, because an empty line is skipped when reading.
     return line.rstrip(" ") or " " if layout.trimmed else line
 
 
@@ -103,7 +116,9 @@ def _columns(row: Mapping[str, Any], layout: FixedLayout) -> tuple[Column, ...]:
     columns = layout.records.get(str(row.get(name)))
     if columns is None:
         known = ", ".join(layout.records)
-        raise data_error(f"{name}: must be the code of a record: {known}", field=name)
+        raise data_error(
+            f"{name}: must be one of the record codes in layout.records: {known}", field=name
+        )
     return columns
 
 
@@ -116,13 +131,15 @@ def _field(value: Any, column: Column) -> str:
         else:
             text = value if isinstance(value, str) else decimals.written(value)
         if "\n" in text or "\r" in text:
-            raise ValueError("a text with a line end has no place in a line")
+            raise ValueError("a fixed-width value cannot contain a line break")
         if len(text) > column.width:
-            raise ValueError(f"{len(text)} characters, there is room for {column.width}")
+            raise ValueError(
+                f"the value has {len(text)} characters, but the column width is {column.width}"
+            )
     except ValueError as error:
         raise data_error(f"{column.name}: {error}", field=column.name) from None
     if column.is_number and column.pad == "0":
-        return text.zfill(column.width)  # the zeros stand behind a minus
+        return text.zfill(column.width)  # `zfill` puts the zeros after a minus sign.
     if column.align == "left":
         return text.ljust(column.width, column.pad)
     return text.rjust(column.width, column.pad)

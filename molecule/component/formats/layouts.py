@@ -1,6 +1,6 @@
-"""The field `layout`: the settings of a format, the same wherever a process reads or writes it.
+"""Parse the `layout` field, which configures a format for both reading and writing.
 
-Whatever is wrong in it is refused when the process is built, with the place inside of the field.
+Invalid settings are rejected when the process is built, with their path inside the field.
 """
 
 import re
@@ -24,11 +24,11 @@ _LINE_ENDS: Final = {"lf": "\n", "crlf": "\r\n"}
 
 @dataclass(frozen=True, slots=True)
 class CsvLayout:
-    """Of CSV. Without `columns` the header names them, or what is written."""
+    """CSV settings. Without `columns`, the names come from the header or the written documents."""
 
     delimiter: str = ","
     quote: str = '"'
-    """Empty: no field is quoted."""
+    """The quote character. An empty string disables quoting."""
     columns: tuple[str, ...] = ()
     has_header: bool = True
     line_end: str = "\r\n"
@@ -38,7 +38,7 @@ class CsvLayout:
 class Column:
     """One column of a fixed-width line.
 
-    `decimals`: so many digits stand behind a point that is not written.
+    `decimals` is the number of digits after an implied decimal point.
     """
 
     name: str
@@ -51,58 +51,62 @@ class Column:
 
 @dataclass(frozen=True, slots=True)
 class FixedLayout:
-    """Columns by the code that lines begin with; under the empty code when all lines are alike."""
+    """Fixed-width settings.
+
+    `records` maps the code at the start of a line to that line's columns. If all lines have the
+    same columns, the only code is the empty string.
+    """
 
     records: Mapping[str, tuple[Column, ...]]
     trimmed: bool = False
-    """Lines may have lost the spaces at their end, and are written without them."""
+    """If True, lines may lack trailing spaces when read and are written without them."""
     line_end: str = "\n"
 
     @property
     def code_width(self) -> int:
-        """How many characters of a line tell which columns it has."""
+        """The number of leading characters that hold a line's record code."""
         return len(next(iter(self.records)))
 
 
 @dataclass(frozen=True, slots=True)
 class EdiLayout:
-    """Of X12 and EDIFACT. What is read declares its delimiters itself; these are for writing."""
+    """X12 and EDIFACT settings. `delimiters` applies only to writing; input declares its own."""
 
     standard: Standard
     delimiters: Delimiters
     line_end: str = ""
-    """Behind each segment."""
+    """The line ending written after each segment."""
     below: Mapping[str, frozenset[str]] = field(default_factory=dict)
-    """Tags of segments that stand below one of this tag."""
+    """For each parent tag, the tags of the segments that nest under it."""
 
 
 @dataclass(frozen=True, slots=True)
 class XmlLayout:
-    """`record` is the path of the record element, or its name alone, wherever it stands."""
+    """XML settings. `record` is the record element's path, or a name that matches at any depth."""
 
     record: tuple[str, ...]
     names: Names = field(default_factory=Names)
     lists: frozenset[str] = frozenset()
-    """Elements that are lists also where there is one."""
+    """The elements that are always read as lists, even if they occur once."""
     order: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """The children of an element as they are written, by its name."""
+    """The order in which children are written, by parent element name."""
 
 
 @dataclass(frozen=True, slots=True)
 class ExcelLayout:
-    """Of Excel. The table begins in `first_row` of the sheet; without a name in the first sheet."""
+    """Excel settings. The table starts at `first_row` of `sheet` (default: the first sheet)."""
 
     sheet: str = ""
     columns: tuple[str, ...] = ()
     has_header: bool = True
     first_row: int = 1
     kinds: Mapping[str, str] = field(default_factory=dict)
-    """What the cells of a column hold, by its name: one of `CELL_KINDS`."""
+    """The cell type of each column, by name. Each is one of `CELL_KINDS`."""
 
 
 @dataclass(frozen=True, slots=True)
 class ParquetLayout:
-    """Of Parquet, in writing: types of columns. What is read declares its own."""
+    """Parquet settings: the column types for writing. Input files declare their own."""
 
     columns: Mapping[str, str] = field(default_factory=dict)
 
@@ -111,16 +115,24 @@ Layout = CsvLayout | FixedLayout | EdiLayout | XmlLayout | ExcelLayout | Parquet
 
 
 def read_layout(format_: str, given: Any) -> Layout | None:
-    """The checked settings of a format; None for one that has none. Raises `InvalidConfig`."""
+    """Validate and return a format's layout, or None if the format has no settings.
+
+    Raises `InvalidConfig`.
+    """
     if format_ == "csv":
         return _csv(Settings({} if given is None else given, "layout"))
     if format_ == "fixed_width":
         if given is None:
-            raise InvalidConfig("layout is missing: fixed_width needs its columns")
+            raise InvalidConfig(
+                "layout is missing: format fixed_width requires layout.columns or layout.records"
+            )
         return _fixed(Settings(given, "layout"))
     if format_ == "xml":
         if given is None:
-            raise InvalidConfig("layout is missing: xml needs the name of its record element")
+            raise InvalidConfig(
+                "layout is missing: format xml requires layout.record, the name of the "
+                "record element"
+            )
         return _xml(Settings(given, "layout"))
     if format_ in STANDARDS:
         return _edi(Settings({} if given is None else given, "layout"), STANDARDS[format_])
@@ -129,9 +141,11 @@ def read_layout(format_: str, given: Any) -> Layout | None:
     if format_ == "parquet":
         return _parquet(Settings({} if given is None else given, "layout"))
     if given is not None and not format_:
-        raise InvalidConfig("layout: needs the format whose settings it holds")
+        raise InvalidConfig(
+            "layout: cannot be used without `format`; set the format or remove `layout`"
+        )
     if given is not None:
-        raise InvalidConfig(f"layout: the format {format_} has no settings")
+        raise InvalidConfig(f"layout: format {format_} has no layout settings; remove `layout`")
     return None
 
 
@@ -141,22 +155,24 @@ def _csv(given: Settings) -> CsvLayout:
     quote = "" if given.is_word("quote", "none") else given.character("quote", '"')
     for name, character in (("delimiter", delimiter), ("quote", quote)):
         if not character.isascii() or character.isalnum():
-            raise given.refuse(name, f"must be a sign, no letter or digit, is {character!r}")
+            raise given.refuse(
+                name, f"must be an ASCII character other than a letter or digit, got {character!r}"
+            )
     if delimiter == quote:
-        raise given.refuse("quote", "must be another character than the delimiter")
+        raise given.refuse("quote", "must be different from the delimiter")
     columns, has_header = _named_columns(given)
     line_end = _LINE_ENDS[given.choice("line_end", tuple(_LINE_ENDS), "crlf")]
     return CsvLayout(delimiter, quote, columns, has_header, line_end)
 
 
 def _named_columns(given: Settings) -> tuple[tuple[str, ...], bool]:
-    """Their names, and whether there is a header."""
+    """Return the column names and whether the file has a header."""
     columns = given.texts("columns") if given.has("columns") else ()
     has_header = given.flag("header", default=True)
     if not has_header and not columns:
-        raise given.refuse("columns", "must name the columns where there is no header")
+        raise given.refuse("columns", "is required when `header` is false")
     if not all(columns) or len(set(columns)) < len(columns):
-        raise given.refuse("columns", "must name each column once")
+        raise given.refuse("columns", "column names must be unique and non-empty")
     return columns, has_header
 
 
@@ -164,7 +180,11 @@ def _excel(given: Settings) -> ExcelLayout:
     given.only("sheet", "header", "columns", "first_row", "kinds")
     sheet = given.text("sheet") if given.has("sheet") else ""
     if sheet and not _SHEET.fullmatch(sheet):
-        raise given.refuse("sheet", "no sheet of Excel can be called so")
+        raise given.refuse(
+            "sheet",
+            "invalid Excel sheet name: use at most 31 characters, none of [ ] : * ? / \\, "
+            "and no apostrophe at either end",
+        )
     columns, has_header = _named_columns(given)
     first_row = given.whole("first_row", minimum=1, maximum=_ROWS_MAX, default=1)
     kinds = {}
@@ -172,7 +192,7 @@ def _excel(given: Settings) -> ExcelLayout:
         inner = given.inner("kinds")
         kinds = {name: inner.choice(name, CELL_KINDS, "") for name in inner.names()}
         if columns and (unknown := kinds.keys() - set(columns)):
-            raise inner.refuse(min(unknown), "columns does not name it")
+            raise inner.refuse(min(unknown), "this column is not listed in layout.columns")
     return ExcelLayout(sheet, columns, has_header, first_row, kinds)
 
 
@@ -184,16 +204,26 @@ def _parquet(given: Settings) -> ParquetLayout:
     columns = {name: inner.text(name) for name in inner.names()}
     for name, kind in columns.items():
         if not TYPES.fullmatch(kind):
-            raise inner.refuse(name, f"{kind} is no type such as DECIMAL(12,2)")
+            raise inner.refuse(
+                name,
+                f"{kind} is not a supported column type; use a type such as VARCHAR, BIGINT "
+                "or DECIMAL(12,2)",
+            )
         if kind == "HUGEINT":
-            raise inner.refuse(name, "Parquet would round a HUGEINT: write DECIMAL(38,0)")
+            raise inner.refuse(
+                name, "HUGEINT values would be rounded in Parquet; use DECIMAL(38,0)"
+            )
     return ParquetLayout(columns)
 
 
 def _fixed(given: Settings) -> FixedLayout:
     given.only("columns", "records", "trimmed", "line_end")
     if given.has("columns") == given.has("records"):
-        raise given.refuse("columns", "give either columns, or records with the columns of each")
+        raise given.refuse(
+            "columns",
+            "set exactly one of `columns` (all lines alike) and `records` (columns per "
+            "record code)",
+        )
     if given.has("columns"):
         records = {"": _columns(given, "columns")}
     else:
@@ -209,9 +239,11 @@ def _columns(given: Settings, name: str) -> tuple[Column, ...]:
     names = [column.name for column in columns]
     for at, one in enumerate(names):
         if one in names[:at]:
-            raise given.refuse(f"{name}[{at}].name", f"{one} is the name of an earlier column")
+            raise given.refuse(f"{name}[{at}].name", f"duplicate column name {one}")
     if sum(column.width for column in columns) > _WIDTH_MAX:
-        raise given.refuse(name, f"the line is wider than {_WIDTH_MAX} characters")
+        raise given.refuse(
+            name, f"the total column width exceeds the limit of {_WIDTH_MAX} characters"
+        )
     return columns
 
 
@@ -227,25 +259,37 @@ def _column(given: Settings) -> Column:
         given.whole("decimals", minimum=0, maximum=_WIDTH_MAX, default=0),
     )
     if is_number and (column.pad not in " 0" or (column.pad == "0" and column.align == "left")):
-        raise given.refuse("pad", "a number has spaces around it, or zeros on its left")
+        raise given.refuse(
+            "pad",
+            "a number column must be padded with spaces, or with zeros if it is right-aligned",
+        )
     if column.decimals and not is_number:
-        raise given.refuse("decimals", "only a column of kind number has them")
+        raise given.refuse("decimals", "is only allowed on a column with `kind: number`")
     if column.decimals >= column.width:
-        raise given.refuse("decimals", "must leave room for a digit before the point")
+        raise given.refuse(
+            "decimals",
+            "must be less than `width`, to leave room for a digit before the decimal point",
+        )
     return column
 
 
 def _check_codes(given: Settings, records: Mapping[str, tuple[Column, ...]]) -> None:
-    """A line's columns are known by its first one, when reading and when writing."""
+    """Check that every record type starts with the same text column, which holds its code."""
     if not records:
-        raise given.refuse("records", "must name the code of a record and its columns")
+        raise given.refuse("records", "must map at least one record code to its columns")
     first = next(iter(records.values()))[0]
     for code, (column, *_) in records.items():
         if column != first or column.is_number:
-            told = "the first column of each record holds its code: the same text column in all"
+            told = (
+                "the first column holds the record code, so it must be the same text column "
+                "in every record"
+            )
             raise given.refuse(f"records.{code}[0]", told)
         if len(code) != column.width:
-            told = f"the code {code} must be as wide as the column {column.name}, {column.width}"
+            told = (
+                f"the code {code} must have {column.width} characters, the width of column "
+                f"{column.name}"
+            )
             raise given.refuse(f"records.{code}", told)
 
 
@@ -258,9 +302,11 @@ def _edi(given: Settings, standard: Standard) -> EdiLayout:
     found = {name: given.character(name, getattr(usual, name, ".")) for name in names}
     for at, (name, character) in enumerate(found.items()):
         if not character.isascii() or character.isalnum() or character in " \t":
-            raise given.refuse(name, "must be a sign, no letter, digit or space")
+            raise given.refuse(
+                name, "must be an ASCII character other than a letter, digit, space or tab"
+            )
         if name != "decimal" and character in list(found.values())[:at]:
-            raise given.refuse(name, f"{character} delimits something else already")
+            raise given.refuse(name, f"{character} is already used as another delimiter")
     line_ends = {"none": "", **_LINE_ENDS}
     line_end = line_ends[given.choice("line_end", tuple(line_ends), "none")]
     return EdiLayout(standard, Delimiters(**found), line_end, _below(given))
@@ -277,7 +323,9 @@ def _xml(given: Settings) -> XmlLayout:
     given.only("record", "lists", "namespace", "namespaces", "order")
     record = tuple(given.text("record").split("/"))
     if not all(record):
-        raise given.refuse("record", "must be a name, or a path from the root such as orders/order")
+        raise given.refuse(
+            "record", "must be an element name, or a path from the root such as orders/order"
+        )
     namespaces = {}
     if given.has("namespaces"):
         inner = given.inner("namespaces")

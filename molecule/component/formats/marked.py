@@ -1,8 +1,9 @@
-"""Records of bytes that are read little by little, and places at which reading can begin again.
+"""Read records incrementally, tracking marks from which reading can resume.
 
-Formats whose records are lines have such places: between two lines, with the header put before the
-rest. All others are read from their beginning, and what was read before is passed over. What must
-stay true: from any mark on, the same records come with the same numbers and lines.
+Line-based formats can resume between two lines, with the header prepended to the remaining input.
+Other formats are reread from the start, and the caller skips the records it has already seen.
+
+Invariant: resuming from any mark yields the same records with the same record and line numbers.
 """
 
 import codecs
@@ -16,12 +17,12 @@ from molecule.component.formats.records import LINES, RECODED, Declared, Read
 _OF_LINES: Final = frozenset({"csv", "json_lines", "fixed_width", LINES})
 
 ChunksFrom = Callable[[int], Iterator[bytes]]
-"""The bytes from a place on, in chunks; the place counts from 0."""
+"""A function that returns the input in chunks, starting at a 0-based byte offset."""
 
 
 @dataclass(frozen=True, slots=True)
 class Mark:
-    """Where reading can begin: bytes, lines and records before it, and the lines of the header."""
+    """A resume point: the bytes, lines and records before it, and the header's line count."""
 
     offset: int = 0
     lines: int = 0
@@ -30,7 +31,7 @@ class Mark:
 
 
 class MarkedRecords:
-    """The records behind a mark, one after the other; `mark` is the last place that was passed."""
+    """Iterates over the records after a mark. `mark` is the latest resume point passed."""
 
     def __init__(self, chunks: ChunksFrom, declared: Declared, mark: Mark) -> None:
         self.mark = mark
@@ -42,7 +43,7 @@ class MarkedRecords:
             and declared.charset not in RECODED
         )
         self._next: Mark | None = None
-        """Between two lines; a mark as soon as the next record is known to begin behind it."""
+        """A line boundary that becomes a mark once the next record is known to start after it."""
         self._records = self._read(declared)
 
     def __iter__(self) -> Iterator[Read]:
@@ -54,7 +55,8 @@ class MarkedRecords:
             elif is_first:
                 begun, is_first = replace(begun, header=line - 1), False
                 self.mark = begun
-            # A record that began before that place goes over it, or was cut there.
+            # A record that started before the boundary spans it, so the boundary is not a valid
+            # mark.
             place, self._next = self._next, None
             if place is not None and line > place.lines >= last_line:
                 self.mark = replace(place, records=number, header=begun.header)
@@ -80,7 +82,8 @@ class MarkedRecords:
         offset, lines = begun.offset, begun.lines
         for chunk in self._chunks(begun.offset):
             yield chunk
-            # Whoever asks for more has had every whole line of this.
+            # When the reader asks for another chunk, it has consumed every complete line of this
+            # one.
             if self._has_marks and (end := chunk.rfind(b"\n") + 1):
                 lines += chunk.count(b"\n")
                 self._next = Mark(offset + end, lines)

@@ -1,7 +1,8 @@
-"""Parquet to documents and back, by the database library that `sql.transform` has, too.
+"""Read and write Parquet with DuckDB, which `sql.transform` also uses.
 
-It reads and writes one file in memory and is shut off from all else. What must stay true: no digit
-is lost, and a file that packs much into little is read row by row, within a bound of memory.
+DuckDB works on a single in-memory file and has no other external access.
+
+Invariant: no digit is lost, and highly compressed files are read in batches within a memory limit.
 """
 
 import datetime as dt
@@ -35,14 +36,14 @@ SET lock_configuration = true;
 """
 _ALL: Final = f"SELECT * FROM read_parquet('{_PATH}')"  # noqa: S608 - a constant
 _EXACT: Final = "TIMESTAMP_NS"
-"""What pandas writes. The library would hand it over without its last digits."""
+"""The timestamp type that pandas writes. DuckDB's Python API would drop its nanoseconds."""
 _PLACES: Final = 6
 _ROWS_AT_ONCE: Final = 1_000
 _TOLD_LENGTH: Final = 200
 
 
 class _Memory:
-    """A database and one file, both in memory; to be closed."""
+    """A context manager for an in-memory DuckDB database with one in-memory file."""
 
     def __init__(self, content: bytes | None = None) -> None:
         try:
@@ -50,14 +51,14 @@ class _Memory:
             from fsspec.implementations.memory import MemoryFileSystem
         except ImportError:
             raise StepError(
-                "format parquet needs the libraries duckdb and fsspec at this node: "
+                "format parquet requires the duckdb and fsspec libraries on this node; "
                 "install molecule-runtime[parquet]",
                 error_class=ErrorClass.PERMANENT,
                 error_code="missing_library",
             ) from None
         self.error = duckdb.Error
         self._files = MemoryFileSystem(skip_instance_cache=True)
-        # Of its own: by itself it would share one with everybody in this process.
+        # By default all `MemoryFileSystem` instances in a process share one store.
         self._files.store, self._files.pseudo_dirs = {}, [""]
         if content is not None:
             self._files.pipe_file(_PATH, content)
@@ -72,17 +73,17 @@ class _Memory:
         self._database.close()
 
     def ask(self, statement: str, *values: Any) -> Any:
-        """The cursor of the statement."""
+        """Execute a statement and return its cursor."""
         return self._database.execute(statement, values or None)
 
     def content(self) -> bytes:
-        """Of the file."""
+        """Return the bytes of the in-memory file."""
         found: bytes = self._files.cat_file(_PATH)
         return found
 
 
 def parquet_records(chunks: Iterable[bytes], declared: Declared) -> Iterator[Read]:
-    """The rows in their order. Raises `Unreadable` for what is damaged, or has odd types."""
+    """Yield the rows in order. Raises `UnreadableInput` for corruption or unsupported types."""
     with _Memory(gathered(chunks)) as memory:
         try:
             found = memory.ask(_ALL)
@@ -99,11 +100,11 @@ def parquet_records(chunks: Iterable[bytes], declared: Declared) -> Iterator[Rea
                     yield _record(number, row, read, declared.record_bytes_max)
                     number += 1
         except (memory.error, Untellable) as error:
-            raise Unreadable(f"not Parquet: {_flat(error)}") from None
+            raise Unreadable(f"cannot read the Parquet file: {_flat(error)}") from None
 
 
 def _instant(cell: str | None) -> str | None:
-    """As other instants are told, unless that would cut it."""
+    """Format a timestamp as ISO 8601, keeping its nanoseconds if it has any."""
     if cell is None:
         return None
     _, _, part = cell.partition(".")
@@ -119,21 +120,28 @@ def _record(number: int, row: Sequence[Any], read: Mapping[str, Reader], bytes_m
         return BadRecord(number, line, str(error), b"")
     size = sum(len(str(cell)) for cell in row)
     if size > bytes_max:
-        return BadRecord(number, line, f"longer than {bytes_max} characters", b"")
+        return BadRecord(
+            number, line, f"the row is longer than the limit of {bytes_max} characters", b""
+        )
     return Record(number, line, value, size)
 
 
 def parquet_bytes(rows: Sequence[Any], layout: ParquetLayout) -> bytes:
-    """The file, with the columns of the layout first. Raises `StepError` (data)."""
+    """Return a Parquet file with the layout's columns first. Raises `StepError` (data)."""
     if not all(isinstance(row, dict) for row in rows):
-        raise data_error("format parquet needs documents with fields", field="format")
+        raise data_error("format parquet requires each document to be an object", field="format")
     columns = columns_of(rows, layout.columns)
     if not columns:
-        raise data_error("format parquet needs a column: name one in layout.columns")
+        raise data_error(
+            "format parquet requires at least one column; declare one in layout.columns"
+        )
     for one in columns:
         if one.kind == "HUGEINT":
-            # The library would write a binary fraction.
-            told = f"layout.columns must say what {one.name} is: its numbers are beyond 2^63"
+            # DuckDB would write these integers as floats.
+            told = (
+                f"{one.name} has integers beyond 2^63; declare its type in layout.columns, "
+                "such as DECIMAL(38,0)"
+            )
             raise data_error(f"format parquet: {told}", field=one.name)
     told = ", ".join(f"{_quoted(one.name)} {one.kind}" for one in columns)
     lists = ", ".join(
@@ -156,5 +164,5 @@ def _quoted(name: str) -> str:
 
 
 def _flat(error: Exception) -> str:
-    """Without the statement, which is none of the user's."""
+    """Return the error on one line, without the SQL statement, which the user did not write."""
     return " ".join(str(error).partition("LINE 1:")[0].split())[:_TOLD_LENGTH]

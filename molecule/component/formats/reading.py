@@ -1,9 +1,9 @@
-"""Bytes to records, streamed.
+"""Read a stream of bytes as records in any supported format.
 
-A bad record is given as such and the rest goes on; only what spoils all that follows raises
-`Unreadable`. Memory holds one chunk and one record, whatever the size of the input (JSON, text and
-bytes as a whole are one record; Excel and Parquet are read from their end, so packed they are there
-as a whole, too).
+An invalid record is yielded as a `BadRecord` and reading continues. `UnreadableInput` is raised
+only when nothing further can be read. Memory use is one chunk plus one record, regardless of input
+size, with two exceptions. JSON, text and bytes are a single record. Excel and Parquet keep their
+index at the end, so the whole compressed file is held in memory.
 """
 
 import codecs
@@ -42,16 +42,16 @@ from molecule.model import json_numbers
 _EXACT_MAX: Final = 2**53 - 1
 _RECORD_BYTES: Final = 600
 _FIELD_BYTES: Final = 100
-"""What a record that becomes a document, and a field, take besides their text."""
+"""The estimated memory overhead of a document and of a field, excluding their text."""
 
 
 class Memory:
-    """What this process may have before it is ended: who reads files must stop before."""
+    """The memory limit at which this process is killed. Readers must stop before reaching it."""
 
     bytes_max: int = 4 * 1024 * 1024 * 1024
 
     def know(self, environ: Mapping[str, str]) -> None:
-        """A worker that starts asks its environment for what its supervisor said."""
+        """Load the limit that the supervisor passed in the worker's environment."""
         if told := environ.get("MOLECULE_WORKER_MEMORY"):
             self.bytes_max = int(told)
 
@@ -60,7 +60,7 @@ MEMORY: Final = Memory()
 
 
 def read(chunks: Iterable[bytes], declared: Declared) -> Iterator[Read]:
-    """The records of these bytes, in order. Raises `Unreadable`."""
+    """Return an iterator over the records in the input. Raises `UnreadableInput`."""
     plain = unpacked(chunks, declared.compression)
     layout = declared.layout
     if isinstance(layout, XmlLayout):
@@ -78,10 +78,10 @@ def read(chunks: Iterable[bytes], declared: Declared) -> Iterator[Read]:
 
 
 def _unmarked(chunks: Iterable[bytes], declared: Declared) -> Iterator[Read]:
-    """Without the mark of UTF-8 that some programs put before everything.
+    """Remove a leading UTF-8 byte order mark (BOM), then read the records.
 
-    Where it is, it counts, whatever charset was declared: else each letter that is not ASCII would
-    become two others, and nobody would notice.
+    A BOM overrides the configured charset. Otherwise every non-ASCII character would be silently
+    garbled.
     """
     rest = iter(chunks)
     beginning = b""
@@ -96,7 +96,7 @@ def _unmarked(chunks: Iterable[bytes], declared: Declared) -> Iterator[Read]:
 
 
 def _parted(plain: Iterable[bytes], declared: Declared) -> Iterator[Read]:
-    """The records of formats that are read from their beginning on."""
+    """Dispatch to the reader of a format that is read sequentially."""
     bound, layout = declared.record_bytes_max, declared.layout
     if declared.format == "json":
         return _whole(plain, declared)
@@ -113,9 +113,10 @@ def _parted(plain: Iterable[bytes], declared: Declared) -> Iterator[Read]:
 
 
 def read_all(chunks: Iterable[bytes], declared: Declared) -> Iterator[Read]:
-    """The same for who keeps all records, however small they were packed.
+    """Read records like `read`, for callers that keep all of them in memory.
 
-    Raises `Unreadable` also when they would fill the memory.
+    Also raises `UnreadableInput` if the records would use more than half the memory limit, however
+    small the compressed input is.
     """
     left = kept_max = MEMORY.bytes_max // 2
     for found in read(chunks, declared):
@@ -125,14 +126,14 @@ def read_all(chunks: Iterable[bytes], declared: Declared) -> Iterator[Read]:
             fields = len(found.value) if isinstance(found.value, dict) else 1
             left -= found.size_bytes + fields * _FIELD_BYTES + _RECORD_BYTES
         if left < 0:
-            raise Unreadable(f"more records than {kept_max} bytes of memory can hold")
+            raise Unreadable(f"the file has too many records to fit in {kept_max} bytes of memory")
         yield found
 
 
 def recoded(chunks: Iterable[bytes], charset: str) -> Iterator[bytes]:
-    """The same characters in UTF-8.
+    """Transcode the input from `charset` to UTF-8.
 
-    Half a pair of UTF-16 stays one, which UTF-8 does not have: so it spoils its record alone.
+    An unpaired UTF-16 surrogate is passed through as invalid UTF-8, so only its own record fails.
     """
     decoder = codecs.getincrementaldecoder(charset)("surrogatepass")
     try:
@@ -140,13 +141,13 @@ def recoded(chunks: Iterable[bytes], charset: str) -> Iterator[bytes]:
             yield decoder.decode(chunk).encode("utf-8", "surrogatepass")
         yield decoder.decode(b"", final=True).encode("utf-8", "surrogatepass")
     except UnicodeDecodeError as error:
-        raise Unreadable(f"not {charset}: {error.reason}") from None
-    except UnicodeError as error:  # of UTF-16 without the mark that tells its order of bytes
-        raise Unreadable(f"not {charset}: {error}") from None
+        raise Unreadable(f"invalid {charset}: {error.reason}") from None
+    except UnicodeError as error:  # UTF-16 without a byte order mark
+        raise Unreadable(f"invalid {charset}: {error}") from None
 
 
 def lines(chunks: Iterable[bytes], bytes_max: int) -> Iterator[bytes]:
-    """Lines with their ends; of one longer than the bound, the beginning up to just over it."""
+    """Yield lines with their line endings, truncating long lines to `bytes_max + 1` bytes."""
     waiting = bytearray()
     skipping = False
     for chunk in chunks:
@@ -168,7 +169,7 @@ def lines(chunks: Iterable[bytes], bytes_max: int) -> Iterator[bytes]:
 
 
 def exact(value: Any) -> Any:
-    """The value with whole numbers beyond 2^53 as text, so that no expression rounds them."""
+    """Convert integers beyond 2^53 to strings, recursively, so expressions cannot round them."""
     if isinstance(value, dict):
         return {key: exact(item) for key, item in value.items()}
     if isinstance(value, list):
@@ -179,7 +180,7 @@ def exact(value: Any) -> Any:
 
 
 def parse_json(content: bytes) -> Any:
-    """A JSON value. Raises `ValueError` with the place."""
+    """Parse JSON without losing digits. Raises `ValueError` with the position of the error."""
     return exact(json_numbers.loads(content, str))
 
 
@@ -192,27 +193,30 @@ def _json_lines(found: Iterator[bytes], bytes_max: int) -> Iterator[Read]:
         try:
             if len(content) > bytes_max:
                 yield BadRecord(
-                    number, line, f"longer than {bytes_max} bytes", content[:KEPT_BYTES]
+                    number,
+                    line,
+                    f"the line is longer than the limit of {bytes_max} bytes",
+                    content[:KEPT_BYTES],
                 )
             else:
                 yield Record(number, line, parse_json(text), len(content))
         except ValueError as error:
-            yield BadRecord(number, line, f"not JSON: {error}", content[:KEPT_BYTES])
+            yield BadRecord(number, line, f"invalid JSON: {error}", content[:KEPT_BYTES])
         number += 1
 
 
 def _texts(found: Iterator[bytes], declared: Declared) -> Iterator[Read]:
-    """Each line as a text without its end."""
+    """Yield each line as a string without its line ending."""
     for number, content in enumerate(found):
         if len(content) > declared.record_bytes_max:
-            reason = f"longer than {declared.record_bytes_max} bytes"
+            reason = f"the line is longer than the limit of {declared.record_bytes_max} bytes"
             yield BadRecord(number, number + 1, reason, content[:KEPT_BYTES])
             continue
         try:
             text = content.decode(declared.codec).removesuffix("\n").removesuffix("\r")
             yield Record(number, number + 1, text, len(content))
         except UnicodeDecodeError as error:
-            reason = f"not {declared.charset}: byte {error.start} of the line"
+            reason = f"invalid {declared.charset} at byte {error.start} of the line"
             yield BadRecord(number, number + 1, reason, content[:KEPT_BYTES])
 
 
@@ -221,15 +225,18 @@ def _whole(chunks: Iterable[bytes], declared: Declared) -> Iterator[Read]:
     for chunk in chunks:
         content += chunk
         if len(content) > declared.record_bytes_max:
-            raise Unreadable(f"larger than {declared.record_bytes_max} bytes")
+            raise Unreadable(
+                f"the content is larger than the limit of {declared.record_bytes_max} bytes "
+                "for one record"
+            )
     try:
         yield Record(0, 1, _value(bytes(content), declared), len(content))
     except UnicodeDecodeError as error:
         kept = bytes(content[:KEPT_BYTES])
         line = content[: error.start].count(b"\n") + 1
-        yield BadRecord(0, line, f"not {declared.charset}: byte {error.start}", kept)
+        yield BadRecord(0, line, f"invalid {declared.charset} at byte {error.start}", kept)
     except ValueError as error:
-        yield BadRecord(0, 1, f"not JSON: {error}", bytes(content[:KEPT_BYTES]))
+        yield BadRecord(0, 1, f"invalid JSON: {error}", bytes(content[:KEPT_BYTES]))
 
 
 def _value(content: bytes, declared: Declared) -> Any:

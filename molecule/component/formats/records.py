@@ -1,4 +1,4 @@
-"""What reading a format gives, and how a format is declared."""
+"""The supported formats, the options for reading them and the record types returned."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -23,24 +23,24 @@ MEDIA_TYPES: Final[Mapping[str, str]] = {
     "text": "text/plain",
     "bytes": "application/octet-stream",
 }
-"""Of what is written, by format."""
+"""The media type of the output of each format."""
 LINES: Final = "lines"
-"""Not a format of files, but how `split` may take a text: one record per line."""
+"""A pseudo-format that `split` uses to read a string as one record per line."""
 WHOLE: Final = frozenset({"json", "text", "bytes"})
-"""Formats that hold one record."""
+"""The formats whose whole content is a single record."""
 COMPRESSIONS: Final = ("none", "gzip", "bzip2", "zip")
 KEPT_BYTES: Final = 1024
-"""How much of a bad record is kept for people."""
+"""The number of bytes of a bad record that are kept for diagnosis."""
 CHARSETS: Final = (
     "utf-8", "ascii", "iso-8859-1", "iso-8859-15", "windows-1252", "cp437", "cp850", "utf-16",
 )  # fmt: skip
 RECODED: Final = frozenset({"utf-16"})
-"""Read as UTF-8 after a change of code: in all others a line ends with the byte 10."""
+"""Charsets that are transcoded to UTF-8 first. In all others, byte 10 always ends a line."""
 
 
 @dataclass(frozen=True, slots=True)
 class Declared:
-    """How bytes are to be read. `record_bytes_max` bounds one record."""
+    """The options for reading an input. `record_bytes_max` limits the size of one record."""
 
     format: str
     charset: str = "utf-8"
@@ -48,21 +48,22 @@ class Declared:
     record_bytes_max: int = 1024 * 1024
     layout: Layout | None = None
     is_text: bool = False
-    """The bytes were a text before: a charset that they declare themselves is out of date."""
+    """True if the bytes were encoded from a string, so any charset they declare is obsolete."""
     is_middle: bool = False
-    """The bytes do not begin where their file does: a mark in them is content."""
+    """True if the bytes start mid-file, so a leading byte order mark is ordinary content."""
 
     @property
     def codec(self) -> str:
-        """How the bytes that readers get are coded."""
+        """The encoding of the bytes that the format readers receive, after any transcoding."""
         return "utf-8" if self.charset in RECODED else self.charset
 
 
 @dataclass(frozen=True, slots=True)
 class Record:
-    """One record. `number` counts all records from 0, bad ones too; `line` counts from 1.
+    """One successfully read record.
 
-    `size_bytes` is what it took in the input.
+    `number` is 0-based and also counts bad records. `line` is 1-based. `size_bytes` is the record's
+    size in the input.
     """
 
     number: int
@@ -73,7 +74,7 @@ class Record:
 
 @dataclass(frozen=True, slots=True)
 class BadRecord:
-    """A record that cannot be read: why, and its bytes as far as kept. `column`: 0 when unknown."""
+    """An unreadable record, with the reason and its first bytes. `column` is 0 if unknown."""
 
     number: int
     line: int
@@ -81,18 +82,21 @@ class BadRecord:
     content: bytes
     column: int = 0
     cell: str = ""
-    """Of Excel: `Sheet!C5`."""
+    """The cell reference for Excel input, such as `Sheet!C5`."""
 
     @property
     def place(self) -> str:
-        """`LINE` or `LINE:COLUMN`, both from 1; or the cell."""
+        """The position as `LINE` or `LINE:COLUMN` (1-based), or the Excel cell reference."""
         if self.cell:
             return self.cell
         return f"{self.line}:{self.column}" if self.column else str(self.line)
 
 
 class Unreadable(Exception):
-    """Nothing more can be read: damaged compression, no header, a whole that is too large."""
+    """The rest of the input cannot be read.
+
+    Causes include corrupt compression, a missing header and an oversized single record.
+    """
 
 
 Read = Record | BadRecord

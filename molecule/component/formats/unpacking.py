@@ -1,6 +1,6 @@
-"""Packed bytes to plain ones, in bounded pieces however small they were packed.
+"""Decompress gzip, bzip2 and zip in bounded chunks, whatever the compression ratio.
 
-What is damaged or ends too early raises `Unreadable`, also when that is seen at the end only.
+Corrupt or truncated input raises `UnreadableInput`, even if that is only detected at the end.
 """
 
 import bz2
@@ -17,7 +17,7 @@ _OUT_BYTES: Final = 256 * 1024
 _GATHERED_BYTES_MAX: Final = 64 * 1024 * 1024
 
 _LOCAL: Final = struct.Struct("<5H3I2H")
-"""What a member begins with, behind its signature."""
+"""The local file header of a zip member, after its signature."""
 _MEMBER: Final = b"PK\3\4"
 _FOLDER: Final = b"/"
 _DIRECTORY: Final = b"PK\1\2"
@@ -30,35 +30,40 @@ _SIZE_ELSEWHERE: Final = 0xFFFFFFFF
 
 
 def gathered(chunks: Iterable[bytes]) -> bytes:
-    """All of them, for formats that are read from their end. Raises `Unreadable` beyond a bound."""
+    """Join all chunks, for formats that need random access.
+
+    Raises `UnreadableInput` if the input exceeds the size limit.
+    """
     content = bytearray()
     for chunk in chunks:
         content += chunk
         if len(content) > _GATHERED_BYTES_MAX:
-            raise Unreadable(f"larger than {_GATHERED_BYTES_MAX} bytes")
+            raise Unreadable(
+                f"the file is larger than the limit of {_GATHERED_BYTES_MAX} bytes for this format"
+            )
     return bytes(content)
 
 
 def unpacked(chunks: Iterable[bytes], compression: str) -> Iterable[bytes]:
-    """The plain bytes. Raises `Unreadable` while they are read."""
+    """Return the decompressed chunks. Iterating over them may raise `UnreadableInput`."""
     unpack = _UNPACKING.get(compression)
     return unpack(chunks) if unpack else chunks
 
 
 def unzipped(chunks: Iterable[bytes]) -> Iterator[bytes]:
-    """Decompressed bytes of a gzip stream of one or more members, in bounded pieces."""
+    """Decompress a gzip stream of one or more members, in bounded chunks."""
     inflate = zlib.decompressobj(_GZIP)
     seen = False
     members = 0
     for chunk in chunks:
-        # Zeros may stand behind a member, wherever the pieces end.
+        # Zero padding may follow a member and may span chunk boundaries.
         rest = chunk.lstrip(b"\0") if members and not seen else chunk
         while rest:
             seen = True
             try:
                 piece = inflate.decompress(rest, _OUT_BYTES)
             except zlib.error as error:
-                raise Unreadable(f"not gzip: {error}") from None
+                raise Unreadable(f"invalid gzip data: {error}") from None
             if piece:
                 yield piece
             rest = inflate.unconsumed_tail
@@ -68,16 +73,16 @@ def unzipped(chunks: Iterable[bytes]) -> Iterator[bytes]:
                 seen = False
                 members += 1
     if not seen and not members:
-        raise Unreadable("not gzip: there is nothing in it")
+        raise Unreadable("invalid gzip data: the input is empty")
     if seen:
         rest = inflate.flush()
         if not inflate.eof:
-            raise Unreadable("the gzip stream ends too early")
+            raise Unreadable("the gzip stream is truncated")
         yield rest
 
 
 def _from_bzip2(chunks: Iterable[bytes]) -> Iterator[bytes]:
-    """Of one or more streams behind each other."""
+    """Decompress one or more concatenated bzip2 streams."""
     inflate = bz2.BZ2Decompressor()
     seen = False
     streams = 0
@@ -88,7 +93,7 @@ def _from_bzip2(chunks: Iterable[bytes]) -> Iterator[bytes]:
             try:
                 piece = inflate.decompress(rest, _OUT_BYTES)
             except OSError as error:
-                raise Unreadable(f"not bzip2: {error}") from None
+                raise Unreadable(f"invalid bzip2 data: {error}") from None
             if piece:
                 yield piece
             rest = b""
@@ -98,61 +103,67 @@ def _from_bzip2(chunks: Iterable[bytes]) -> Iterator[bytes]:
                 seen = False
                 streams += 1
     if seen:
-        raise Unreadable("the bzip2 stream ends too early")
+        raise Unreadable("the bzip2 stream is truncated")
     if not streams:
-        raise Unreadable("not bzip2: there is nothing in it")
+        raise Unreadable("invalid bzip2 data: the input is empty")
 
 
 class _Ahead:
-    """Chunks of which a given number of bytes can be taken."""
+    """Reads a chosen number of bytes at a time from a stream of chunks."""
 
     def __init__(self, chunks: Iterable[bytes]) -> None:
         self._chunks = iter(chunks)
         self._waiting = b""
 
     def take(self, length: int) -> bytes:
-        """So many bytes. `Unreadable` when there are fewer."""
+        """Return exactly `length` bytes. Raises `UnreadableInput` if fewer remain."""
         while len(self._waiting) < length:
             chunk = next(self._chunks, None)
             if chunk is None:
-                raise Unreadable("the zip archive ends too early")
+                raise Unreadable("the zip archive is truncated")
             self._waiting += chunk
         taken, self._waiting = self._waiting[:length], self._waiting[length:]
         return taken
 
     def some(self, length: int) -> bytes:
-        """What is there, up to so many bytes, at least one."""
+        """Return between 1 and `length` bytes, depending on how many are buffered."""
         first = self.take(1)
         more, self._waiting = self._waiting[: length - 1], self._waiting[length - 1 :]
         return first + more
 
     def give_back(self, rest: bytes) -> None:
-        """It will be taken next."""
+        """Push bytes back so that they are read next."""
         self._waiting = rest + self._waiting
 
 
 def _from_zip(chunks: Iterable[bytes]) -> Iterator[bytes]:
-    """Of an archive with one file; the first look at its directory is that at its signature."""
+    """Decompress a zip archive that contains one file.
+
+    The archive is streamed, so only the signature of its central directory is checked.
+    """
     source = _Ahead(chunks)
     while True:
         if source.take(len(_MEMBER)) != _MEMBER:
-            raise Unreadable("not zip, or there is nothing in it")
+            raise Unreadable("the input is not a zip archive, or the archive is empty")
         head = source.take(_LOCAL.size)
         _, flags, method, _, _, crc, size, _, name_length, more_length = _LOCAL.unpack(head)
         name = source.take(name_length)
         source.take(more_length)
-        # Nothing is in a folder: its file stands behind it.
+        # Skip directory entries: they have no content, and the file follows them.
         if size or flags & _SIZES_FOLLOW or not name.endswith(_FOLDER):
             break
     if flags & _IS_ENCRYPTED:
-        raise Unreadable("the zip archive is encrypted")
+        raise Unreadable("encrypted zip archives are not supported")
     found = 0
     if method == _DEFLATED:
         pieces = _inflated(source)
     elif method == _STORED and not flags & _SIZES_FOLLOW and size != _SIZE_ELSEWHERE:
         pieces = _stored(source, size)
     else:
-        raise Unreadable(f"the zip archive is packed in a way that is not read: method {method}")
+        raise Unreadable(
+            "the zip archive uses an unsupported compression method or variant (method "
+            f"{method}); use deflate"
+        )
     for piece in pieces:
         found = zlib.crc32(piece, found)
         yield piece
@@ -160,14 +171,14 @@ def _from_zip(chunks: Iterable[bytes]) -> Iterator[bytes]:
     if flags & _SIZES_FOLLOW:
         crc_bytes = source.take(4) if after == _DESCRIPTOR else after
         crc = int.from_bytes(crc_bytes, "little")
-        # Two sizes follow, of four bytes each, in large archives of eight.
+        # Two sizes follow, of four bytes each, or eight in a Zip64 archive.
         after = source.take(12)[8:]
         if after not in {_DIRECTORY, _MEMBER}:
             after = source.take(8)[4:]
     if found != crc:
-        raise Unreadable("the content of the zip archive is damaged")
+        raise Unreadable("the zip archive is corrupt: the checksum does not match")
     if after != _DIRECTORY:
-        raise Unreadable("the zip archive must hold one file")
+        raise Unreadable("the zip archive must contain exactly one file")
 
 
 def _inflated(source: _Ahead) -> Iterator[bytes]:
@@ -178,7 +189,7 @@ def _inflated(source: _Ahead) -> Iterator[bytes]:
             try:
                 piece = inflate.decompress(rest, _OUT_BYTES)
             except zlib.error as error:
-                raise Unreadable(f"the zip archive is damaged: {error}") from None
+                raise Unreadable(f"the zip archive is corrupt: {error}") from None
             if piece:
                 yield piece
             rest = inflate.unconsumed_tail

@@ -1,4 +1,4 @@
-"""Document values to bytes in a declared format. Equal values give equal bytes."""
+"""Serialize document values in any supported format. Equal values produce equal bytes."""
 
 import codecs
 import csv
@@ -28,15 +28,15 @@ from molecule.expression.expression import data_error
 def write(
     value: Any, format_: str, *, charset: str = "utf-8", layout: Layout | None = None
 ) -> bytes:
-    """The bytes. Raises `StepError` (data) for a value that the format cannot hold."""
+    """Serialize `value`. Raises `StepError` (data) if the format cannot represent it."""
     if format_ == "bytes":
         if isinstance(value, bytes):
             return value
-        raise data_error("format bytes needs bytes", field="format")
+        raise data_error("format bytes requires the value to be bytes", field="format")
     if format_ == "text":
         if isinstance(value, str):
             return _encoded(value, charset)
-        raise data_error("format text needs a text", field="format")
+        raise data_error("format text requires the value to be a string", field="format")
     try:
         if format_ == "json":
             return orjson.dumps(value)
@@ -44,7 +44,7 @@ def write(
         if format_ == "json_lines":
             return b"".join(orjson.dumps(row) + b"\n" for row in rows)
     except orjson.JSONEncodeError as error:
-        raise data_error(f"cannot be written as JSON: {error}", field="format") from None
+        raise data_error(f"the value cannot be written as JSON: {error}", field="format") from None
     if isinstance(layout, FixedLayout):
         return _encoded(fixed_text(rows, layout), charset)
     if isinstance(layout, XmlLayout):
@@ -60,18 +60,28 @@ def write(
 
 
 def _columns(rows: list[Any], declared: Sequence[str], format_: str) -> list[str]:
-    """Names of the columns: those declared, else all fields as they come."""
+    """Return the declared column names, or else all field names in order of appearance."""
     names: dict[str, None] = dict.fromkeys(declared)
     for row in rows:
         if not isinstance(row, dict):
-            raise data_error(f"format {format_} needs documents with fields", field="format")
+            raise data_error(
+                f"format {format_} requires each document to be an object", field="format"
+            )
         if declared and (unknown := row.keys() - names):
             name = min(unknown)
-            raise data_error(f"{name}: the layout has no such column", field=name)
+            raise data_error(
+                f"{name}: this field is not a column in the layout; remove the field or add "
+                "the column",
+                field=name,
+            )
         names.update(dict.fromkeys(row))
         for name, item in row.items():
             if isinstance(item, dict | list | bytes):
-                raise data_error(f"format {format_} cannot hold the field {name}", field=name)
+                raise data_error(
+                    f"format {format_} cannot write the field {name}, because it is an "
+                    "object, a list or bytes",
+                    field=name,
+                )
     return list(names)
 
 
@@ -79,7 +89,7 @@ _CRLF: Final = "\r\n"
 
 
 class _Lines:
-    """As much of a file as the writer needs: it gets one row at a time, which ends with CR LF."""
+    """A minimal file object for `csv.writer` that replaces the CRLF at the end of each row."""
 
     def __init__(self, line_end: str) -> None:
         self.parts: list[str] = []
@@ -97,7 +107,8 @@ def _csv(rows: list[Any], layout: CsvLayout) -> str:
         delimiter=layout.delimiter,
         quotechar=layout.quote or None,
         quoting=csv.QUOTE_MINIMAL if layout.quote else csv.QUOTE_NONE,
-        # It puts quotes around what holds a letter of this, so around each CR and LF.
+        # The writer quotes fields that contain a character of the terminator, so this makes it
+        # quote every CR and LF.
         lineterminator=_CRLF,
     )
     try:
@@ -105,13 +116,16 @@ def _csv(rows: list[Any], layout: CsvLayout) -> str:
             writer.writerow(names)
         writer.writerows([[_cell(row.get(name)) for name in names] for row in rows])
     except csv.Error:
-        told = "format csv: a field holds a delimiter or line end, and the layout has no quotes"
+        told = (
+            "format csv: a field contains the delimiter or a line break, but quoting is "
+            "disabled; set layout.quote to a quote character"
+        )
         raise data_error(told, field="format") from None
     return "".join(out.parts)
 
 
 def _cell(value: Any) -> Any:
-    """What the writer makes a text of; numbers without an exponent, which few receivers know."""
+    """Prepare a value for `csv.writer`. Avoid exponents, which few receivers can parse."""
     if isinstance(value, float) and "e" in repr(value):
         return format(Decimal(repr(value)), "f")
     return "" if value is None else value
@@ -119,9 +133,11 @@ def _cell(value: Any) -> Any:
 
 def _encoded(text: str, charset: str, otherwise: str = "strict") -> bytes:
     try:
-        if charset == "utf-16":  # by itself it would follow the machine
+        if charset == "utf-16":  # Python's default byte order depends on the machine.
             return codecs.BOM_UTF16_LE + text.encode("utf-16-le")
         return text.encode(charset, otherwise)
     except UnicodeEncodeError as error:
         character = text[error.start]
-        raise data_error(f"{charset} has no {character!r}", field="charset") from None
+        raise data_error(
+            f"the character {character!r} cannot be encoded in {charset}", field="charset"
+        ) from None

@@ -1,8 +1,8 @@
-"""Names of XML as documents have them, and the library that reads and writes it.
+"""Map XML names to document field names, and import lxml on demand.
 
-The prefixes that a file happens to use say nothing: an element is called by its local name, or by
-the prefix that `layout` gives to its namespace. An attribute's name begins with `_`, and the text
-of an element is called `_`.
+The prefixes used in a file are ignored. An element is named by its local name, plus the prefix that
+`layout` assigns to its namespace, if any. Attribute names start with `_`, and an element's text is
+stored under `_`.
 """
 
 import re
@@ -19,12 +19,13 @@ _TAG: Final = re.compile(r"(?:\{(.*)\})?(.*)", re.DOTALL)
 
 
 def library() -> Any:
-    """`lxml.etree`, imported by the first who needs it. `StepError` (permanent) without it."""
+    """Import and return `lxml.etree`. Raises `StepError` (permanent) if it is not installed."""
     try:
-        from lxml import etree  # type: ignore[import-untyped]  # it has none
+        from lxml import etree  # type: ignore[import-untyped]  # lxml ships no type stubs
     except ImportError:
         raise StepError(
-            "format xml needs the library lxml at this node: install molecule-runtime[xml]",
+            "format xml requires the lxml library, which is not installed on this node; "
+            "install molecule-runtime[xml]",
             error_class=ErrorClass.PERMANENT,
             error_code="missing_library",
         ) from None
@@ -33,14 +34,14 @@ def library() -> Any:
 
 @dataclass(frozen=True, slots=True)
 class Names:
-    """Prefixes of the layout, and the namespace of names without one, which counts in writing."""
+    """The layout's namespace prefixes, and the default namespace used when writing."""
 
     namespaces: Mapping[str, str] = field(default_factory=dict)
     default: str = ""
     _known: dict[str, str] = field(default_factory=dict, compare=False)
 
     def of(self, tag: str) -> str:
-        """The name of `{namespace}local`."""
+        """Convert an lxml tag (`{namespace}local`) to a document field name."""
         found = self._known.get(tag)
         if found is None:
             whole = _TAG.fullmatch(tag)
@@ -53,11 +54,11 @@ class Names:
         return found
 
     def tag(self, name: str, *, is_attribute: bool = False) -> str:
-        """The reverse; `ValueError` for a prefix that nobody declared."""
+        """Convert a field name to an lxml tag. Raises `ValueError` for an undeclared prefix."""
         prefix, colon, local = name.rpartition(":")
         if not colon:
             return name if is_attribute or not self.default else f"{{{self.default}}}{name}"
         namespace = {**self.namespaces, **_XML}.get(prefix)
         if namespace is None:
-            raise ValueError(f"layout.namespaces does not name the prefix {prefix}")
+            raise ValueError(f"the prefix {prefix} is not declared in layout.namespaces")
         return f"{{{namespace}}}{local}"

@@ -1,10 +1,10 @@
-"""XML to documents: each record element becomes one, as soon as it has ended.
+"""Read XML as a stream, yielding each record element as soon as it closes.
 
-Every element is a map, whatever it holds: its children by name, its attributes as `_NAME`, its text
-as `_`. So the shape depends on the layout alone, never on what an element happens to have.
+Every element becomes a map: children by name, attributes as `_NAME` and text as `_`. An element is
+therefore a map whether or not it happens to have attributes or children.
 
-Nothing outside of the file is read, no entity is replaced, and memory holds one record: elements
-that are done with are taken out of the tree.
+External resources are never loaded and entities are never expanded. Finished elements are removed
+from the tree, so only one record is held in memory.
 """
 
 from collections.abc import Iterable, Iterator
@@ -22,21 +22,21 @@ from molecule.component.formats.records import (
 from molecule.component.formats.xml_names import TEXT, library
 
 _FED_BYTES: Final = 32 * 1024
-"""So much at a time, however the input comes, so that equal files are read alike."""
+"""A fixed feed size, so that results do not depend on how the input is chunked."""
 _TAGLESS_BYTES_MAX: Final = 12 * 1024 * 1024
-"""The library takes texts of up to 10 MB; a longer tag or comment would fill the memory."""
+"""lxml accepts text nodes of up to 10 MB. A longer tag or comment would exhaust memory."""
 _DEPTH_MAX: Final = 100
-"""What holds documents nests half as deep again as XML may, and a list is a level, too."""
+"""Keeps records within the nesting limit of documents, where each list also adds a level."""
 _REMARKS_MAX: Final = 1_000
 _FATAL_REMARKS: Final = {
-    "WAR_UNDECLARED_ENTITY": "it refers to what it does not declare",
-    "NS_ERR_UNDEFINED_NAMESPACE": "a prefix has no namespace",
+    "WAR_UNDECLARED_ENTITY": "an entity is not declared",
+    "NS_ERR_UNDEFINED_NAMESPACE": "a namespace prefix is not declared",
 }
-"""What the library only remarks upon, although a part of the content is lost or misread."""
+"""Problems that lxml only logs, although they cause content to be lost or misread."""
 
 
 class _Bad(ValueError):
-    """Why an element has no shape, and in which line it stands."""
+    """An element cannot be converted to a document. `line` is its line in the input."""
 
     def __init__(self, line: int, reason: str) -> None:
         super().__init__(reason)
@@ -44,11 +44,11 @@ class _Bad(ValueError):
 
 
 def xml_records(chunks: Iterable[bytes], declared: Declared, layout: XmlLayout) -> Iterator[Read]:
-    """The record elements in their order. Raises `Unreadable` for what is not XML.
+    """Yield the record elements in order. Raises `UnreadableInput` for invalid XML.
 
-    One thread must read them to the end: the library keeps names by the thread that began, and
-    adds to them while others run. The bytes are UTF-8 unless they may declare their charset: that
-    is when the process names none.
+    A single thread must consume the whole iterator, because lxml interns names in a dictionary
+    owned by the thread that started parsing. The input is read as UTF-8, except that its own
+    encoding declaration applies if the process sets no charset.
     """
     etree = library()
     is_declared = declared.charset == "utf-8" and not declared.is_text
@@ -67,15 +67,15 @@ def xml_records(chunks: Iterable[bytes], declared: Declared, layout: XmlLayout) 
         try:
             parser.feed(piece)
         except etree.XMLSyntaxError as error:
-            # What stands before the fault is given first, wherever the pieces end.
+            # Yield the records before the error first, so the result does not depend on chunking.
             yield from reading.records(0)
-            raise Unreadable(f"not XML: {reading.first_error() or error}") from None
+            raise Unreadable(f"invalid XML: {reading.first_error() or error}") from None
         yield from reading.records(len(piece))
     try:
         parser.close()
     except etree.XMLSyntaxError as error:
-        # Elements that were still open seem to have ended now: they are not taken.
-        raise Unreadable(f"not XML: {reading.first_error() or error}") from None
+        # Closing the parser makes unclosed elements look complete, so do not yield them.
+        raise Unreadable(f"invalid XML: {reading.first_error() or error}") from None
     yield from reading.records(0)
 
 
@@ -91,7 +91,7 @@ def _pieces(chunks: Iterable[bytes]) -> Iterator[bytes]:
 
 
 class _Reading:
-    """Follows the tags that the parser has seen, and shapes what ended."""
+    """Consumes parser events and converts each completed record element to a record."""
 
     def __init__(self, parser: Any, declared: Declared, layout: XmlLayout) -> None:
         self._parser = parser
@@ -105,7 +105,7 @@ class _Reading:
         self._record_fed = 0
 
     def records(self, fed: int) -> Iterator[Read]:
-        """The records that ended within the last `fed` bytes."""
+        """Yield the records that were completed by the last `fed` bytes."""
         self._fed += fed
         self._tagless += fed
         self._check_remarks()
@@ -121,10 +121,10 @@ class _Reading:
             if self._record is None or self._is_long():
                 _forget(element)
         if self._tagless > _TAGLESS_BYTES_MAX:
-            raise Unreadable(f"more than {_TAGLESS_BYTES_MAX} bytes without a tag")
+            raise Unreadable(f"more than {_TAGLESS_BYTES_MAX} bytes without an XML tag")
 
     def first_error(self) -> str:
-        """What the library found wrong first; all else follows from that."""
+        """Return the parser's first error. Later errors are usually caused by it."""
         errors = self._parser.feed_error_log.filter_from_errors()
         return f"line {errors[0].line}: {errors[0].message.strip()}" if len(errors) else ""
 
@@ -137,9 +137,11 @@ class _Reading:
         if len(self._path) == 1:
             subset = element.getroottree().docinfo.internalDTD
             if subset is not None and next(iter(subset.iterentities()), None) is not None:
-                raise Unreadable("it declares entities, which are not read")
+                raise Unreadable("the file declares XML entities, which are not supported")
             if len(path) > 1 and self._path[0] != path[0]:
-                raise Unreadable(f"its root is {self._path[0]}, the layout says {path[0]}")
+                raise Unreadable(
+                    f"the root element is {self._path[0]}, but layout.record expects {path[0]}"
+                )
         found = self._path[-1:] if len(path) == 1 else self._path
         if self._record is None and tuple(found) == path:
             self._record = element
@@ -161,27 +163,29 @@ class _Reading:
     def _check_remarks(self) -> None:
         remarks = self._parser.feed_error_log
         if len(remarks) > _REMARKS_MAX:
-            raise Unreadable(f"not XML: more than {_REMARKS_MAX} oddities, first {remarks[0]}")
+            raise Unreadable(
+                f"invalid XML: more than {_REMARKS_MAX} parser warnings; the first is {remarks[0]}"
+            )
         for remark in remarks:
             if remark.type_name in _FATAL_REMARKS:
                 told = _FATAL_REMARKS[remark.type_name]
-                raise Unreadable(f"not XML: {told}: line {remark.line}: {remark.message}")
+                raise Unreadable(f"invalid XML: {told}: line {remark.line}: {remark.message}")
 
 
 class _Shaping:
-    """One record to its map; counts how much it holds."""
+    """Converts one record element to a map while enforcing the record size limit."""
 
     def __init__(self, layout: XmlLayout, bytes_max: int) -> None:
         self._names = layout.names
         self._lists = layout.lists
         self.left = bytes_max
-        self.too_long = f"longer than {bytes_max} bytes"
+        self.too_long = f"the record is longer than the limit of {bytes_max} bytes"
 
     def shape(self, element: Any, depth: int) -> dict[str, Any]:
-        """The map of an element. Raises `_Bad`."""
+        """Convert an element to a map. Raises `_InvalidElement`."""
         line = element.sourceline
         if depth > _DEPTH_MAX:
-            raise _Bad(line, f"elements nested deeper than {_DEPTH_MAX}")
+            raise _Bad(line, f"elements are nested more than {_DEPTH_MAX} levels deep")
         found: dict[str, Any] = {}
         for tag, text in element.attrib.items():
             name = f"_{self._names.of(tag)}"
@@ -194,14 +198,20 @@ class _Shaping:
         for child in element:
             name = self._names.of(child.tag)
             if name.startswith("_"):
-                raise _Bad(child.sourceline, f"{name}: the name of an element begins with _")
+                raise _Bad(
+                    child.sourceline,
+                    f"{name}: element names cannot start with _, which is reserved for attributes",
+                )
             if tags.setdefault(name, child.tag) != child.tag:
                 raise _Bad(child.sourceline, _two_of(name))
             self._count(line, name)
             self._add(found, name, self.shape(child, depth + 1))
             text += child.tail or ""
         if tags and text.strip():
-            told = f"text between elements: {text.strip()[:40]!r}"
+            told = (
+                "mixed content (text between child elements) is not supported: "
+                f"{text.strip()[:40]!r}"
+            )
             raise _Bad(line, f"{self._names.of(element.tag)}: {told}")
         if text and not tags:
             self._count(line, text)
@@ -223,11 +233,11 @@ class _Shaping:
 
 
 def _two_of(name: str) -> str:
-    return f"{name} is the name of two namespaces here: give them prefixes in layout.namespaces"
+    return f"the name {name} is used in two namespaces; assign them prefixes in layout.namespaces"
 
 
 def _forget(element: Any) -> None:
-    """Free what the element holds, and those before it; itself the parser still needs."""
+    """Free the element's content and earlier siblings. The parser still needs the element."""
     element.clear()
     parent = element.getparent()
     while element.getprevious() is not None:

@@ -1,7 +1,7 @@
-"""Documents to XML: the shape that reading gives, in the order that the layout declares.
+"""Write documents as XML, in the structure that the reader produces.
 
-Maps have no order that survives storage, so children are written as `layout.order` says, else by
-name: equal documents give equal bytes.
+Key order does not survive storage, so children are written in the order of `layout.order`, or else
+sorted by name. Equal documents therefore produce equal bytes.
 """
 
 from collections.abc import Mapping
@@ -14,18 +14,21 @@ from molecule.expression.expression import data_error
 
 _DEPTH_MAX: Final = 100
 _DECLARED: Final = {"cp437": "IBM437", "cp850": "IBM850"}
-"""Charsets that XML knows by another name."""
+"""Charsets whose name in an XML declaration differs from ours."""
 
 
 def xml_text(rows: list[Any], layout: XmlLayout, charset: str) -> str:
-    """The rows as record elements below the others of their path.
+    """Format the rows as record elements, nested in the ancestors from `layout.record`.
 
-    Raises `StepError` (data). Characters that the charset lacks stand in texts only.
+    Raises `StepError` (data). Characters outside the charset can occur in text, but never in names.
     """
     writer = _Writer(layout, charset)
     *around, record = layout.record
     if not around and len(rows) != 1:
-        told = f"{len(rows)} documents need an element around them: write record: ALL/{record}"
+        told = (
+            f"{len(rows)} documents need an enclosing root element; use a path such as "
+            f"`record: ROOT/{record}`"
+        )
         raise data_error(f"layout.record: {told}", field="format")
     try:
         root = parent = None
@@ -55,16 +58,16 @@ class _Writer:
             self._prefixes[None] = names.default
 
     def element(self, parent: Any, name: str) -> Any:
-        """A new one, the last below its parent. Raises `ValueError` for what is no name."""
+        """Create an element as the last child of `parent`. Raises `ValueError` for a bad name."""
         tag = self._tag(name)
         if parent is None:
             return self._etree.Element(tag, nsmap=self._prefixes)
         return self._etree.SubElement(parent, tag)
 
     def fill(self, element: Any, name: str, value: Any, *, depth: int) -> None:
-        """Attributes, children and text. Raises `ValueError`."""
+        """Set an element's attributes, children and text from `value`. Raises `ValueError`."""
         if depth > _DEPTH_MAX:
-            raise ValueError(f"{name}: nested deeper than {_DEPTH_MAX}")
+            raise ValueError(f"{name}: the value is nested more than {_DEPTH_MAX} levels deep")
         if not isinstance(value, Mapping):
             element.text = _text(value, name)
             return
@@ -77,7 +80,7 @@ class _Writer:
                 element.set(tag, _text(value[key], f"{name}.{key}"))
         children = [key for key in value if not key.startswith("_")]
         if children and element.text:
-            raise ValueError(f"{name}: has a text and elements")
+            raise ValueError(f"{name}: an element cannot have both text and child elements")
         for key in self._ordered(name, children):
             inner = value[key] if isinstance(value[key], list) else [value[key]]
             for one in inner:
@@ -85,7 +88,7 @@ class _Writer:
                     self.fill(self.element(element, key), key, one, depth=depth + 1)
 
     def _tag(self, name: str, *, is_attribute: bool = False) -> str:
-        # A text may refer to a character that the charset lacks; a name cannot.
+        # Text can use character references for what the charset lacks, but a name cannot.
         name.encode(self._charset)
         return self._layout.names.tag(name, is_attribute=is_attribute)
 
@@ -95,7 +98,9 @@ class _Writer:
             return sorted(children)
         unknown = set(children) - set(order)
         if unknown:
-            raise ValueError(f"{name}.{min(unknown)}: layout.order.{name} does not name it")
+            raise ValueError(
+                f"{name}.{min(unknown)}: this element is not listed in layout.order.{name}"
+            )
         return sorted(children, key=order.index)
 
 
