@@ -1,5 +1,6 @@
-"""Expressions (JSONata) and templates (`${...}`) over documents.
+"""JSONata expressions and `${...}` templates over documents.
 
-Layer 1: imports `model` and `config`; no I/O, clock or chance: instant and seed are given. Start
-with `expression.py`; the engines stand behind `engine.py`, what they may call in `library.py`.
+Layer 1: imports only `model` and `config`. It uses no I/O, clock or randomness; the instant and the
+seed are arguments. Start with `expression.py`. The engine interface is in `engine.py`, and the
+functions that expressions can call are resolved in `library.py`.
 """

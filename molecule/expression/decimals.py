@@ -1,7 +1,9 @@
-"""Exact numbers: `$decimal $add $sub $mul $div $round_half_up`.
+"""Exact arithmetic: `$decimal`, `$add`, `$sub`, `$mul`, `$div` and `$round_half_up`.
 
-They take numbers and texts of digits and give texts of digits. What must stay true: no digit is
-ever lost without a word; only `$div` and `$round_half_up` round, to the places they are told.
+The functions accept numbers and decimal strings, and return decimal strings.
+
+Invariant: no digit is lost silently. Only `$div` and `$round_half_up` round, to the requested
+number of decimal places.
 """
 
 import re
@@ -17,7 +19,7 @@ _EXACT_MAX: Final = 2**53
 
 
 def functions(digits_max: int) -> tuple[Function, ...]:
-    """The functions, for numbers of so many digits at most."""
+    """Return the decimal functions, limited to numbers of `digits_max` digits."""
     made = _Decimals(digits_max)
     return (
         Function("decimal", 1, 1, made.decimal),
@@ -32,7 +34,7 @@ def functions(digits_max: int) -> tuple[Function, ...]:
 class _Decimals:
     def __init__(self, digits_max: int) -> None:
         self._digits_max = digits_max
-        # Wide enough for every sum and product of two numbers that were let in.
+        # Precise enough for any sum or product of two accepted numbers.
         self._exact = Context(prec=4 * digits_max)
 
     def decimal(self, value: Any) -> str:
@@ -63,18 +65,18 @@ class _Decimals:
 
     def _read(self, name: str, place: int, value: Any) -> Decimal:
         if isinstance(value, bool):
-            refuse(name, place, "a number or a text of digits", value)
+            refuse(name, place, "a number or a decimal string", value)
         if isinstance(value, float):
-            # The shortest text that means this number: what stood in the JSON.
+            # `repr` gives the shortest digits for this float, which are the ones in the JSON.
             value = int(value) if abs(value) <= _EXACT_MAX and value.is_integer() else repr(value)
         if isinstance(value, int):
             value = str(value)
         if not isinstance(value, str):
-            refuse(name, place, "a number or a text of digits", value)
+            refuse(name, place, "a number or a decimal string", value)
         if len(value) > 2 * self._digits_max + _EXPONENT_LENGTH:
             raise self._too_long(name)
         if not _WRITTEN.fullmatch(value):
-            refuse(name, place, "a number or a text of digits", value)
+            refuse(name, place, "a number or a decimal string", value)
         found = Decimal(value)
         self._written(name, found)
         return found
@@ -84,12 +86,12 @@ class _Decimals:
             isinstance(value, int | float) and not isinstance(value, bool) and value == value // 1
         )
         if not whole or not 0 <= value <= self._digits_max:
-            refuse(name, place, f"a whole number from 0 to {self._digits_max}", value)
+            refuse(name, place, f"an integer from 0 to {self._digits_max}", value)
         return int(value)
 
     def _rounded(self, name: str, exact: Fraction, places: int) -> str:
         scaled = abs(exact) * 10**places
-        # Half a unit more, cut: away from zero when in the middle.
+        # Add half a unit and truncate, which rounds ties away from zero.
         units = (2 * scaled.numerator + scaled.denominator) // (2 * scaled.denominator)
         sign = int(exact < 0)
         return self._written(name, Decimal((sign, tuple(map(int, str(units))), -places)))
@@ -105,4 +107,4 @@ class _Decimals:
 
     def _too_long(self, name: str) -> Exception:
         bound = f"{self._digits_max} digits (expression_digits_max)"
-        return fault(f"${name}: a number of more than {bound}", limit=True)
+        return fault(f"${name}: a number exceeds the limit of {bound}", limit=True)

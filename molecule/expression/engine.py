@@ -1,8 +1,9 @@
-"""The port behind which JSONata engines stand: JSON text in, JSON text out, always within limits.
+"""The interface to JSONata engines: JSON text in, JSON text out, within fixed limits.
 
-An engine compiles and runs; it knows nothing of documents, steps or error classes. What must stay
-true: a `Program` ends within its limits whatever it was given, and the same input, instant and seed
-give the same text.
+An engine compiles and runs expressions. It knows nothing about documents, steps or error classes.
+
+Invariant: a `Program` finishes within its limits on any input, and the same input, instant and seed
+produce the same text.
 """
 
 from collections.abc import Callable, Iterable, Mapping
@@ -17,7 +18,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class Bounds:
-    """How far one evaluation may go; from `config.Limits`."""
+    """The resource limits for one evaluation, taken from `config.Limits`."""
 
     time_ms: int
     depth: int
@@ -28,7 +29,7 @@ class Bounds:
 
     @classmethod
     def of(cls, limits: Limits) -> "Bounds":
-        """The bounds that these limits name."""
+        """Return the expression limits from the node's limits."""
         return cls(
             limits.expression_ms_max,
             limits.expression_depth_max,
@@ -40,14 +41,14 @@ class Bounds:
 
 
 WorkedS = Callable[[], float]
-"""How long the calling thread has had a processor, in seconds."""
+"""A function that returns the CPU time of the calling thread, in seconds."""
 
 _TOOK_TOO_LONG: Final = frozenset({"D1012", "U1006"})
-"""Codes of JSONata: the time was over, or so many steps were done."""
+"""The JSONata error codes for exceeding the time limit and the step limit."""
 
 
 class Fault(Exception):
-    """What an engine found wrong, compiling or evaluating; `position` counts from 0."""
+    """An error in compiling or evaluating an expression. `position` is a 0-based offset."""
 
     def __init__(
         self, message: str, *, code: str, position: int | None, limit: bool, hint: str = ""
@@ -59,62 +60,63 @@ class Fault(Exception):
 
 
 class Program(Protocol):
-    """One compiled expression; may be used by many threads."""
+    """A compiled expression. It is safe to use from several threads."""
 
     @property
     def source(self) -> str:
-        """As it was written."""
+        """The source text of the expression."""
         ...
 
     @property
     def names(self) -> tuple[str, ...]:
-        """Names it reads besides the document (`$name`), each known or not."""
+        """The variables (`$name`) that the expression reads, whether or not they are defined."""
         ...
 
     @property
     def fields(self) -> Mapping[str, frozenset[str]]:
-        """Of some of these names the only fields that it reads; all others it may read whole."""
+        """The fields that are read, for variables of which only specific fields are read."""
         ...
 
     def run(
         self, document: str | None, names: Mapping[str, Any], *, now_ms: int, seed: int
     ) -> str | None:
-        """JSON text of the result; None when it yields nothing. Raises `Fault`."""
+        """Return the result as JSON text, or None if there is none. Raises `ExpressionError`."""
         ...
 
 
 class Compiler(Protocol):
-    """A library that knows JSONata."""
+    """An adapter for a JSONata library."""
 
     def compile(self, source: str, functions: Mapping[str, Callable[..., Any]]) -> Program:
-        """A program that may call these functions by name.
+        """Compile an expression that may call `functions` by name.
 
-        Raises `Fault` with the position, also for `$eval` and for text over the length bound.
+        Raises `ExpressionError` with the position for invalid syntax, `$eval` or an overlong
+        source.
         """
         ...
 
 
 class Engine(Protocol):
-    """Compiles what users write."""
+    """Compiles user-written expressions and tracks the functions and variables they use."""
 
     @property
     def called(self) -> set[str]:
-        """Names of the functions beside JSONata's own that expressions called so far."""
+        """The non-standard functions that the expressions compiled so far call."""
         ...
 
     @property
     def read(self) -> set[str]:
-        """Names beside the document (`$name`) that expressions asked for so far."""
+        """The variables (`$name`) that the expressions compiled so far read."""
         ...
 
     def compile(self, source: str) -> Program:
-        """Raises `Fault` with the position, also for a name that is never bound."""
+        """Compile `source`. Raises `ExpressionError` for invalid syntax or an unknown variable."""
         ...
 
     def knows(self, name: str) -> bool:
-        """True for what `$name` means already: a function or a bound name."""
+        """Return True if `$name` is already a function or a built-in variable."""
         ...
 
     def also(self, functions: "Iterable[Function]") -> "Engine":
-        """An engine that knows these functions as well, and has seen no call yet."""
+        """Return a new engine with these additional functions and no recorded usage."""
         ...

@@ -1,4 +1,4 @@
-"""Which library compiles expressions, and the functions of ours that it gets."""
+"""Create an expression engine from a JSONata library and Molecule's added functions."""
 
 from molecule.config import Limits
 from molecule.expression import decimals, instants, values
@@ -8,9 +8,9 @@ from molecule.model.errors import InvalidConfig
 
 
 def make(name: str, limits: Limits, *, worked_s: WorkedS | None = None) -> Engine:
-    """The engine of this name: `jlens`, or `jsonata-python` (an extra).
+    """Create the engine called `name`: `jlens`, or the optional `jsonata-python`.
 
-    With `worked_s` an expression that was held up does not count as one that took too long.
+    If `worked_s` is given, an evaluation that timed out because it was starved of CPU is retried.
     """
     functions = (
         *decimals.functions(limits.expression_digits_max),
@@ -32,4 +32,6 @@ def _compiler(name: str, bounds: Bounds, worked_s: WorkedS | None) -> Compiler:
         from molecule.expression.jsonata_python_engine import JsonataPythonEngine
 
         return JsonataPythonEngine(bounds)
-    raise InvalidConfig(f"there is no expression engine called {name}", engine=name)
+    raise InvalidConfig(
+        f"unknown expression engine {name}; use jlens or jsonata-python", engine=name
+    )

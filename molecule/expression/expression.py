@@ -1,8 +1,8 @@
-"""Compiled expressions over documents.
+"""Compiled expressions and their evaluation against documents.
 
-What an expression yields is a JSON value or `NOTHING`; the two are never mixed up. Every
-evaluation has its limits, instant and seed; every failure is a `StepError` of class data or limit
-whose message shows the expression.
+An expression returns either a JSON value or `NOTHING`, which is distinct from null. Every
+evaluation has resource limits and a fixed instant and seed. Every failure is a `StepError` of class
+data or limit whose message includes the expression.
 """
 
 from collections.abc import Mapping
@@ -32,30 +32,30 @@ class _Nothing:
 
 
 TIMEOUT: Final = "expression_timeout"
-"""Code of the error when an expression took too long."""
+"""The error code for an expression that exceeded its time or step limit."""
 
 NOTHING: Final = _Nothing()
-"""What an expression yields when it yields nothing: neither null, nor false, nor an empty text."""
+"""The result of an expression that matches nothing. It differs from null, false and ""."""
 
 
 @dataclass(frozen=True, slots=True)
 class Expression:
-    """One expression. `field` names it in errors (`if`, `to.minutes`)."""
+    """A compiled expression. `field` identifies it in errors, such as `if` or `to.minutes`."""
 
     program: Program
     field: str
 
     @property
     def source(self) -> str:
-        """As the designer wrote it."""
+        """The expression as the process designer wrote it."""
         return self.program.source
 
     def value(self, document: Document, names: Names) -> Any:
-        """A JSON value or `NOTHING`. Raises `StepError`."""
+        """Evaluate against a document and return a JSON value or `NOTHING`. Raises `StepError`."""
         return self.of(document.value, document.properties, names)
 
     def of(self, value: Any, properties: Mapping[str, Any], names: Names) -> Any:
-        """The same over a bare value, as a table's row is one."""
+        """Evaluate against a plain value, such as a table row. Raises `StepError`."""
         try:
             text = _run(self.program, value, properties, names)
         except Fault as fault:
@@ -63,17 +63,21 @@ class Expression:
         return NOTHING if text is None else orjson.loads(text)
 
     def is_true(self, document: Document, names: Names) -> bool:
-        """A condition's answer. Anything but true and false is a data error, nothing included."""
+        """Evaluate a condition. Any result other than true or false is a data error."""
         value = self.value(document, names)
         if value is True or value is False:
             return bool(value)
         raise data_error(
-            f"{self.field}: {_shown(self.source)} must give true or false, gave {told(value)}",
+            f"{self.field}: {_shown(self.source)} must return true or false, but returned "
+            f"{told(value)}",
             field=self.field,
         )
 
     def text(self, document: Document, names: Names) -> str:
-        """A key's text: texts, whole numbers and booleans; all else is a data error."""
+        """Evaluate a key and return it as a string.
+
+        Non-empty strings, integers and booleans are accepted. Any other result is a data error.
+        """
         value = self.value(document, names)
         if isinstance(value, str) and value:
             return value
@@ -82,32 +86,33 @@ class Expression:
         if isinstance(value, int):
             return str(value)
         raise data_error(
-            f"{self.field}: {_shown(self.source)} must give a text, gave {told(value)}",
+            f"{self.field}: {_shown(self.source)} must return a non-empty string, but "
+            f"returned {told(value)}",
             field=self.field,
         )
 
 
 @dataclass(frozen=True, slots=True)
 class Expressions:
-    """Named expressions over the same document, evaluated together.
+    """Named expressions that are evaluated together against the same document.
 
-    A name that ends in `[]` always gives a list, without the brackets in its name.
+    A name that ends in `[]` always produces a list, and the brackets are removed from the name.
     """
 
     items: Mapping[str, Expression]
     together: Program | None
     has_lists: bool = field(init=False)
-    """Some name ends in `[]`."""
+    """True if any name ends in `[]`."""
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "has_lists", any(name.endswith("[]") for name in self.items))
 
     def values(self, document: Document, names: Names) -> dict[str, Any]:
-        """Name -> value, in the order written; what yields nothing is left out."""
+        """Return the results by name, in source order, omitting those that are `NOTHING`."""
         return self.of(document.value, document.properties, names)
 
     def of(self, value: Any, properties: Mapping[str, Any], names: Names) -> dict[str, Any]:
-        """The same over a bare value."""
+        """Return the results like `values`, but for a plain value instead of a document."""
         found = self._together(value, properties, names)
         if found is None:
             each = {name: item.of(value, properties, names) for name, item in self.items.items()}
@@ -117,8 +122,9 @@ class Expressions:
     def _together(
         self, value: Any, properties: Mapping[str, Any], names: Names
     ) -> dict[str, Any] | None:
-        # An object constructor groups over a list, so lists are evaluated one expression at a time;
-        # so is what failed, to find out which expression it was.
+        # A JSONata object constructor would group the items of a list, so lists are evaluated one
+        # expression at a time. After a failure the same is done to find the expression that caused
+        # it.
         if self.together is None or isinstance(value, list):
             return None
         try:
@@ -131,33 +137,40 @@ class Expressions:
 
 @dataclass(frozen=True, slots=True)
 class Nested(Expression):
-    """Names to expressions inside of a field, which together give an object."""
+    """A nested map of named expressions that evaluates to one object."""
 
     inside: Expressions
 
     def of(self, value: Any, properties: Mapping[str, Any], names: Names) -> Any:
-        """The object. Raises `StepError`, which names the field inside."""
+        """Return the object. Raises a `StepError` that names the nested field."""
         return self.inside.of(value, properties, names)
 
 
 def compile_one(source: str, engine: Engine, *, field: str = "") -> Expression:
-    """Raises `Fault` with the position in `source`, also for a name that is never bound."""
+    """Compile one expression.
+
+    Raises `ExpressionError`, with the position in `source`, for invalid syntax or an unknown
+    variable.
+    """
     return Expression(engine.compile(source), field)
 
 
 def together(items: Mapping[str, Expression], engine: Engine) -> Expressions:
-    """Expressions that were compiled one by one, as one."""
+    """Combine separately compiled expressions so that they are evaluated in one call."""
     if len(items) < 2:
         return Expressions(items, None)
     parts = (f"{orjson.dumps(name).decode()}: ({item.source}\n)" for name, item in items.items())
     try:
         return Expressions(items, engine.compile("{" + ", ".join(parts) + "}"))
-    except Fault:  # too long or too deep as one: then one by one
+    except Fault:  # Too long or too deep when combined, so evaluate them one by one.
         return Expressions(items, None)
 
 
 def nested(items: Mapping[str, Expression], engine: Engine, *, field: str) -> Nested:
-    """The same as one field of another mapping. Raises `Fault` when it is too long or too deep."""
+    """Combine expressions into one that returns an object, for use inside another mapping.
+
+    Raises `ExpressionError` if the combination is too long or too deep.
+    """
     parts = []
     for name, item in items.items():
         call = "$list" if name.endswith("[]") else ""
@@ -168,12 +181,12 @@ def nested(items: Mapping[str, Expression], engine: Engine, *, field: str) -> Ne
 
 
 def data_error(message: str, *, field: str = "") -> StepError:
-    """An error of the document, for who made or mends it."""
+    """Return a `StepError` of class data, which means that the document itself is invalid."""
     return StepError(message, error_class=ErrorClass.DATA, field=field)
 
 
 def refuse(fault: Fault, *, field: str, source: str) -> NoReturn:
-    """Raise what an engine found as the error of a step."""
+    """Raise an expression engine's error as a `StepError` of class data or limit."""
     where = f"{field}: " if field else ""
     raise StepError(
         f"{where}{fault.message} in {_shown(source)}",
@@ -187,7 +200,7 @@ def refuse(fault: Fault, *, field: str, source: str) -> NoReturn:
 
 
 def told(value: Any) -> str:
-    """A value for people: short, nothing called nothing."""
+    """Format a value for an error message, as truncated JSON or "nothing" for `NOTHING`."""
     if value is NOTHING:
         return "nothing"
     text = orjson.dumps(value, default=str).decode()
@@ -199,11 +212,12 @@ def _run(program: Program, value: Any, properties: Mapping[str, Any], names: Nam
     if program.names:
         bound = names.bound(program.names, properties)
         for name, fields in program.fields.items():
-            # Else each part of a document would cost as much as all of it: `$parent.number`.
+            # Pass only the fields that are read, so that `$parent.number` does not serialize the
+            # whole parent for each of its parts.
             whole = bound.get(name)
             if isinstance(whole, dict):
                 bound[name] = {field: whole[field] for field in fields if field in whole}
-        # Through JSON text and back: bindings get the same checks as the document.
+        # A round trip through JSON gives variables the same checks as the document.
         bound = orjson.loads(to_text(bound))
     return program.run(to_text(value), bound, now_ms=names.now_ms, seed=names.seed)
 

@@ -1,8 +1,9 @@
-"""What an expression may call besides JSONata's own functions.
+"""The definition of functions that expressions can call in addition to JSONata's own.
 
-A function is written in Python (the ones that this package adds) or in JSONata (`functions/` of a
-user's repository, and a few that are added). What must stay true: it is pure, and it refuses what
-it cannot do exactly.
+A function is written in Python (most of those that this package adds) or in JSONata (those in a
+repository's `functions/` folder, and a few built-in ones).
+
+Invariant: a function is pure and raises an error instead of returning an inexact result.
 """
 
 from collections.abc import Callable
@@ -18,61 +19,63 @@ _SHOWN_LENGTH: Final = 60
 
 @dataclass(frozen=True, slots=True)
 class Function:
-    """`$name(...)`: either `call`, which gets each argument, or `source`, a function in JSONata.
+    """A function `$name(...)`, implemented by either `call` (Python) or `source` (JSONata).
 
-    An argument that is null or nothing reaches `call` as None, and None is nothing. A name that
-    begins with `_` can be called by other functions alone.
+    A null or missing argument reaches `call` as None, and returning None means no result. A
+    function whose name starts with `_` can be called only by other functions.
     """
 
     name: str
     least: int
     most: int
-    """How many arguments it takes."""
+    """The minimum and maximum number of arguments."""
     call: Callable[..., Any] | None = None
     source: str = ""
     file: str = ""
-    """Where a user wrote it."""
+    """The repository file that defines a user-written function."""
 
     def called(self, *given: Any) -> Any:
-        """What engines call. Raises `Fault`."""
+        """Check the argument count and call the implementation. Raises `ExpressionError`."""
         if self.call is None or not self.least <= len(given) <= self.most:
             raise fault(f"${self.name}: {self.takes}, got {len(given)}")
         return self.call(*given)
 
     @property
     def takes(self) -> str:
-        """How many arguments, for people."""
+        """The accepted number of arguments, as a phrase for error messages."""
         return takes(self.least, self.most)
 
 
 def takes(least: int, most: int) -> str:
-    """How many arguments a function takes, for people."""
+    """Return a phrase such as "takes 1 to 2 arguments"."""
     numbers = str(most) if least == most else f"{least} to {most}"
     return f"takes {numbers} argument{'' if numbers == '1' else 's'}"
 
 
 def fault(message: str, *, limit: bool = False) -> Fault:
-    """What a function found wrong with its arguments."""
+    """Return the error that a function raises for invalid arguments."""
     return Fault(message, code="function", position=None, limit=limit)
 
 
 def refuse(name: str, place: int, wanted: str, value: Any) -> NoReturn:
-    """An argument that will not do, counted from 1."""
-    raise fault(f"${name}: argument {place} must be {wanted}, is {_shown(value)}")
+    """Raise an error for the invalid argument at the 1-based `position`."""
+    raise fault(f"${name}: argument {place} must be {wanted}, got {_shown(value)}")
 
 
 def text(name: str, place: int, value: Any, *, bytes_max: int) -> str:
-    """An argument that must be a text."""
+    """Return an argument that must be a string of at most `bytes_max` bytes."""
     if not isinstance(value, str):
-        refuse(name, place, "a text", value)
+        refuse(name, place, "a string", value)
     if len(value) > bytes_max or len(value.encode(errors="replace")) > bytes_max:
         raise too_large(name, bytes_max)
     return value
 
 
 def too_large(name: str, bytes_max: int) -> Fault:
-    """For a value that a function would hold up its whole worker with."""
-    told = f"${name}: more than {bytes_max} bytes (expression_function_bytes_max)"
+    """Return the error for a value so large that processing it would block the worker."""
+    told = (
+        f"${name}: the value exceeds the limit of {bytes_max} bytes (expression_function_bytes_max)"
+    )
     return fault(told, limit=True)
 
 

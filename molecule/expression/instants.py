@@ -1,7 +1,8 @@
-"""Times with their zones: `$instant $local_date $utc_offset $format_time`.
+"""Time zone functions: `$instant`, `$local_date`, `$utc_offset` and `$format_time`.
 
-An instant is a text in UTC with milliseconds, as `$now()` gives it, so texts of instants compare as
-the instants do. Zones have IANA names; their rules come from the machine's time zone database.
+An instant is a UTC string with milliseconds, as returned by `$now()`, so comparing the strings
+compares the instants. Zones use IANA names, and their rules come from the machine's time zone
+database.
 """
 
 import re
@@ -18,7 +19,7 @@ _WRITTEN: Final = re.compile(
     re.ASCII,
 )
 _ZONE: Final = re.compile(r"[A-Z][A-Za-z0-9_+-]*(?:/[A-Za-z0-9_+-]+)*")
-"""Other names that the database knows mean this machine's own zone, or count leap seconds."""
+"""Excludes database entries that mean the machine's local zone or that count leap seconds."""
 _FORMAT_TIME: Final = """
 function($at, $picture, $zone) {(
   $_place := $_placed($at, $picture, $zone);
@@ -28,7 +29,7 @@ function($at, $picture, $zone) {(
 
 
 def functions() -> tuple[Function, ...]:
-    """The functions."""
+    """Return the time zone functions."""
     return (
         Function("instant", 1, 2, _instant),
         Function("local_date", 2, 2, _local_date),
@@ -52,9 +53,9 @@ def _utc_offset(value: Any, zone: Any) -> str:
 
 
 def _placed(value: Any, picture: Any, zone: Any) -> dict[str, Any]:
-    """What `$fromMillis` needs to write this instant in this zone."""
+    """Return the milliseconds and offset that `$fromMillis` needs to format a time in `zone`."""
     if not isinstance(picture, str):
-        refuse("format_time", 2, "a text such as [Y0001]-[M01]-[D01]", picture)
+        refuse("format_time", 2, "a picture string such as [Y0001]-[M01]-[D01]", picture)
     local = _at("format_time", value, zone)
     offset = _offset(local)
     ms = (local - datetime(1970, 1, 1, tzinfo=UTC)) // timedelta(milliseconds=1)
@@ -62,9 +63,12 @@ def _placed(value: Any, picture: Any, zone: Any) -> dict[str, Any]:
         offset < timedelta(0) and offset % timedelta(hours=1)
     )
     if is_odd:
-        # JSONata knows no seconds here, and takes -0330 for an hour more than it is.
+        # JSONata does not support offsets with seconds, and is off by an hour for ones like -0330.
         if "[Z" in picture or "[z" in picture:
-            raise fault(f"$format_time: [Z] cannot be written for {zone}: use $utc_offset")
+            raise fault(
+                f"$format_time: [Z] is not supported for the offset of {zone}; use "
+                "$utc_offset instead"
+            )
         return {"ms": ms + offset // timedelta(milliseconds=1), "offset": "+0000"}
     return {"ms": ms, "offset": _offset_text(offset, "")}
 
@@ -74,14 +78,14 @@ def _at(name: str, value: Any, zone: Any) -> datetime:
     try:
         return _read(name, value, None).astimezone(known)
     except OverflowError:
-        refuse(name, 1, "an instant of the years 1 to 9999", value)
+        refuse(name, 1, "an instant in the years 1 to 9999", value)
 
 
 def _read(name: str, value: Any, zone: ZoneInfo | None) -> datetime:
-    """The instant in UTC, cut to milliseconds; `zone` is that of a text that has no offset."""
+    """Parse a time to UTC, truncated to milliseconds. `zone` applies if it has no offset."""
     found = _WRITTEN.fullmatch(value) if isinstance(value, str) else None
     if found is None:
-        refuse(name, 1, "a time such as 2026-03-29T10:30:00+02:00", value)
+        refuse(name, 1, "an ISO 8601 time such as 2026-03-29T10:30:00+02:00", value)
     day, hour, minute, second, fraction, offset = found.groups()
     try:
         at = time(int(hour or 0), int(minute or 0), int(second or 0))
@@ -90,13 +94,20 @@ def _read(name: str, value: Any, zone: ZoneInfo | None) -> datetime:
         if offset:
             return datetime.fromisoformat(f"{local.isoformat()}{offset}").astimezone(UTC)
         if zone is None:
-            told = "give the zone" if name == "instant" else "make it one with $instant"
-            raise fault(f"${name}: {value} says no offset from UTC: {told}")
+            told = (
+                "pass a time zone as the second argument"
+                if name == "instant"
+                else "convert it with $instant and a time zone first"
+            )
+            raise fault(f"${name}: {value} has no UTC offset; {told}")
         instant = local.replace(tzinfo=zone).astimezone(UTC)
         if instant.astimezone(zone).replace(tzinfo=None) != local:
-            raise fault(f"${name}: {value} did not exist in {zone.key}: clocks were set forward")
+            raise fault(
+                f"${name}: {value} does not exist in {zone.key}, because clocks were set "
+                "forward at that time"
+            )
     except (ValueError, OverflowError):
-        refuse(name, 1, "a time that exists", value)
+        refuse(name, 1, "a valid date and time", value)
     return instant
 
 
@@ -104,7 +115,7 @@ def _zone(name: str, value: Any, *, place: int = 2) -> ZoneInfo:
     if isinstance(value, str) and _ZONE.fullmatch(value):
         with suppress(ZoneInfoNotFoundError, ValueError, OSError):
             return ZoneInfo(value)
-    return refuse(name, place, "a time zone such as Europe/Berlin", value)
+    return refuse(name, place, "an IANA time zone such as Europe/Berlin", value)
 
 
 def _offset(local: datetime) -> timedelta:

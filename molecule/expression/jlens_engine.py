@@ -1,6 +1,6 @@
-"""JSONata by jlens (Rust): fast, lets other threads run, keeps its limits.
+"""The JSONata engine based on jlens (Rust), which is fast and enforces its own limits.
 
-Only `evaluate_json` is used: it takes and gives text and releases the interpreter lock.
+Only `evaluate_json` is used, because it takes and returns text and releases the GIL.
 """
 
 import re
@@ -13,24 +13,25 @@ from molecule.expression.engine import Bounds, Fault, Program, WorkedS
 
 _TIME: Final = "D1012"
 _LIMIT_CODES: Final = frozenset({"D1011", _TIME, "U1001", "U1006"})
-"""Stack, time, size, steps."""
+"""The error codes for the stack, time, size and step limits."""
 _TRIES_MAX: Final = 3
 _ERROR: Final = re.compile(r"\$error\b")
-"""`$error` is a function of JSONata too, so jlens does not tell that it is read."""
+"""`$error` is also a JSONata function, so jlens does not report it as a variable."""
 
 
 class JlensEngine:
-    """The default engine."""
+    """The default JSONata compiler."""
 
     def __init__(self, bounds: Bounds, worked_s: WorkedS | None = None) -> None:
         self._bounds = bounds
         self._worked_s = worked_s
 
     def compile(self, source: str, functions: Mapping[str, Callable[..., Any]]) -> Program:
-        """A program; refuses what the bounds and the language refuse."""
+        """Compile `source`. Raises `ExpressionError` if it is invalid or exceeds a limit."""
         if len(source) > self._bounds.source_length:
             raise Fault(
-                f"an expression may have {self._bounds.source_length} characters",
+                f"the expression is longer than the limit of {self._bounds.source_length} "
+                "characters",
                 code="expression_length_max",
                 position=None,
                 limit=True,
@@ -42,11 +43,12 @@ class JlensEngine:
             raise _fault(error) from None
         except ValueError as error:
             raise Fault(str(error), code="S0500", position=None, limit=False) from None
-        # jlens can only tell that everything may be read when code is made at run time.
+        # jlens reports that every binding may be read only when code is built at run time.
         if reads.get("everyBinding"):
             at = source.find("$eval")
             raise Fault(
-                "$eval is refused: an expression is fixed when the process is",
+                "$eval is not allowed, because all expressions must be known when the "
+                "process is built",
                 code="eval",
                 position=max(at, 0),
                 limit=False,
@@ -56,7 +58,7 @@ class JlensEngine:
         names = set(reads["bindings"]) - functions.keys()
         if _ERROR.search(source):
             names.add("error")
-        # What is empty is asked whether it is there; that may depend on all of it.
+        # An entry without fields means that the variable itself is used, so all of it is needed.
         fields = {
             name: frozenset(read)
             for name, read in reads["bindings"].items()
@@ -96,7 +98,7 @@ class _JlensProgram:
     def run(
         self, document: str | None, names: Mapping[str, Any], *, now_ms: int, seed: int
     ) -> str | None:
-        """Again when its time was over and it had not half of it: others had the processor."""
+        """Evaluate, retrying after a timeout if the thread got less than half the CPU time."""
         tries = 1
         while True:
             began_s = self._worked_s() if self._worked_s is not None else 0.0
@@ -114,12 +116,12 @@ class _JlensProgram:
             return result
 
     def _was_held_up(self, began_s: float) -> bool:
-        """Frozen for a moment, or on a machine that had no time for it."""
+        """Return True if the thread was suspended or starved of CPU during the evaluation."""
         return self._worked_s is not None and self._worked_s() - began_s < self._time_s / 2
 
 
 def _fault(error: jlens.JlensError) -> Fault:
     code = str(error.code)
-    # `position` is where the engine stood, `start` where the token at fault begins.
+    # `start` is the start of the offending token; `position` is where the engine stopped.
     position = error.position if error.start is None else error.start
     return Fault(str(error), code=code, position=position, limit=code in _LIMIT_CODES)

@@ -1,8 +1,8 @@
-"""Document values as the JSON text that engines read.
+"""Serialize document values to the JSON text that expression engines read.
 
-Loss is an error: a whole number beyond 2^53 cannot be held by JSONata and is refused, not rounded.
-Bytes become base64 text. Fields stand in the order of their names, as in checkpoints: else
-`$serialize`, `$keys` and `$each` would give something else after a crash.
+An integer beyond 2^53 is rejected instead of rounded, because JSONata cannot represent it. Bytes
+become base64 strings. Keys are sorted, as in checkpoints; otherwise `$serialize`, `$keys` and
+`$each` would return different results after a crash.
 """
 
 import base64
@@ -15,21 +15,21 @@ from molecule.model.document import Stored
 
 
 def to_text(value: Any) -> str:
-    """Raises `Fault` (code `input`) for what JSONata cannot hold."""
+    """Serialize a value. Raises `ExpressionError` (code `input`) if JSONata cannot represent it."""
     try:
         option = orjson.OPT_STRICT_INTEGER | orjson.OPT_SORT_KEYS
         return orjson.dumps(value, default=_other, option=option).decode()
     except orjson.JSONEncodeError as error:
         what = str(error)
         if "53-bit" in what:
-            what = "a whole number beyond 2^53 loses digits: keep it as text"
+            what = "an integer beyond 2^53 would lose digits in an expression; store it as a string"
         elif error.__cause__ is not None:
             what = str(error.__cause__)
         raise Fault(what, code="input", position=None, limit=False) from None
 
 
 def to_exact_text(value: Any) -> str:
-    """The same for who holds whole numbers of 64 bits. Raises `TypeError`."""
+    """Serialize a value for a consumer that supports 64-bit integers. Raises `TypeError`."""
     return orjson.dumps(value, default=_other, option=orjson.OPT_SORT_KEYS).decode()
 
 
@@ -37,5 +37,5 @@ def _other(value: Any) -> str:
     if isinstance(value, bytes):
         return base64.b64encode(value).decode()
     if isinstance(value, Stored):
-        raise TypeError("stored bytes are too many for an expression: split them")
-    raise TypeError(f"a document cannot hold {type(value).__name__}")
+        raise TypeError("stored content is too large to use in an expression; split it first")
+    raise TypeError(f"a document cannot contain a value of type {type(value).__name__}")

@@ -1,7 +1,7 @@
-"""JSONata by jsonata-python: pure Python, some forty times slower, for when jlens must not be used.
+"""The fallback JSONata engine based on jsonata-python, about 40 times slower than jlens.
 
-Its own limits know time and depth only; sizes are checked on what comes in and goes out.
-`$shuffle` is not available, because its order could not be repeated.
+The library limits only time and depth, so sizes are checked on input and output. `$shuffle` is not
+available, because its order would not be reproducible.
 """
 
 import json
@@ -17,34 +17,36 @@ from molecule.expression.names import BOUND
 
 _LIMIT_CODES: Final = frozenset({"D1011", "D1012", "D2014"})
 _DEPTH_PER_CALL: Final = 8
-"""It counts every inner evaluation as depth, several for each call in the text."""
+"""The library counts every nested evaluation as depth, which is several per function call."""
 _MASK: Final = 2**64 - 1
 _EXACT_MAX: Final = 2**53 - 1
 
 
-class _Encoder(functions.Functions.Encoder):  # type: ignore[misc]  # it has no types
-    """Writes a whole number as part of a text with all of its digits, not with the first 15."""
+# the library has no type stubs
+class _Encoder(functions.Functions.Encoder):  # type: ignore[misc]
+    """Converts integers to strings with all their digits instead of the first 15."""
 
     def encode(self, arg: Any) -> str:
         is_whole = isinstance(arg, int | float) and not isinstance(arg, bool) and arg == arg // 1
         return str(int(arg)) if is_whole and abs(arg) <= _EXACT_MAX else str(super().encode(arg))
 
 
-# The library looks it up there each time.
+# The library looks up the encoder through this attribute on every use.
 functions.Functions.Encoder = _Encoder
 
 
 class JsonataPythonEngine:
-    """The fallback engine, and the second opinion of the differential tests."""
+    """The pure-Python JSONata compiler, also used as the reference in differential tests."""
 
     def __init__(self, bounds: Bounds) -> None:
         self._bounds = bounds
 
     def compile(self, source: str, functions: Mapping[str, Callable[..., Any]]) -> Program:
-        """A program; refuses what the bounds and the language refuse."""
+        """Compile `source`. Raises `ExpressionError` if it is invalid or exceeds a limit."""
         if len(source) > self._bounds.source_length:
             raise Fault(
-                f"an expression may have {self._bounds.source_length} characters",
+                f"the expression is longer than the limit of {self._bounds.source_length} "
+                "characters",
                 code="expression_length_max",
                 position=None,
                 limit=True,
@@ -54,11 +56,14 @@ class JsonataPythonEngine:
         except jexception.JException as error:
             raise _fault(error) from None
         except RecursionError:
-            raise Fault("nested too deeply", code="U1001", position=None, limit=True) from None
+            raise Fault(
+                "the expression is nested too deeply", code="U1001", position=None, limit=True
+            ) from None
         used, own = _variables(parsed.ast)
         if "eval" in used:
             raise Fault(
-                "$eval is refused: an expression is fixed when the process is",
+                "$eval is not allowed, because all expressions must be known when the "
+                "process is built",
                 code="eval",
                 position=max(source.find("$eval"), 0),
                 limit=False,
@@ -93,7 +98,7 @@ class _PythonProgram:
     def run(
         self, document: str | None, names: Mapping[str, Any], *, now_ms: int, seed: int
     ) -> str | None:
-        """Parsed anew for each run: the library keeps state in a parsed expression."""
+        """Parse and evaluate the source. Parsed expressions are stateful and cannot be reused."""
         value = None if document is None else json.loads(document)
         try:
             program = jsonata.Jsonata(self.source)
@@ -137,7 +142,7 @@ def _call(function: Callable[..., Any], *given: Any) -> Any:
 
 
 def _given(value: Any) -> Any:
-    """A value of the library as a function written in Python gets it."""
+    """Convert a library value to an argument for a Python function."""
     if value is utils.Utils.NULL_VALUE:
         return None
     if isinstance(value, dict):
@@ -153,7 +158,7 @@ def _given(value: Any) -> Any:
 
 
 def _taken(value: Any) -> Any:
-    """What a function gave, as the library holds it."""
+    """Convert a Python function's result to a library value."""
     if value is None:
         return utils.Utils.NULL_VALUE
     if isinstance(value, dict):
@@ -179,7 +184,7 @@ def _fixed(now_ms: int, seed: int) -> dict[str, Any]:
 
 
 def _numbers(seed: int) -> Callable[[], float]:
-    """Numbers in [0, 1), the same for the same seed (splitmix64)."""
+    """Return a deterministic generator of numbers in [0, 1) for `seed` (SplitMix64)."""
     state = seed & _MASK
 
     def draw() -> float:
@@ -193,7 +198,7 @@ def _numbers(seed: int) -> Callable[[], float]:
 
 
 def _variables(ast: Any) -> tuple[set[str], set[str]]:
-    """Names of variables used in a parsed expression, and those it binds itself."""
+    """Return the variables that a parsed expression uses, and those that it binds itself."""
     used: set[str] = set()
     own: set[str] = set()
     seen: set[int] = set()

@@ -1,8 +1,10 @@
-"""The engine that expressions are compiled with: JSONata, the added functions, a user's own.
+"""The expression engine: JSONata plus Molecule's functions and user-defined functions.
 
-Functions that an expression calls are put before it, so that they obey the same limits; one that
-calls none runs as it is. What must stay true: whatever can be told from the text alone (a name that
-nobody binds, a number of arguments, digits that get lost) is refused here.
+The JSONata functions that an expression calls are prepended to its source, so they run under the
+same limits. An expression that calls none is compiled unchanged.
+
+Invariant: every error that is visible in the source alone (an unknown variable, a wrong argument
+count, a literal that loses digits) is rejected at compile time.
 """
 
 import difflib
@@ -34,12 +36,16 @@ _BY_ARGUMENTS: Final = {
 ARGUMENTS_MAX: Final[Mapping[str, int]] = {
     name: most for most, names in _BY_ARGUMENTS.items() for name in names.split()
 }
-"""How many arguments JSONata's own functions take at most."""
+"""The maximum number of arguments of each standard JSONata function."""
 
 
 @dataclass(slots=True)
 class Library:
-    """An `Engine`. `called` and `read` grow with each expression: who packs a version asks."""
+    """The `Engine` implementation.
+
+    `called` and `read` accumulate over all compiled expressions, so that packaging can tell which
+    functions and variables a version needs.
+    """
 
     compiler: Compiler
     functions: Mapping[str, Function]
@@ -47,17 +53,17 @@ class Library:
     read: set[str] = field(default_factory=set)
 
     def knows(self, name: str) -> bool:
-        """True for what `$name` means already."""
+        """Return True if `$name` is already a function or a built-in variable."""
         return name == "eval" or any(
             name in names for names in (self.functions, ARGUMENTS_MAX, BOUND)
         )
 
     def also(self, functions: Iterable[Function]) -> "Library":
-        """An engine that knows these as well, and has seen no call yet."""
+        """Return a new engine with these additional functions and no recorded usage."""
         return Library(self.compiler, {**self.functions, **{one.name: one for one in functions}})
 
     def compile(self, source: str) -> Program:
-        """A program; refuses what the bounds, the language and the functions refuse."""
+        """Compile `source` and link the functions it calls. Raises `ExpressionError`."""
         plain = self.compiler.compile(source, {})
         words = list(tokens.tokens(source))
         self._check(words, plain.names)
@@ -71,7 +77,7 @@ class Library:
         return _Careful(linked, self.compiler, used)
 
     def _used(self, names: Iterable[str]) -> dict[str, Function]:
-        """The functions behind these names, with all that they call themselves."""
+        """Return the named functions and all functions that they call, transitively."""
         found: dict[str, Function] = {}
         rest = [name for name in names if name in self.functions]
         while rest:
@@ -88,7 +94,10 @@ class Library:
     def _check(self, words: list[tokens.Token], names: tuple[str, ...]) -> None:
         lost = tokens.rounded(words)
         if lost is not None:
-            told = f"{lost.text[:60]} is beyond 2^53 and loses digits: write it as a text"
+            told = (
+                f"the integer {lost.text[:60]} is beyond 2^53 and would lose digits; write it "
+                "as a string"
+            )
             raise Fault(told, code="digits", position=lost.position, limit=False)
         for name in names:
             if name not in BOUND and (name not in self.functions or name.startswith("_")):
@@ -105,19 +114,22 @@ class Library:
             return
         told = ""
         if call.is_partial and known is not None:
-            told = f"? is not possible with ${call.name}: write a function($value) {{...}}"
+            told = (
+                f"${call.name} does not support partial application with ?; wrap the call in "
+                "function($value) {...}"
+            )
         elif not least <= call.arguments <= most:
             wanted = takes(least, most) if known else f"{takes(0, most)} at most"
-            told = f"${call.name} {wanted}, not {call.arguments}"
+            told = f"${call.name} {wanted}, but got {call.arguments}"
         if told:
             raise Fault(told, code="arguments", position=call.position, limit=False)
 
     def _unknown(self, name: str, words: list[tokens.Token]) -> Fault:
         known = [*BOUND, *ARGUMENTS_MAX, *(one for one in self.functions if one[0] != "_")]
         near = difflib.get_close_matches(name, known, n=1)
-        bound = f"bound: {', '.join(f'${one}' for one in BOUND)}, and functions"
+        bound = f"available variables: {', '.join(f'${one}' for one in BOUND)}"
         return Fault(
-            f"nothing is called ${name}",
+            f"unknown variable or function ${name}",
             code="unknown_name",
             position=next((word.position for word in words if word.text == f"${name}"), 0),
             limit=False,
@@ -126,7 +138,7 @@ class Library:
 
 
 def _replaced(words: Iterable[tokens.Token]) -> Iterable[str]:
-    """JSONata's own functions among these words: one of ours may stand in their place."""
+    """Return the standard JSONata functions among the tokens, since ours may override them."""
     names = (word.text[1:] for word in words if word.kind == "name" and word.text[0] == "$")
     return [name for name in names if name in ARGUMENTS_MAX]
 
@@ -134,7 +146,7 @@ def _replaced(words: Iterable[tokens.Token]) -> Iterable[str]:
 def _linked(
     compiler: Compiler, source: str, used: Mapping[str, Function], before: str = ""
 ) -> "_Linked":
-    """The expression behind the functions that it calls."""
+    """Compile `source` with the definitions of the functions it calls prepended."""
     text, places = f"({before}", []
     for one in used.values():
         if one.source:
@@ -146,14 +158,14 @@ def _linked(
         one.name: one.called for one in (digits.KEPT, *used.values()) if one.call is not None
     }
     program = compiler.compile(f"{text}\n{source}\n)", calls)
-    # A function that is called above the place where it stands looks like a name from outside.
+    # A function called before its definition is reported as a free variable, so filter those out.
     names = tuple(name for name in program.names if name in BOUND)
     return _Linked(program, source, names, begin, tuple(places))
 
 
 @dataclass(frozen=True, slots=True)
 class _Linked:
-    """A program whose text begins with functions: errors are told where the user wrote them."""
+    """A program with prepended functions. Error positions are mapped back to the user's source."""
 
     program: Program
     source: str
@@ -174,7 +186,7 @@ class _Linked:
             raise self._placed(found) from None
 
     def _placed(self, found: Fault) -> Fault:
-        # Its own name, should `$number` stand aside for a careful one.
+        # Restore the name of `$number`, which the precision check aliases as `$_number`.
         position, message = found.position, found.message.replace('"_number"', '"number"')
         if position is not None and position < self.begin:
             inside = [(start, one) for start, one in self.places if start <= position]
@@ -191,7 +203,7 @@ class _Linked:
 
 
 class _Careful:
-    """A program that computes numbers: none may lose digits, read from a text or as a result."""
+    """A numeric program that fails if parsing a string or returning a result would lose digits."""
 
     def __init__(self, plain: Program, compiler: Compiler, used: Mapping[str, Function]) -> None:
         self.source, self.names = plain.source, plain.names

@@ -1,4 +1,4 @@
-"""The names that expressions see besides their document. No secret is ever among them."""
+"""The variables that expressions can read besides the document. They never hold secrets."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -16,7 +16,7 @@ BOUND: Final = (
     "error",
     "result",
 )
-"""Names a designer may use as `$name`; `properties` comes from the document itself."""
+"""The variables available as `$name`. `properties` comes from the document itself."""
 
 
 class _NotKept:
@@ -24,7 +24,9 @@ class _NotKept:
 
 
 NOT_KEPT: Final = _NotKept()
-"""In place of a value that was there once: whoever asks for it gets an error, never nothing."""
+"""Marks a value that was discarded. Reading the variable raises an error instead of returning
+nothing.
+"""
 
 
 class _Null:
@@ -32,15 +34,18 @@ class _Null:
 
 
 NULL: Final = _Null()
-"""For a name that is bound to null: `$name = null` is true then, and false where nothing is."""
+"""Binds a variable to JSON null, so that `$name = null` is true. It is false for an unbound
+variable.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class Names:
-    """Values of the bound names, and the fixed instant and seed of `$now()` and `$random()`.
+    """The values of the expression variables, plus the instant and seed for `$now` and `$random`.
 
-    JSON-shaped; None means not bound here. `error` is `{class, code, message, step}`, `environment`
-    is `{name, values}`, `execution` is `{id, process, version, started}`.
+    Values are JSON-like, and None means that the variable is unbound. `error` is `{class, code,
+    message, step}`, `environment` is `{name, values}` and `execution` is `{id, process, version,
+    started}`.
     """
 
     trigger: Any = None
@@ -53,14 +58,17 @@ class Names:
     seed: int = 0
 
     def bound(self, wanted: tuple[str, ...], properties: Mapping[str, Any]) -> dict[str, Any]:
-        """The wanted names that have a value."""
+        """Return the values of the `wanted` variables that are bound.
+
+        Raises `StepError` (data) if one of them is `NOT_KEPT`.
+        """
         found: dict[str, Any] = {}
         for name in wanted:
             value = properties if name == "properties" else getattr(self, name)
             if value is NOT_KEPT:
                 raise StepError(
-                    f"${name} is not known here: the document was a dead letter, which is kept "
-                    "without those that it came from",
+                    f"${name} is not available: this document was redriven from a dead "
+                    "letter, which is stored without the documents it came from",
                     error_class=ErrorClass.DATA,
                     error_code="not_kept",
                 )

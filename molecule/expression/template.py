@@ -1,8 +1,8 @@
-"""Literals in which `${ expression }` is replaced.
+"""Templates: literals in which `${ expression }` is interpolated.
 
-`$${` is a literal `${`. A text that is one `${...}` and nothing else keeps the type of its value;
-otherwise the value must be a text, number or boolean. An expression that yields nothing is an
-error of the document, never an empty text.
+Write `$${` for a literal `${`. A string that consists of a single `${...}` keeps the type of its
+value. Otherwise each value must be a string, number or boolean. An expression without a result is a
+data error, never an empty string.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -20,19 +20,19 @@ Escape = Callable[[str], str]
 
 @dataclass(frozen=True, slots=True)
 class Text:
-    """A text with replacements: literal parts and expressions, in order."""
+    """A string template, as a sequence of literal parts and expressions."""
 
     parts: tuple[str | Expression, ...]
     field: str
 
     def value(self, document: Document, names: Names) -> Any:
-        """The replaced text; the value itself when the whole text is one replacement."""
+        """Return the interpolated string, or the raw value if the template is one expression."""
         if len(self.parts) == 1 and isinstance(self.parts[0], Expression):
             return self._given(self.parts[0], document, names)
         return self.text(document, names)
 
     def text(self, document: Document, names: Names, escape: Escape = str) -> str:
-        """Always text; `escape` is applied to what is replaced, never to the literal parts."""
+        """Return the interpolated string. `escape` applies to values, never to literal parts."""
         return "".join(
             part if isinstance(part, str) else escape(self._inside(part, document, names))
             for part in self.parts
@@ -41,7 +41,10 @@ class Text:
     def _given(self, part: Expression, document: Document, names: Names) -> Any:
         value = part.value(document, names)
         if value is NOTHING:
-            raise data_error(f"{self.field}: ${{{part.source}}} yields nothing", field=self.field)
+            raise data_error(
+                f"{self.field}: ${{{part.source}}} returned no value; check that the field exists",
+                field=self.field,
+            )
         return value
 
     def _inside(self, part: Expression, document: Document, names: Names) -> str:
@@ -49,64 +52,71 @@ class Text:
         if isinstance(value, str | int | float):
             return _shown(value)
         raise data_error(
-            f"{self.field}: ${{{part.source}}} must be a text, number or boolean, is {told(value)}",
+            f"{self.field}: ${{{part.source}}} must return a string, number or boolean, "
+            f"but returned {told(value)}",
             field=self.field,
         )
 
 
 @dataclass(frozen=True, slots=True)
 class Template:
-    """A literal of any JSON shape whose texts may have replacements."""
+    """A literal of any JSON type whose strings may contain `${...}` expressions."""
 
     shape: Any
     field: str
     fixed: bool
-    """True: nothing is replaced, whatever the document."""
+    """True if the template has no expressions, so its value is the same for every document."""
 
     def value(self, document: Document, names: Names) -> Any:
-        """The literal, replaced."""
+        """Return the literal with all its expressions interpolated."""
         return self.shape if self.fixed else _filled(self.shape, document, names)
 
     def text(self, document: Document, names: Names, escape: Escape = str) -> str:
-        """As text, each replaced value escaped; a data error for a literal that is no text."""
+        """Render as a string, escaping each value.
+
+        A map, list or boolean literal is a data error.
+        """
         if isinstance(self.shape, Text):
             return self.shape.text(document, names, escape)
         if isinstance(self.shape, str | int | float) and not isinstance(self.shape, bool):
             return str(self.shape)
-        raise data_error(f"{self.field}: must be a text", field=self.field)
+        raise data_error(f"{self.field}: must be a string", field=self.field)
 
     def texts(self, document: Document, names: Names) -> dict[str, str]:
-        """Names to texts, as headers are; a data error for any other shape."""
+        """Render as a map of names to strings, such as headers. Anything else is a data error."""
         values = self.value(document, names)
         if not isinstance(values, dict):
-            raise data_error(f"{self.field}: must map names to texts", field=self.field)
+            raise data_error(f"{self.field}: must be a map of names to strings", field=self.field)
         return {name: self._text_of(name, value) for name, value in values.items()}
 
     def _text_of(self, name: str, value: Any) -> str:
         if isinstance(value, str | int | float):
             return _shown(value)
-        raise data_error(f"{self.field}.{name}: must be a text or number", field=self.field)
+        raise data_error(f"{self.field}.{name}: must be a string or a number", field=self.field)
 
 
 def _shown(value: str | float) -> str:
-    """As JSON writes it, a text without its quotes, a number without an exponent."""
+    """Format a scalar like JSON, but without quotes or an exponent."""
     if isinstance(value, bool):
         return "true" if value else "false"
     text = str(value)
-    # Few receivers know `5e-05`, which is how a price of 0.00005 would stand in a mail or path.
+    # Python would format a price of 0.00005 as `5e-05`, which few receivers understand.
     return format(Decimal(text), "f") if isinstance(value, float) and "e" in text else text
 
 
 def compile_template(
     literal: Any, engine: Engine, *, field: str = "", braces_max: int = 100
 ) -> Template:
-    """Raises `Fault`; its position counts within the text at fault."""
+    """Compile a literal of any JSON type.
+
+    Raises `ExpressionError`, whose position is relative to the offending string.
+    """
     shape, fixed = _compiled(literal, engine, field, braces_max)
     return Template(shape, field, fixed)
 
 
 def compile_text(text: str, engine: Engine, *, field: str = "", braces_max: int = 100) -> Text:
-    """Raises `Fault` with the position in `text`."""
+    """Compile a string template. Raises `ExpressionError` with the position in `text`."""
     return Text(tuple(_joined(_parts(text, engine, field, braces_max))), field)
 
 
@@ -159,10 +169,10 @@ def _parts(text: str, engine: Engine, field: str, braces_max: int) -> Iterator[s
 def _expression(
     text: str, begin: int, engine: Engine, field: str, braces_max: int
 ) -> tuple[Expression, int]:
-    """The expression that starts at `begin`, and where the text goes on after its brace.
+    """Return the expression that starts at `begin` and the offset after its closing brace.
 
-    The shortest text up to a `}` that compiles is it: a longer one could only be meant when a brace
-    stood inside a text or block, and then the shorter one does not compile.
+    The expression is the shortest text up to a `}` that compiles. If a brace is inside a string or
+    a block, the text up to that brace does not compile, so the search continues.
     """
     end, first = begin - 1, None
     for _ in range(braces_max):
@@ -174,7 +184,12 @@ def _expression(
         except Fault as fault:
             first = first or fault
     if first is None:
-        raise Fault("${ is never closed", code="template", position=begin - 2, limit=False)
+        raise Fault(
+            "${ has no closing }; write $${ for a literal ${",
+            code="template",
+            position=begin - 2,
+            limit=False,
+        )
     raise Fault(
         first.message,
         code=first.code,

@@ -1,7 +1,7 @@
-"""What stands in the text of an expression: its calls, and numbers that lose digits.
+"""Tokenize an expression to find its function calls and inexact number literals.
 
-For texts that an engine has compiled, so everything is closed that was opened. Engines tell neither
-how many arguments a call has nor that a number was rounded.
+The engines report neither argument counts nor rounded literals. The source is assumed to have
+compiled, so brackets and quotes are balanced.
 """
 
 import re
@@ -26,7 +26,7 @@ _CLOSING: Final = ")]}"
 
 @dataclass(frozen=True, slots=True)
 class Token:
-    """A word of an expression and where it begins."""
+    """One token of an expression and its offset in the source."""
 
     kind: str
     text: str
@@ -35,21 +35,21 @@ class Token:
 
 @dataclass(frozen=True, slots=True)
 class Call:
-    """`$name(...)`; `arguments` counts the one that `~>` hands in, too."""
+    """A call `$name(...)`. `arguments` includes the one passed by the `~>` operator."""
 
     name: str
     position: int
     arguments: int
     is_partial: bool
-    """True: an argument is `?`."""
+    """True if an argument is the placeholder `?`."""
 
 
 def tokens(source: str) -> Iterator[Token]:
-    """The words of an expression, without blanks and comments; a pattern is a text."""
+    """Yield the tokens, skipping whitespace and comments. A regex has the kind `text`."""
     at, before = 0, None
     while at < len(source):
         found = _TOKEN.match(source, at)
-        if found is None:  # cannot be: the last alternative takes anything
+        if found is None:  # Unreachable: the last alternative matches anything.
             return
         kind = str(found.lastgroup)
         end = found.end()
@@ -62,7 +62,7 @@ def tokens(source: str) -> Iterator[Token]:
 
 
 def calls(words: list[Token]) -> list[Call]:
-    """Every call by name."""
+    """Return every call of a named function."""
     found: list[Call] = []
     opened: list[_Opened] = []
     for at, word in enumerate(words):
@@ -87,7 +87,7 @@ def calls(words: list[Token]) -> list[Call]:
 
 
 def rounded(words: list[Token]) -> Token | None:
-    """The first whole number that JSONata cannot hold."""
+    """Return the first integer literal that JSONata cannot represent exactly."""
     for word in words:
         if word.kind == "number" and word.text.isdigit() and int(word.text[:400]) > _WHOLE_MAX:
             return word
@@ -95,7 +95,7 @@ def rounded(words: list[Token]) -> Token | None:
 
 
 def bound(words: list[Token]) -> frozenset[str]:
-    """Names (with `$`) that the expression binds somewhere itself."""
+    """Return the variables, including their `$`, that the expression binds itself."""
     found: set[str] = set()
     for at, word in enumerate(words):
         if word.text == ":=" and at:
@@ -106,7 +106,7 @@ def bound(words: list[Token]) -> frozenset[str]:
 
 
 def parameters(words: list[Token]) -> tuple[str, ...] | None:
-    """The parameters of the function that begins here; None when none does."""
+    """Return the parameters of the function that the tokens start with, or None."""
     if len(words) < 3 or words[0].text not in _FUNCTIONS or words[1].text != "(":
         return None
     found: list[str] = []
@@ -119,7 +119,7 @@ def parameters(words: list[Token]) -> tuple[str, ...] | None:
 
 
 def is_one_function(words: list[Token]) -> bool:
-    """True for `function($a) {...}` and nothing behind it."""
+    """Return True if the tokens are exactly one `function($a) {...}`."""
     named = parameters(words)
     if named is None:
         return False
@@ -137,7 +137,7 @@ def is_one_function(words: list[Token]) -> bool:
 
 @dataclass(slots=True)
 class _Opened:
-    """A bracket that is open, while reading on."""
+    """An open bracket, with the arguments counted so far."""
 
     called: Token | None
     given: int
@@ -153,7 +153,7 @@ class _Opened:
 
 
 def _begins_pattern(before: Token | None) -> bool:
-    """A slash behind a value divides; anywhere else it begins a pattern."""
+    """Return True if a slash here starts a regex. After a value, it is a division."""
     if before is None:
         return True
     return before.kind == "mark" and before.text not in {")", "]", "}", "%", "*"}

@@ -1,6 +1,7 @@
-"""Functions on whole values: `$list $require $parse $serialize $sha256`.
+"""Functions on whole values: `$list`, `$require`, `$parse`, `$serialize` and `$sha256`.
 
-Written in JSONata where that is possible: handing a large value to Python holds up the worker.
+They are written in JSONata where possible, because passing a large value to Python blocks the
+worker.
 """
 
 import hashlib
@@ -25,16 +26,16 @@ function($value, $message) {
 _PARSE: Final = """
 function($text) { $lookup($_parsed($text), "value") }
 """
-"""In an object, because null on its own would be nothing."""
+"""`_parsed` wraps its result in an object, because a bare null would mean "no result"."""
 
 
 _ENCODE: Final = "function($text)<s-:s> { $_base64($_latin($text)) }"
 
 
 def checked() -> tuple[Function, ...]:
-    """In place of a function of JSONata that would lose letters without a word."""
+    """Return overrides for JSONata functions that would silently lose characters."""
     return (
-        # Written down first, while the name still means the function of JSONata.
+        # Defined first, while `$base64encode` still refers to the JSONata function.
         Function("_base64", 1, 1, source="$base64encode"),
         Function("_latin", 1, 1, _latin),
         Function("base64encode", 0, 1, source=_ENCODE),
@@ -44,13 +45,16 @@ def checked() -> tuple[Function, ...]:
 def _latin(value: Any) -> Any:
     if isinstance(value, str) and any(letter > "\xff" for letter in value):
         odd = next(letter for letter in value if letter > "\xff")
-        told = f"ISO-8859-1 has no {odd!r}: use the step data.encode, which writes UTF-8"
+        told = (
+            f"the character {odd!r} is not in ISO-8859-1; use the data.encode step, which "
+            "encodes UTF-8"
+        )
         raise fault(f"$base64encode: {told}")
     return value
 
 
 def functions(bytes_max: int) -> tuple[Function, ...]:
-    """The functions, for texts of so many bytes at most."""
+    """Return the value functions, limited to strings of `bytes_max` bytes."""
     return (
         Function("list", 1, 1, source=_LIST),
         Function("require", 2, 2, source=_REQUIRE),
@@ -80,7 +84,7 @@ def _parsed(bytes_max: int, value: Any) -> dict[str, Any]:
 
 def _serialize(bytes_max: int, value: Any) -> str:
     if value is None or callable(value):
-        raise fault("$serialize: there is nothing to write")
+        raise fault("$serialize: the argument is missing, null or a function")
     try:
         written = orjson.dumps(value)
     except TypeError as error:
