@@ -1,8 +1,9 @@
-"""Advice on processes that are sound: what works and is likely not meant.
+"""Warn about valid processes that probably do not do what their author intended.
 
-Fields are followed through the steps as far as it is certain which there are; where a step could
-give anything, nothing more is said. What must stay true: silence costs a slip of the pen, a false
-word costs trust, so doubt is silence.
+Document fields are tracked through the steps for as long as they are known for certain. After a
+step that could output anything, field warnings stop.
+
+Invariant: when in doubt, do not warn. A missed typo costs less than a false warning.
 """
 
 import re
@@ -19,7 +20,7 @@ from molecule.definition.yaml_guard import Node
 from molecule.model.effect import Effect
 
 Fields = frozenset[str] | None
-"""Names of the document's fields; None: anything may be there."""
+"""The names of a document's fields, or None if they are unknown."""
 _Place = tuple[int, int]
 
 _NAME: Final = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
@@ -28,8 +29,9 @@ _MINUS: Final = re.compile(r"(?<![\w$.])[A-Za-z_]\w*(?:-[A-Za-z_]\w*)+")
 _NO_NAMES: Final = re.compile(
     r"\"(?:\\.|[^\"\\])*\"|'(?:\\.|[^'\\])*'|`[^`]*`|/\*.*?\*/|/(?:\\.|[^/\\])+/", re.DOTALL
 )
-"""Texts, quoted names, comments and patterns; two divisions look like a pattern, and then nothing
-is said of what stands between."""
+"""Matches strings, quoted names, comments and regexes. Two divisions also look like a regex, which
+only suppresses warnings about the text between them.
+"""
 _REPLACED: Final = re.compile(r"(?<!\$)\$\{([^}]*)\}")
 _PASSING: Final = frozenset(
     {
@@ -37,16 +39,16 @@ _PASSING: Final = frozenset(
         *("parallel", "foreach", "decision", "route"),
     }
 )
-"""Steps behind which the document has the fields that it had, or those of a path."""
+"""Steps whose output has the fields of their input or of one of their paths."""
 _MATCHING: Final = frozenset({"lookup", "join"})
-"""Steps that write fields from what they match with the document."""
+"""Steps that add fields from a matching row or document."""
 _MANY: Final = frozenset({"split", "sql.query"})
-"""Steps that make several documents of one, unless their fields say otherwise."""
+"""Steps that turn one document into several, unless configured otherwise."""
 
 
 @dataclass(frozen=True, slots=True)
 class Advice:
-    """On one process. `root` is its text, `given` the fields that its documents begin with."""
+    """Checks one process for likely mistakes. `root` is its parsed YAML."""
 
     definition: ProcessDefinition
     root: Node
@@ -55,11 +57,14 @@ class Advice:
     limits: Limits
 
     def give(self, given: Fields) -> None:
-        """Put every warning into the findings."""
+        """Add all warnings to the findings.
+
+        `input_fields` are the fields of the input documents.
+        """
         if "owner" not in self.root.items:
             place = (self.root.line, self.root.column)
-            what = "nobody is named who is asked when it fails"
-            self.findings.warn(place, "", what, "write owner: WHO")
+            what = "the process has no owner to contact when it fails"
+            self.findings.warn(place, "", what, "add `owner: NAME`")
         nodes = {
             (node.line, node.column): (where, node)
             for where, node in all_nodes(self.root)
@@ -85,7 +90,7 @@ class Advice:
         for step in steps:
             place = (step.place.line, step.place.column)
             if place not in nodes or step.place.file != self.definition.file:
-                return None  # Steps of a called process are looked at in their own file.
+                return None  # Steps of a called process are checked in their own file.
             where, node = nodes[place]
             self._step(step, node, where, fields)
             ends: list[Fields] = [fields]
@@ -100,14 +105,20 @@ class Advice:
     def _tries(
         self, steps: tuple[StepNode, ...], nodes: Mapping[_Place, tuple[str, Node]], *, many: bool
     ) -> None:
-        """Ask whoever writes a `try` for several documents whether each is to be caught alone."""
+        """Warn about a `try` that receives several documents but does not set `each`."""
         for step in steps:
             where, node = nodes.get((step.place.line, step.place.column), ("", self.root))
             if not where or step.place.file != self.definition.file:
                 return
             if many and step.type == "try" and "catch" in node.items and "each" not in node.items:
-                what = "one document that fails takes all others along, also those that were done"
-                hint = "write each: true to have it caught alone, or each: false"
+                what = (
+                    "if one document fails, all documents go to `catch`, including those "
+                    "that succeeded"
+                )
+                hint = (
+                    "set `each: true` to catch each document separately, or `each: false` to "
+                    "confirm this"
+                )
                 self.findings.warn((node.line, node.column), where, what, hint)
             is_single = step.spec.per == "block:each" and step.component.size == 1
             for path in step.paths.values():
@@ -115,10 +126,10 @@ class Advice:
             if step.type in _MANY and step.output.mode is OutputMode.REPLACE:
                 many = "rows" not in node.items
             elif step.spec.per == "list" and not step.spec.keeps:
-                many = False  # it may have made one of them
+                many = False  # The step may have merged them into one.
 
     def _behind(self, step: StepNode, node: Node, fields: Fields, ends: list[Fields]) -> Fields:
-        """The fields that documents may have after this step."""
+        """Return the fields that documents may have after this step."""
         if step.kind == "operation":
             if step.output.mode is OutputMode.REPLACE:
                 return None
@@ -132,7 +143,7 @@ class Advice:
         if step.type not in _PASSING or "take" in node.items:
             return None
         if step.spec.per == "block:paths":
-            # The documents that came in go on, without what the paths made but for `into`.
+            # The input documents continue; the paths' output is added only under `into`.
             return _with(fields, {step.component.into or ""} - {""})
         known: frozenset[str] = frozenset()
         for end in ends:
@@ -145,11 +156,22 @@ class Advice:
         is_effect = step.effect is not Effect.PURE and step.connection is not None
         if is_effect and "timeout" not in node.items:
             usual = self.limits.operation_timeout_default_ms // 1_000
-            what = f"an effect without timeout: each try may take {usual} seconds"
-            self.findings.warn((node.line, node.column), where, what, "write timeout: 5s, or so")
+            what = (
+                "this step has an external effect but no timeout, so each attempt may take "
+                f"the default of {usual} seconds"
+            )
+            self.findings.warn(
+                (node.line, node.column), where, what, "set one explicitly, such as `timeout: 5s`"
+            )
         if step.type == "dedup" and "under_way" not in node.items:
-            what = "what comes while the first is under way is dropped, and lost if that one fails"
-            hint = "write under_way: fail to have it tried again, or under_way: duplicate"
+            what = (
+                "a duplicate that arrives while the first execution is running is dropped, "
+                "so it is lost if that execution fails"
+            )
+            hint = (
+                "set `under_way: fail` to have the duplicate retried, or `under_way: "
+                "duplicate` to confirm this"
+            )
             self.findings.warn((node.line, node.column), where, what, hint)
         self._result(step, node, where)
         for name in ("when", "effect_key"):
@@ -174,18 +196,25 @@ class Advice:
     def _result(self, step: StepNode, node: Node, where: str) -> None:
         only_asks = step.spec.reads_outside and step.effect is Effect.PURE
         if only_asks and step.output.mode is OutputMode.KEEP and "output" not in node.items:
-            what = "this step only asks, and its answer goes nowhere"
-            hint = "write output: replace, or output: {into: NAME}"
+            what = "this step only reads data, but its result is discarded"
+            hint = "set `output: replace` or `output: {into: NAME}`"
             self.findings.warn((node.line, node.column), where, what, hint)
         has_rows = step.kind == "operation" and "rows" in step.spec.fields
         if has_rows and step.output.mode is OutputMode.INTO and "rows" not in node.items:
-            what = f"{step.output.into} is one row, a list or null, as many as there are"
-            one = "rows: one, or " if "one" in step.spec.fields["rows"].choices else ""
-            hint = f"write {one}rows: all for a list always"
+            what = (
+                f"{step.output.into} will be null, one row or a list, depending on how many "
+                "rows are returned"
+            )
+            one = (
+                "`rows: one` for a single row, or "
+                if "one" in step.spec.fields["rows"].choices
+                else ""
+            )
+            hint = f"set {one}`rows: all` to always get a list"
             self.findings.warn((node.line, node.column), where, what, hint)
 
     def _seen_by(self, step: StepNode, node: Node, name: str, fields: Fields) -> Fields:
-        """What this field of the step is over: the document, or what matches it."""
+        """Return the fields visible to a step's expression: the document's or the matched row's."""
         if step.type not in _MATCHING or name not in ("set", "on"):
             return fields
         named = node.items.get("table")
@@ -203,13 +232,19 @@ class Advice:
         if _NAME.fullmatch(source) and source not in fields and source not in _WORDS:
             hint = did_you_mean(source, fields)
             if node.text.strip() == source and not hint.startswith("did"):
-                hint = f"a text stands in quotes: '\"{source}\"'; {hint}"
-            what = f"no case and no step before gives a field {source}: this yields nothing"
+                hint = f"to use a literal string, write '\"{source}\"'; {hint}"
+            what = (
+                f"no test case or earlier step provides the field {source}, so this "
+                "expression returns nothing"
+            )
             self.findings.warn(place, where, what, hint)
         for name in _MINUS.findall(_NO_NAMES.sub(" ", source)):
             if name in fields:
-                what = f"{name} is a subtraction here, and there is a field of that name"
-                self.findings.warn(place, where, what, f"write `{name}` in backquotes")
+                what = (
+                    f"{name} is parsed as a subtraction, but the document has a field with "
+                    "that name"
+                )
+                self.findings.warn(place, where, what, f"put the field name in backticks: `{name}`")
 
 
 def _with(fields: Fields, more: set[str]) -> Fields:
@@ -230,7 +265,7 @@ def _names(node: Node) -> set[str]:
 
 
 def all_nodes(root: Node) -> Iterator[tuple[str, Node]]:
-    """Every node with its place as findings tell it: `steps[0].to`."""
+    """Yield every YAML node with its path as shown in findings, such as `steps[0].to`."""
     waiting = [("", root)]
     while waiting:
         where, node = waiting.pop()

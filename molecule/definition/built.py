@@ -1,4 +1,4 @@
-"""What building and opening a package give: values that travel between worker, node and engine."""
+"""The results of building and opening packages, shared by the worker, node and engine."""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -25,7 +25,7 @@ from molecule.model.ids import ProcessName, VersionId
 
 @dataclass(frozen=True, slots=True)
 class BuiltOptions:
-    """The options that the cluster keeps; fields as in the wire message `VersionOptions`."""
+    """The process options that the cluster stores. Mirrors protobuf's `VersionOptions`."""
 
     failover: str
     keyed: bool
@@ -56,7 +56,7 @@ class BuiltOptions:
 
     @classmethod
     def of(cls, definition: ProcessDefinition, gates: tuple[GatePolicy, ...]) -> "BuiltOptions":
-        """As the process says; `gates` are those of its connections."""
+        """Collect the options of a process. `gates` are those of its connections and guards."""
         options = definition.options
         return cls(
             options.failover,
@@ -90,7 +90,7 @@ class BuiltOptions:
 
 @dataclass(frozen=True, slots=True)
 class BuiltVersion:
-    """One immutable version. `version` is the sha256 of `package`."""
+    """One immutable process version. `version` is the SHA-256 of `package`."""
 
     process: ProcessName
     version: VersionId
@@ -98,12 +98,12 @@ class BuiltVersion:
     package: bytes
     trigger_on: bool
     components: tuple[str, ...] = ()
-    """Types of its trigger and steps, sorted."""
+    """The types of the process's trigger and steps, sorted."""
 
 
 @dataclass(frozen=True, slots=True)
 class Built:
-    """The outcome of building a repository; nothing is built unless `findings` is empty."""
+    """The result of building a repository. Nothing is built unless `findings` is empty."""
 
     versions: tuple[BuiltVersion, ...]
     environment_settings: bytes
@@ -113,11 +113,11 @@ class Built:
 
 @dataclass(frozen=True, slots=True)
 class ReadRepository:
-    """A repository as it was read for no environment; processes with faults are left out."""
+    """A repository parsed without an environment. Invalid processes are omitted."""
 
     definitions: Mapping[ProcessName, ProcessDefinition]
     files: Mapping[ProcessName, tuple[str, ...]]
-    """What a version of each process would hold."""
+    """The files that a version of each process would contain."""
     tables: Mapping[str, Table]
     findings: tuple[Finding, ...]
     warnings: tuple[Finding, ...]
@@ -125,24 +125,24 @@ class ReadRepository:
 
 @dataclass(frozen=True, slots=True)
 class Environment:
-    """A deployment's place: values for expressions, connection settings, triggers on or off."""
+    """A deployment target: expression values, connection settings, trigger switches and routes."""
 
     name: str
     values: Mapping[str, Any] = field(default_factory=dict)
     connections: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
     triggers: Mapping[str, bool] = field(default_factory=dict)
     routes: Mapping[str, Any] = field(default_factory=dict)
-    """As `routing.py` writes them: `model/routes.py` reads them."""
+    """The notification routes, in the stored form that `molecule.model.routes` reads."""
 
     @property
     def bound(self) -> dict[str, Any]:
-        """As expressions see it: `$environment.name`, `$environment.values.site`."""
+        """The value of `$environment` in expressions, with the keys `name` and `values`."""
         return {"name": self.name, "values": dict(self.values)}
 
 
 @dataclass(frozen=True, slots=True)
 class Connection:
-    """A connection with its settings of one environment; `open_client` makes its one client."""
+    """A connection with its settings for one environment."""
 
     name: str
     connector: Component
@@ -151,7 +151,7 @@ class Connection:
 
     @property
     def credentials(self) -> tuple[str, ...]:
-        """References to the secrets that it needs: `crm-token`, `env:NAME`, `file:PATH`."""
+        """The secret references that it uses, such as `crm-token`, `env:NAME` or `file:PATH`."""
         return tuple(
             self.config.text(name)
             for name, declared in self.connector.spec.fields.items()
@@ -159,7 +159,7 @@ class Connection:
         )
 
     def client(self, credential: Callable[[str], str]) -> Connector:
-        """A new client, not yet opened; `credential` gives the secret behind a reference."""
+        """Create an unopened client. `credential` resolves a reference to its secret."""
         made: Connector = self.connector.build(self.config, credential)
         return made
 
@@ -168,7 +168,7 @@ class Connection:
 class ProcessDoor:
     """Evaluates `concurrency.by` and `track` on the first document of a submission.
 
-    What a trigger asks of its requests holds only for those: another way in is another contract.
+    The trigger's own input checks apply only to submissions that came through that trigger.
     """
 
     options: Options
@@ -177,12 +177,13 @@ class ProcessDoor:
     version: VersionId
     limits: Limits
     trigger: Any = None
-    """The trigger's component."""
+    """The trigger's component instance."""
 
     def stamp(self, documents: Sequence[Document], *, now_ms: int) -> Stamp:
-        """The stamp; empty without documents. Raises `StepError`, naming the field.
+        """Return the stamp of a submission, which is empty if there are no documents.
 
-        Its class is `data` for a value that is no text, `limit` for one that is too long.
+        Raises a `StepError` that names the field. Its class is `data` if a value cannot be used as
+        a string and `limit` if it is too long.
         """
         if not documents:
             return Stamp()
@@ -207,10 +208,13 @@ class ProcessDoor:
 
 
 def _bound(field: str, text: str, limit: str, limits: Limits) -> None:
-    # Both stay in the memory of every voter for as long as the execution is open.
+    # Every voter keeps these values in memory until the execution finishes.
     allowed: int = getattr(limits, limit)
     if len(text) > allowed:
-        message = f"{field} gives {len(text)} characters, over the limit {limit} of {allowed}"
+        message = (
+            f"{field} returned {len(text)} characters, which exceeds the limit of {allowed} "
+            f"({limit})"
+        )
         raise StepError(message, error_class=ErrorClass.LIMIT, field=field, limit=limit)
 
 
@@ -218,7 +222,7 @@ def _texts(values: Mapping[str, Any]) -> dict[str, str]:
     found: dict[str, str] = {}
     for name, value in values.items():
         if value is NOTHING or isinstance(value, dict | list):
-            raise data_error(f"options.track.{name} must be a text or a number", field=name)
+            raise data_error(f"options.track.{name} must return a string or a number", field=name)
         if value is not None:
             found[name] = value if isinstance(value, str) else str(value)
     return found
@@ -226,7 +230,7 @@ def _texts(values: Mapping[str, Any]) -> dict[str, str]:
 
 @dataclass(frozen=True, slots=True)
 class RunnableProcess:
-    """A version opened for one environment: all a worker needs to run its executions."""
+    """A version opened for one environment, with everything a worker needs to run it."""
 
     definition: ProcessDefinition
     version: VersionId

@@ -1,7 +1,9 @@
-"""Processes that call each other: the steps of the called one are read where it is called.
+"""Resolve `call` steps by inlining the steps of the called process.
 
-A version holds what it calls, so it runs the same for ever. What must stay true: no process calls
-itself, over however many others, and the steps of all of them together are bounded.
+A version contains every process it calls, so its behavior never changes.
+
+Invariant: no process calls itself, directly or indirectly, and the total number of steps is
+limited.
 """
 
 from collections.abc import Iterator, Mapping
@@ -26,7 +28,7 @@ RETURNS: Final = "returns"
 
 @dataclass(slots=True)
 class Processes:
-    """The processes of a repository by name; their texts are read when the first one is called."""
+    """The processes of a repository by name. Their files are parsed on first use."""
 
     files: Mapping[str, bytes]
     limits: Limits
@@ -34,7 +36,7 @@ class Processes:
     _depths: dict[str, int] = field(default_factory=dict)
 
     def all(self) -> Mapping[str, tuple[str, Node]]:
-        """Name -> file and text; the first file of a name counts."""
+        """Return each process's file and YAML root by name. For duplicates, the first file wins."""
         if self._roots is None:
             self._roots = {}
             for file in sorted(self.files):
@@ -47,7 +49,7 @@ class Processes:
         return self._roots
 
     def loop(self, name: str) -> list[str]:
-        """A chain of calls from this process that comes back to one of its links; mostly none."""
+        """Return a call cycle that is reachable from this process, or an empty list."""
         chain: list[str] = []
         done: set[str] = set()
 
@@ -67,11 +69,11 @@ class Processes:
         return visit(name)
 
     def depth(self, name: str) -> int:
-        """How many processes deep the calls from this one go, itself included; at most one over."""
+        """Return the call depth, counting this process, capped at one above the limit."""
         known = self._depths.get(name)
         if known is None:
             bound = self.limits.call_depth_max + 1
-            self._depths[name] = bound  # for a process that calls itself
+            self._depths[name] = bound  # Ends the recursion if the process calls itself.
             inner = max((self.depth(called) for called in self._called(name)), default=0)
             known = self._depths[name] = min(inner + 1, bound)
         return known
@@ -83,7 +85,7 @@ class Processes:
 
 @dataclass(frozen=True, slots=True)
 class CallReading:
-    """Reads the steps of the process that one step calls."""
+    """Parses the steps of the process that one step calls."""
 
     steps: "StepReading"
     node: Node
@@ -91,12 +93,12 @@ class CallReading:
     where: str
 
     def read(self, below: "Inside") -> dict[str, tuple[StepNode, ...]] | None:
-        """`process`, and `returns` when what is handed back has a schema. None: a fault."""
+        """Return the path `process`, plus `returns` if the result has a schema; None on error."""
         if self.spec.calls is None:
             return {}
         found = self.node.items.get(self.spec.calls)
         if found is None or not isinstance(found.value, str):
-            return None  # told with the other fields
+            return None  # Reported together with the step's other fields.
         name, where, reader = found.value, f"{self.where}.{self.spec.calls}", self.steps.reader
         fault = self._refused(name)
         if fault is not None:
@@ -107,8 +109,8 @@ class CallReading:
         inner = self.steps.inside_of(file, findings)
         paths = self._paths(inner, root, below)
         if findings.all:
-            told = f"the process {name} has faults of its own"
-            reader.fault(found, where, told, f"such as {findings.all[0]}")
+            told = f"the called process {name} has errors"
+            reader.fault(found, where, told, f"first error: {findings.all[0]}")
             return None
         self.steps.used_processes.add(file)
         return paths
@@ -116,22 +118,31 @@ class CallReading:
     def _refused(self, name: str) -> tuple[str, str] | None:
         processes, limits = self.steps.processes, self.steps.reader.limits
         if name not in processes.all():
-            hint = did_you_mean(name, processes.all()) or f"add processes/{name}.yaml"
-            return f"there is no process {name}", hint
+            hint = did_you_mean(name, processes.all()) or f"create processes/{name}.yaml"
+            return f"unknown process {name}", hint
         loop = processes.loop(name)
         if loop:
             return (
-                f"{' calls '.join(loop)}: it would never end",
-                "let one of them do without the call; foreach repeats steps",
+                f"recursive calls are not allowed: {' calls '.join(loop)}",
+                "remove one of the calls; use foreach or repeat to loop",
             )
         if processes.depth(name) > limits.call_depth_max:
-            return f"calls go deeper than {limits.call_depth_max} (call_depth_max)", ""
+            return (
+                f"calls are nested deeper than the limit of {limits.call_depth_max} "
+                "(call_depth_max)"
+            ), ""
         trigger = processes.all()[name][1].items.get("trigger")
         type_ = trigger.items.get("type") if trigger is not None else None
         if type_ is None or type_.text != TRIGGER:
-            return f"{name} cannot be called", f"give it trigger: {{type: {TRIGGER}}}"
+            return (
+                f"the process {name} cannot be called, because its trigger is not `{TRIGGER}`",
+                f"set `trigger: {{type: {TRIGGER}}}` in that process",
+            )
         if self.steps.total[0] > limits.steps_per_process_max:
-            told = f"with what it calls, more than {limits.steps_per_process_max} steps"
+            told = (
+                "the process and those it calls have more than the limit of "
+                f"{limits.steps_per_process_max} steps"
+            )
             return f"{told} (steps_per_process_max)", ""
         return None
 
@@ -141,7 +152,7 @@ class CallReading:
         own = below.of_called()
         written = root.items.get("steps")
         if written is None:
-            inner.reader.fault(root, "", "steps is missing", "a process has a list of steps")
+            inner.reader.fault(root, "", "steps is missing", "add `steps:` with at least one step")
             return {}
         steps = inner.steps(written, "steps", own)
         paths = {PROCESS: (*self._schema(inner, root, "input", own), *steps)}

@@ -1,13 +1,16 @@
-"""A JSON Schema of the files below `tests/`, for editors; `rehearsal/cases.py` reads them."""
+"""The JSON Schema that editors use for the test case files in a repository's `tests/`."""
 
 from typing import Any, Final
 
 from molecule.definition.editor_schema import DRAFT
 from molecule.model.effect import ErrorClass
 
-_STEP: Final = {"type": "string", "description": "The id of a step."}
+_STEP: Final = {"type": "string", "description": "The ID of a step."}
 _ANSWER: Final = {
-    "description": "{status, headers, body} over HTTP, else rows or values; or {error: CLASS}.",
+    "description": (
+        "The mocked response: {status, headers, body} for HTTP, rows or values for other "
+        "operations, or {error: CLASS} for a failure."
+    ),
     "if": {"type": "object", "required": ["error"], "maxProperties": 1},
     "then": {"properties": {"error": {"enum": [each.value for each in ErrorClass]}}},
 }
@@ -30,42 +33,49 @@ def _steps_or(told: dict[str, Any], doc: str) -> dict[str, Any]:
 
 EXPECT: Final = {
     "state": {"enum": ["COMPLETED", "FAILED", "IN_DOUBT", "WAITING"]},
-    "error": {"type": "string", "description": "The class or code by which it failed."},
-    "documents": {"description": "The values of the result, all of them, in order."},
+    "error": {
+        "type": "string",
+        "description": "The error class or code with which the execution must fail.",
+    },
+    "documents": {"description": "The values of all result documents, in order."},
     "effects": _steps_or(
         {"target": {"type": "string"}, "key": {"type": "string"}, "sent": {}},
-        "What happened outside, in order.",
+        "The expected external effects, in order.",
     ),
     "dead_letters": _steps_or(
-        {"code": {"type": "string"}, "document": {}}, "Documents that failed alone."
+        {"code": {"type": "string"}, "document": {}},
+        "The documents that are expected to become dead letters.",
     ),
-    "answer": {"description": "What `respond` told the caller, or a part of it."},
+    "answer": {"description": "The expected HTTP response from `respond`, or a subset of it."},
 }
 CASE: Final = {
-    "name": {"type": "string", "description": "A sentence that says what must hold."},
-    "input": {"description": "The documents of the execution, a list."},
-    "trigger": {"description": "What `$trigger` is."},
-    "at": {"type": "string", "description": "When it takes place, an instant with its zone."},
-    "values": {"type": "object", "description": "What `$environment.values` is."},
+    "name": {"type": "string", "description": "A sentence that describes the expected behavior."},
+    "input": {"description": "The list of input documents."},
+    "trigger": {"description": "The value of `$trigger`."},
+    "at": {
+        "type": "string",
+        "description": "The simulated start time, as an instant with a UTC offset.",
+    },
+    "values": {"type": "object", "description": "The value of `$environment.values`."},
     "tables": {
         "type": "object",
         "additionalProperties": {"type": "object"},
-        "description": "Rows of key tables that are there before: table, key, value.",
+        "description": "The initial rows of key tables, by table and key.",
     },
     "queues": {
         "type": "object",
         "additionalProperties": {"type": "array"},
-        "description": "What waits in queues before: queue, values.",
+        "description": "The initial items of each queue, by queue name.",
     },
     "last": {
         "type": "object",
         "additionalProperties": {"type": "array"},
-        "description": "What each `diff` was given the last time, by step.",
+        "description": "The previous input of each `diff` step, by step ID.",
     },
     "signals": {
         "type": "array",
         "items": _map({"name": {"type": "string"}, "value": {}, "correlation": {}}, "name"),
-        "description": "What `await` is told.",
+        "description": "The signals that `await` steps receive.",
     },
     "answers": {
         "type": "object",
@@ -74,20 +84,25 @@ CASE: Final = {
             "then": {"items": _ANSWER},
             "else": _ANSWER,
         },
-        "description": "What each operation is answered, by step; a list has one for each call.",
+        "description": (
+            "The mocked response of each operation, by step ID. A list has one response per call."
+        ),
     },
     "crash": {
-        **_map({"before": _STEP, "during": _STEP, "after": _STEP}, doc="Where the worker dies."),
+        **_map(
+            {"before": _STEP, "during": _STEP, "after": _STEP},
+            doc="The step before, during or after which the worker crashes.",
+        ),
         "minProperties": 1,
         "maxProperties": 1,
     },
-    "expect": _map(EXPECT, doc="What must come of it; state is COMPLETED unless it is said."),
+    "expect": _map(EXPECT, doc="The expected outcome. `state` defaults to COMPLETED."),
 }
 
 
 def schema() -> dict[str, Any]:
-    """The schema of a file of cases."""
+    """Return the JSON Schema of a test case file."""
     cases = {"type": "array", "minItems": 1, "items": _map(CASE, "name", "expect")}
-    process = {"type": "string", "description": "Which process is tried."}
+    process = {"type": "string", "description": "The name of the process under test."}
     whole = _map({"process": process, "cases": cases}, "process", "cases")
-    return {"$schema": DRAFT, "title": "Molecule cases", **whole}
+    return {"$schema": DRAFT, "title": "Molecule test cases", **whole}

@@ -1,4 +1,4 @@
-"""Options that contradict `collect`, by which an execution begins beside others of its process."""
+"""Reject options that conflict with `collect`, which starts concurrent executions."""
 
 from collections.abc import Sequence
 
@@ -8,8 +8,11 @@ from molecule.definition.yaml_guard import Node
 
 
 def check_options(root: Node, reader: Reader, options: Options, steps: Sequence[StepNode]) -> None:
-    """A fault for an `overlap` by which the list would be refused, or end who brought it."""
+    """Report an `overlap` that would skip the collected list or cancel its contributors."""
     if options.overlap in ("skip", "replace") and any(step.spec.at_top for step in steps):
-        what = f"{options.overlap} contradicts collect, which begins an execution beside others"
+        what = (
+            f"{options.overlap} cannot be used with a collect step, which starts an execution "
+            "while others are still running"
+        )
         where = "options.overlap"
-        reader.fault(root.items["options"].items["overlap"], where, what, "remove overlap")
+        reader.fault(root.items["options"].items["overlap"], where, what, "remove `overlap`")

@@ -1,10 +1,10 @@
-"""The breaker, the rate and the places of a connection, as its file says them.
+"""Parse a connection gate: the circuit breaker, rate limit and concurrency limit.
 
     breaker: {failures: 5, within: 30s, open: 60s}
     rate: {limit: 50, per: 1s, burst: 10}
     at_once: 20
 
-What must stay true: a gate that is written is whole; nothing about it is guessed but the burst.
+Invariant: a `breaker` or `rate` must be written in full. Only `burst` has a default.
 """
 
 from typing import Final
@@ -25,9 +25,9 @@ _DURATION_MS_MAX: Final = 86_400_000
 
 
 def read_gate(root: Node, reader: Reader, *, connection: str, where: str = "") -> GatePolicy:
-    """The gate of a connection's file, with no bounds when it names none; faults are findings.
+    """Return the gate defined in `root`, or one without limits. Errors go to the findings.
 
-    `where` stands before the names of fields: a `guard` in a process has the same ones.
+    `where` is the prefix for field paths, because a `guard` step has the same fields.
     """
     breaker = _numbers(root, "breaker", _BREAKER, (), reader, before=where)
     rate = _numbers(root, "rate", _RATE, ("burst",), reader, before=where)
@@ -70,7 +70,9 @@ def _numbers(
         if written is None:
             if name in needed:
                 example = "30s" if name in _LONGEST_MS else "5"
-                reader.fault(node, field, f"{name} is missing", f"write {name}: {example}")
+                reader.fault(
+                    node, field, f"{name} is missing", f"add it, for example `{name}: {example}`"
+                )
             continue
         value = _number(written, where, name, reader)
         if value is not None:
@@ -88,6 +90,6 @@ def _number(node: Node, where: str, name: str, reader: Reader) -> int | None:
         return reader.integer(node, where, minimum=smallest, maximum=_LARGEST[name])
     value = reader.duration(node, where)
     if value is not None and not 1 <= value <= _LONGEST_MS[name]:
-        reader.fault(node, where, f"must be from 1ms to 1d, is {node.text}")
+        reader.fault(node, where, f"must be from 1ms to 1d, got {node.text}")
         return None
     return value

@@ -1,4 +1,4 @@
-"""The option `deadline` of a process: by when, and how many documents."""
+"""Parse a process's `deadline` option: the finish time and the expected document count."""
 
 import re
 from typing import Final
@@ -16,24 +16,31 @@ _DOCUMENTS_MAX: Final = 1_000_000_000
 
 
 def read(node: Node, reader: Reader) -> Deadline | None:
-    """None for what has a fault, which is told to the reader."""
+    """Return the deadline, or None if it is not a map. Errors are reported through `reader`."""
     if not reader.is_map(node, _WHERE):
         return None
     reader.unknown_fields(node, FIELDS, _WHERE)
     items = node.items
     if "at" in items and "within" in items:
-        reader.fault(items["within"], f"{_WHERE}.within", "contradicts at", "remove one of them")
+        reader.fault(
+            items["within"],
+            f"{_WHERE}.within",
+            "`within` and `at` cannot be used together",
+            "remove one of them",
+        )
     if not {"at", "within", "documents"} & set(items):
-        reader.fault(node, _WHERE, "bounds nothing", "add at, within or documents")
+        reader.fault(
+            node, _WHERE, "the deadline sets no limit", "add `at`, `within` or `documents`"
+        )
     if "zone" in items and "at" not in items:
-        reader.fault(items["zone"], f"{_WHERE}.zone", "has no effect without at")
+        reader.fault(items["zone"], f"{_WHERE}.zone", "has no effect without `at`")
     within_ms = reader.duration(items["within"], f"{_WHERE}.within") if "within" in items else 0
     if within_ms == 0 and "within" in items:
-        reader.fault(items["within"], f"{_WHERE}.within", "must be longer than nothing")
+        reader.fault(items["within"], f"{_WHERE}.within", "must be greater than 0")
     at = items["at"].text if "at" in items else ""
     if "at" in items and not _AT.fullmatch(at):
-        hint = 'such as "03:00"'
-        reader.fault(items["at"], f"{_WHERE}.at", "must be a time of the clock", hint)
+        hint = 'for example "03:00"'
+        reader.fault(items["at"], f"{_WHERE}.at", "must be a time of day in HH:MM format", hint)
     least, most = _documents(items["documents"], reader) if "documents" in items else (0, 0)
     route = reader.text(items["notify"], f"{_WHERE}.notify") if "notify" in items else None
     zone = _zone(items.get("zone"), reader)
@@ -47,18 +54,28 @@ def _zone(node: Node | None, reader: Reader) -> str:
     try:
         return str(ZoneInfo(name))
     except (ZoneInfoNotFoundError, ValueError, OSError):
-        hint = "name one such as Europe/Berlin or UTC"
-        reader.fault(node, f"{_WHERE}.zone", f"there is no time zone {name!r}", hint)
+        hint = "use an IANA name such as Europe/Berlin or UTC"
+        reader.fault(node, f"{_WHERE}.zone", f"unknown time zone {name!r}", hint)
         return "UTC"
 
 
 def _documents(node: Node, reader: Reader) -> tuple[int, int]:
     where = f"{_WHERE}.documents"
     if node.kind != "list" or len(node.elements) != _BOUNDS:
-        reader.fault(node, where, "must be the least and the most", "such as [1, 5000]")
+        reader.fault(
+            node,
+            where,
+            "must be a list of the minimum and maximum number of documents",
+            "for example [1, 5000]",
+        )
         return 0, 0
     least = reader.integer(node.elements[0], where, minimum=0, maximum=_DOCUMENTS_MAX)
     most = reader.integer(node.elements[1], where, minimum=1, maximum=_DOCUMENTS_MAX)
     if least is not None and most is not None and least > most:
-        reader.fault(node, where, f"{least} is more than {most}", "the least comes first")
+        reader.fault(
+            node,
+            where,
+            f"the minimum {least} is greater than the maximum {most}",
+            "write the minimum first",
+        )
     return least or 0, most or 0

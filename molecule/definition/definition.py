@@ -1,7 +1,7 @@
-"""A parsed and checked process: what the engine walks.
+"""The immutable model of a parsed and validated process, which the engine executes.
 
-Built by `parse` only; immutable. Every step holds its component, made from its configuration, so
-what exists here has passed every check: no unknown field, no expression that does not compile.
+Only the parser builds it. Every step holds its component instance, so a definition has passed all
+checks: it has no unknown fields, and all its expressions compile.
 """
 
 from collections.abc import Iterator, Mapping
@@ -22,7 +22,7 @@ from molecule.model.ids import ProcessName, StepId
 
 @dataclass(frozen=True, slots=True)
 class Place:
-    """Where something stands in a user's file; line and column from 1."""
+    """A position in a user's file. Line and column are 1-based."""
 
     file: str
     line: int
@@ -30,7 +30,7 @@ class Place:
 
 
 class OnError(StrEnum):
-    """What becomes of a document whose step failed after its retries."""
+    """What happens to a document when its step fails after all retries."""
 
     FAIL_DOCUMENT = "fail_document"
     FAIL = "fail"
@@ -40,17 +40,17 @@ class OnError(StrEnum):
 
 
 class WhenEmpty(StrEnum):
-    """What a step does about an empty list instead of nothing."""
+    """The `when_empty` setting. Without it, a step that receives no documents does nothing."""
 
     RUN = "run"
-    """It gets one empty document."""
+    """Run the step with one empty document."""
     FAIL = "fail"
     HAND_ON = "pass"
-    """It reads: a document for which it finds nothing goes on as it was."""
+    """For a step that reads: if it finds nothing, the input document continues unchanged."""
 
 
 class OutputMode(StrEnum):
-    """What a step's result does to the document."""
+    """How a step's result is applied to the document."""
 
     REPLACE = "replace"
     KEEP = "keep"
@@ -59,7 +59,7 @@ class OutputMode(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Output:
-    """`into` names the field of the document's value that takes the result."""
+    """A step's `output` setting. `into` is the document field that receives the result."""
 
     mode: OutputMode
     into: str = ""
@@ -67,18 +67,21 @@ class Output:
 
 @dataclass(frozen=True, slots=True)
 class RetryPolicy:
-    """Retry `max_` times after the first try; delays double from `first_ms` up to `cap_ms`."""
+    """Retry up to `max_` times, doubling the delay from `first_ms` up to `cap_ms`."""
 
     max_: int
     first_ms: int
     cap_ms: int
     errors: tuple[str, ...]
-    """Error classes or codes."""
+    """The error classes or codes that are retried."""
 
 
 @dataclass(frozen=True, slots=True)
 class Verify:
-    """How to find out whether a `once` effect happened. Neither condition true: IN_DOUBT."""
+    """The steps and conditions that check whether a `once` effect happened.
+
+    If neither condition is true, the execution becomes IN_DOUBT.
+    """
 
     steps: tuple["StepNode", ...]
     done_if: Expression
@@ -88,7 +91,7 @@ class Verify:
 
 @dataclass(frozen=True, slots=True)
 class StepNode:
-    """One step. `path` is the ids from the top (`late/store`); `component` is its instance."""
+    """One step. `path` joins the IDs from the top (`late/store`); `component` is its instance."""
 
     id: StepId
     path: str
@@ -96,36 +99,38 @@ class StepNode:
     label: str
     spec: Spec
     kind: str
-    """`step` or `operation`."""
+    """Either `step` or `operation`."""
     component: Any
     config: Config
     place: Place
     paths: Mapping[str, tuple["StepNode", ...]] = field(default_factory=dict)
-    """In file order; `catch` items are `catch.0`, `catch.1`, ..."""
+    """The nested steps by path, in file order. `catch` items are named `catch.0`, `catch.1` and so
+    on.
+    """
     connections: tuple[str, ...] = ()
-    """Names of those it uses: most have one, which its field `connection` names."""
+    """The names of the connections that the step uses, starting with its `connection` field."""
     when: Expression | None = None
     retry: RetryPolicy | None = None
     timeout_ms: int | None = None
     on_error: OnError = OnError.FAIL
     effect: Effect = Effect.PURE
-    """Final: after the override and `target_honours_key`."""
+    """The effective class, after applying the `effect` override and `target_honours_key`."""
     effect_key: Expression | None = None
     verify: Verify | None = None
     output: Output = Output(OutputMode.REPLACE)
     when_empty: WhenEmpty | None = None
     guard: GatePolicy = NO_GATE
-    """Of a step with a connection: the gate of the `guard` around it."""
+    """For a step with a connection: the gate of the enclosing `guard`."""
     undo: tuple["StepNode", ...] = ()
-    """How to take back what it did; the steps see its document and `$result`."""
+    """The compensation steps. They see this step's document and its `$result`."""
 
     @property
     def connection(self) -> str | None:
-        """The one whose gates hold for it."""
+        """The primary connection, whose gate applies to this step."""
         return self.connections[0] if self.connections else None
 
     def all_steps(self) -> Iterator["StepNode"]:
-        """The step and every step inside, in file order; those of `verify` and `undo` last."""
+        """Yield this step and all nested steps in file order, with `verify` and `undo` last."""
         yield self
         for steps in self.paths.values():
             for inner in steps:
@@ -136,7 +141,7 @@ class StepNode:
 
 @dataclass(frozen=True, slots=True)
 class MaxFailed:
-    """How many documents may fail before the execution ends FAILED: a number, or a share."""
+    """The number or percentage of documents that may fail before the execution is FAILED."""
 
     count: int = 0
     percent: float | None = None
@@ -144,11 +149,11 @@ class MaxFailed:
 
 @dataclass(frozen=True, slots=True)
 class Options:
-    """Options of a process, defaults filled in."""
+    """The options of a process, with defaults filled in."""
 
     failover: str = "resume"
     hold_for_ms: int = 0
-    """How long `hold` waits for the node; 0: the cluster's default."""
+    """How long `failover: hold` waits for the lost node; 0 uses the cluster's default."""
     isolation: str = "shared"
     concurrency_by: Expression | None = None
     concurrency_limit: int = 0
@@ -159,12 +164,12 @@ class Options:
     expires_ms: int = 0
     dedup_window_ms: int = 0
     retain_ms: int = 0
-    """How long all of an execution is kept after its end; 0: as the cluster says."""
+    """How long a finished execution is fully retained; 0 uses the cluster's default."""
     deadline: Deadline | None = None
     crash_budget: int = 3
     on_dead_letter: str = "continue"
     overlap: str = ""
-    """Empty: `queue` with a concurrency key, else `allow`."""
+    """If empty, the policy is `queue` with a concurrency key and `allow` without one."""
     on_park: str = "block"
     share: int = 1
     zone: str = ""
@@ -172,12 +177,12 @@ class Options:
     max_failed: MaxFailed = MaxFailed()
     track: Expressions | None = None
     durability: str = "durable"
-    """`volatile`: executions are run and answered, and nothing of them is kept."""
+    """With `volatile`, executions run and return a result, but nothing about them is stored."""
 
 
 @dataclass(frozen=True, slots=True)
 class TriggerNode:
-    """The process's trigger, made from its configuration."""
+    """The trigger of a process, with its component instance."""
 
     type: str
     component: Any
@@ -185,16 +190,18 @@ class TriggerNode:
     connection: str | None
     place: Place
     consumes: bool
-    """True: it must run on exactly one node; False: executions are only asked for (`manual`)."""
+    """True if the trigger must run on exactly one node; False if it only accepts requests
+    (`manual`).
+    """
     listening: Listening | None = None
-    """What the gateways take for it."""
+    """The HTTP endpoint that the gateways serve for this trigger."""
     hearing: Hearing | None = None
-    """Whose ends it is told."""
+    """The process whose finished executions this trigger subscribes to."""
 
 
 @dataclass(frozen=True, slots=True)
 class ProcessDefinition:
-    """A whole process. `connections` and `tables` are the names it uses."""
+    """A complete process. `connections` and `tables` are the names of those it uses."""
 
     name: ProcessName
     description: str
@@ -206,15 +213,15 @@ class ProcessDefinition:
     tables: tuple[str, ...]
     file: str
     calls: tuple[str, ...] = ()
-    """Files of the processes whose steps run inside of it."""
+    """The files of the processes that it calls."""
     reads_parent: bool = True
-    """False: no expression of it asks for `$parent`."""
+    """False if no expression in the process reads `$parent`."""
 
     def types_used(self) -> tuple[str, ...]:
-        """Of the trigger and of every step, sorted."""
+        """Return the sorted component types of the trigger and all steps."""
         return tuple(sorted({self.trigger.type, *(step.type for step in self.all_steps())}))
 
     def all_steps(self) -> Iterator[StepNode]:
-        """Every step, in file order."""
+        """Yield every step, including nested ones, in file order."""
         for step in self.steps:
             yield from step.all_steps()

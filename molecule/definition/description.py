@@ -1,7 +1,7 @@
-"""What a version holds and does, for people who compare versions or decide about one.
+"""Describe a version's files and effects, for comparing and reviewing versions.
 
-Read from its sources: nothing of it is run. Also how it goes with the settings of an environment,
-where what is missing is told by name instead of refused.
+The description comes from the sources; nothing is run. This module also checks a version against an
+environment's settings, listing what is missing instead of raising an error.
 """
 
 import hashlib
@@ -27,12 +27,12 @@ from molecule.model.ids import ProcessName
 _VALUE: Final = re.compile(r"\$environment\.values\.(?:`([^`]+)`|([A-Za-z_]\w*))")
 _FOR_PEOPLE: Final = frozenset({"description", "label", "owner"})
 _DESIGNED: Final = frozenset({"steps", "type"})
-"""A process, a connection or a step has one of these."""
+"""Keys that identify a map as a process or a step, as opposed to user data."""
 
 
 @dataclass(frozen=True, slots=True)
 class EffectStep:
-    """A step that leaves something outside. `digest` is of all that its author wrote of it."""
+    """A step with an external effect. `digest` is a hash of the step's whole definition."""
 
     step: str
     type: str
@@ -43,19 +43,22 @@ class EffectStep:
 
 @dataclass(frozen=True, slots=True)
 class Description:
-    """One version. `effects` are in file order; `values` are those of an environment it reads."""
+    """A summary of one version.
+
+    `effects` are in file order. `values` are the names of the environment values that it reads.
+    """
 
     process: ProcessName
     files: Mapping[str, str]
     effects: tuple[EffectStep, ...] = ()
     values: tuple[str, ...] = ()
     trigger: str = ""
-    """Type of its trigger."""
+    """The type of the process's trigger."""
 
 
 @dataclass(frozen=True, slots=True)
 class Target:
-    """A connection as an environment has it."""
+    """A connection and its address in one environment."""
 
     connection: str
     connector: str
@@ -64,11 +67,14 @@ class Target:
 
 @dataclass(frozen=True, slots=True)
 class Fit:
-    """How a version goes with an environment. With `findings` no execution of it could begin."""
+    """The result of checking a version against an environment.
+
+    If there are `findings`, no execution of the version can start there.
+    """
 
     targets: tuple[Target, ...] = ()
     credentials: tuple[str, ...] = ()
-    """References to the secrets that its connections need."""
+    """References to the secrets that the version's connections need."""
     values_missing: tuple[str, ...] = ()
     findings: tuple[Finding, ...] = ()
 
@@ -76,13 +82,13 @@ class Fit:
 def of_repository(
     read: ReadRepository, files: Mapping[str, bytes], process: ProcessName, limits: Limits
 ) -> Description:
-    """What a version of this process would be; it must be among the definitions of `read`."""
+    """Describe the version that `process`, which must be defined in `read`, would build to."""
     held = {path: files[path].decode("utf-8-sig") for path in sorted(read.files[process])}
     return _described(read.definitions[process], held, limits)
 
 
 def of_package(package: bytes, registry: Registry, limits: Limits) -> Description:
-    """A version that is kept. One that this software refuses has its files and nothing else."""
+    """Describe a stored version. If this release cannot parse it, only its files are listed."""
     content = packages.contents(package)
     name, held = ProcessName(content["process"]), dict(sorted(content["files"].items()))
     read = packages.read(_encoded(held), registry, limits)
@@ -91,7 +97,7 @@ def of_package(package: bytes, registry: Registry, limits: Limits) -> Descriptio
 
 
 def in_environment(package: bytes, settings: bytes, registry: Registry, limits: Limits) -> Fit:
-    """What of the environment's settings the version uses, and what it lacks there."""
+    """Report which of an environment's settings the version uses and which are missing."""
     try:
         opened = packages.open_package(package, settings, registry, limits)
     except InvalidProcess as refused:
@@ -132,7 +138,7 @@ def _described(
 
 
 def _values(roots: Mapping[str, Node]) -> tuple[str, ...]:
-    """Values of the environment that expressions name; what is computed is not seen."""
+    """Return the environment values that expressions name. Computed names are not detected."""
     found = (
         quoted or name
         for root in roots.values()
@@ -156,14 +162,14 @@ def _all(root: Node) -> Iterator[Node]:
         node = waiting.pop()
         yield node
         waiting += node.elements
-        # Documents may have fields that are called like that, too.
+        # User data may have fields with these names too, so skip them only in definitions.
         is_designed = bool(node.items.keys() & _DESIGNED)
         left_out = _FOR_PEOPLE if is_designed else frozenset()
         waiting += [item for key, item in node.items.items() if key not in left_out]
 
 
 def _address(connection: Connection) -> str:
-    """Where it leads; never a secret, nor what names one."""
+    """Return the connection's address, which is never a secret or a reference to one."""
     spec = connection.connector.spec
     if not isinstance(spec, ConnectorSpec):
         return ""

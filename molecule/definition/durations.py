@@ -1,4 +1,4 @@
-"""Durations as users write them: `250ms`, `5s`, `30m`, `2h`, `1d`."""
+"""Parse durations such as `250ms`, `5s`, `30m`, `2h` and `1d`."""
 
 import re
 from typing import Final
@@ -8,6 +8,6 @@ _DURATION: Final = re.compile(r"([0-9]{1,9})(ms|s|m|h|d)")
 
 
 def milliseconds(text: str) -> int | None:
-    """The duration in milliseconds; None when the text is none."""
+    """Return the duration in milliseconds, or None if `text` is not a valid duration."""
     match = _DURATION.fullmatch(text)
     return int(match[1]) * _UNITS[match[2]] if match else None

@@ -1,7 +1,7 @@
-"""A JSON Schema of process files, drawn from the specs of all components.
+"""Generate the JSON Schema of process files from the component specs.
 
-Editors complete and check with it while somebody writes. It knows forms, not meanings: what it
-refuses the parser refuses too, and the parser finds more. Draft 7, because editors know it best.
+Editors use it for completion and inline validation. It checks structure only: the parser rejects
+everything that the schema rejects, and more. It uses draft 7, which editors support best.
 """
 
 from collections.abc import Mapping
@@ -48,12 +48,18 @@ _COMMON: Final[dict[str, Schema]] = {
     "id": {
         "type": "string",
         "pattern": "^[a-z0-9][a-z0-9_-]{0,62}$",
-        "description": "A short name, unique in the process.",
+        "description": "The step's ID: a short name that is unique in the process.",
     },
-    "label": {**_TEXT, "description": "For people."},
-    "when": {**_EXPRESSION, "description": "False: the document passes this step unchanged."},
+    "label": {**_TEXT, "description": "A human-readable label for the step."},
+    "when": {
+        **_EXPRESSION,
+        "description": ("A condition. If it is false, the document skips this step unchanged."),
+    },
     "output": {
-        "description": "What becomes of the result: the document, nothing, or a field of it.",
+        "description": (
+            "What to do with the step's result: `replace` the document, `keep` the "
+            "document, or store the result in a field with `into`."
+        ),
         "anyOf": [_words("replace", "keep"), _map({"into": _TEXT}, ("into",))],
     },
     "retry": _map(
@@ -64,13 +70,26 @@ _COMMON: Final[dict[str, Schema]] = {
             "errors": _TEXTS,
         },
         ("max",),
-        doc="How often it is tried again, after which errors, and how long between.",
+        doc=("The retry policy: how many retries, for which errors, and the delay between them."),
     ),
-    "timeout": {**_DURATION, "description": "How long one try may take."},
-    "on_error": _words(*(each.value for each in OnError), doc="What becomes of a failed document."),
-    "effect": _words(*(each.value for each in Effect), doc="What repeating it would do."),
-    "effect_key": {**_EXPRESSION, "description": "Names the effect at its target."},
-    "target_honours_key": {"type": "boolean", "description": "It does the same key once."},
+    "timeout": {**_DURATION, "description": "The time limit for one attempt."},
+    "on_error": _words(
+        *(each.value for each in OnError), doc="What happens to a document when this step fails."
+    ),
+    "effect": _words(
+        *(each.value for each in Effect),
+        doc=("The step's effect class, which determines whether it is safe to repeat."),
+    ),
+    "effect_key": {
+        **_EXPRESSION,
+        "description": (
+            "An expression for the key that identifies this effect at the target system."
+        ),
+    },
+    "target_honours_key": {
+        "type": "boolean",
+        "description": "True if the target system applies each `effect_key` only once.",
+    },
     "verify": _map(
         {
             "steps": _STEPS,
@@ -79,13 +98,23 @@ _COMMON: Final[dict[str, Schema]] = {
             "after": _DURATION,
         },
         ("steps", "done_if"),
-        doc="Asks the target whether an effect happened.",
+        doc=("Steps that ask the target system whether an in-doubt effect happened."),
     ),
 }
 _OPTIONS: Final[dict[str, Schema]] = {
-    "failover": _words("resume", "restart", "hold", "fail", doc="When its node is lost."),
+    "failover": _words(
+        "resume",
+        "restart",
+        "hold",
+        "fail",
+        doc="What happens to an execution when its node is lost.",
+    ),
     "hold_for": _DURATION,
-    "isolation": _words("shared", "process", doc="Whether each attempt has its own worker."),
+    "isolation": _words(
+        "shared",
+        "process",
+        doc=("Whether attempts share a worker (`shared`) or each get their own (`process`)."),
+    ),
     "concurrency": _map(
         {
             "by": _EXPRESSION,
@@ -93,7 +122,7 @@ _OPTIONS: Final[dict[str, Schema]] = {
             "on_park": _words("block", "pass"),
         },
         ("by",),
-        doc="Executions of one key wait for each other.",
+        doc="Limits how many executions with the same key run at a time.",
     ),
     "overlap": _words("allow", "queue", "skip", "replace"),
     "priority": {"type": "integer", "minimum": 0, "maximum": 9},
@@ -106,10 +135,10 @@ _OPTIONS: Final[dict[str, Schema]] = {
             "spread": _words("node", "zone"),
         }
     ),
-    "timeout": {**_DURATION, "description": "Of the whole execution."},
+    "timeout": {**_DURATION, "description": "The time limit for the whole execution."},
     "expires": _DURATION,
     "dedup_window": _DURATION,
-    "retain": {**_DURATION, "description": "How long all of an execution is kept after its end."},
+    "retain": {**_DURATION, "description": "How long a finished execution is fully retained."},
     "deadline": _map(
         {
             "at": {"type": "string", "pattern": "^[0-2][0-9]:[0-5][0-9]$"},
@@ -118,29 +147,41 @@ _OPTIONS: Final[dict[str, Schema]] = {
             "documents": {"type": "array", "items": {"type": "integer"}, "minItems": 2},
             "notify": _TEXT,
         },
-        doc="By when it is to have ended, and with how many documents; breaches are told.",
+        doc=(
+            "When an execution should finish and how many documents it should have. "
+            "Breaches are reported but do not stop the execution."
+        ),
     ),
     "crash_budget": {"type": "integer", "minimum": 1, "maximum": 100},
     "on_dead_letter": _words("continue", "hold_key"),
-    "max_failed": {"type": ["integer", "string"], "description": "A number, or a share: 5%."},
+    "max_failed": {
+        "type": ["integer", "string"],
+        "description": (
+            "How many documents may fail before the execution fails: a count, or a "
+            "percentage such as 5%."
+        ),
+    },
     "track": {"type": "object", "additionalProperties": _EXPRESSION},
     "durability": _words("durable", "volatile"),
 }
 
 
 def schema_of(registry: Registry) -> Schema:
-    """The schema of a process file whose components are these."""
+    """Return the JSON Schema of a process file that uses the registry's components."""
     steps = {name: _component(found) for name, found in sorted(registry.steps.items())}
     triggers = {name: _component(found) for name, found in sorted(registry.triggers.items())}
     known: dict[str, Schema] = {
-        "molecule": {"const": parse.LANGUAGE_VERSION, "description": "Version of the language."},
+        "molecule": {
+            "const": parse.LANGUAGE_VERSION,
+            "description": "The version of the process language.",
+        },
         "process": {
             "type": "string",
             "pattern": f"^{parse.NAME.pattern}$",
-            "description": "Its name.",
+            "description": "The name of the process.",
         },
         "description": _TEXT,
-        "owner": {**_TEXT, "description": "Who is asked when it fails."},
+        "owner": {**_TEXT, "description": "The person or team to contact when the process fails."},
         "trigger": {"$ref": "#/definitions/trigger"},
         "options": _map({name: _OPTIONS.get(name, {}) for name in process_options.KNOWN}),
         "steps": _STEPS,
@@ -162,7 +203,7 @@ def schema_of(registry: Registry) -> Schema:
 
 
 def _one_of(kind: str, components: Mapping[str, Schema], required: tuple[str, ...]) -> Schema:
-    """What `type` names decides about all other fields."""
+    """Return a schema in which the value of `type` selects the schema of the other fields."""
     return {
         "type": "object",
         "required": list(required),
@@ -191,7 +232,10 @@ def _component(component: Component) -> Schema:
         fields |= _paths(spec)
         required += [*spec.required_paths, *((spec.named_paths,) if spec.named_paths else ())]
     if spec.connection:
-        fields["connection"] = {**_TEXT, "description": "One of connections/."}
+        fields["connection"] = {
+            **_TEXT,
+            "description": "The name of a connection defined in connections/.",
+        }
         required.append("connection")
     fields |= {name: _field(declared) for name, declared in spec.fields.items()}
     return _map(fields, tuple(required), doc=spec.summary)

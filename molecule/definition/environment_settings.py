@@ -1,7 +1,8 @@
-"""Settings of an environment as the cluster keeps them: to bytes and back.
+"""Encode and decode the environment settings that the cluster stores.
 
-Its routes bring the files of their connections along, since no process may use those. An
-environment without routes has the same bytes as in earlier releases.
+The settings include the connection files that notification routes use, because those files may not
+be in any process's package. An environment without routes encodes to the same bytes as in earlier
+releases.
 """
 
 from collections.abc import Mapping
@@ -19,7 +20,7 @@ from molecule.model.routes import Route, of_environment
 
 
 def encode(environment: Environment, files: Mapping[str, str]) -> bytes:
-    """`files`: those of the connections that its routes use, by path."""
+    """Encode an environment. `files` holds the connection files its routes use, by path."""
     told: dict[str, Any] = {
         "environment": environment.name,
         "values": environment.values,
@@ -32,7 +33,7 @@ def encode(environment: Environment, files: Mapping[str, str]) -> bytes:
 
 
 def decode(settings: bytes) -> Environment:
-    """The way back. Raises `DamagedData`."""
+    """Decode stored environment settings. Raises `DamagedData`."""
     try:
         found = orjson.loads(settings)
         return Environment(
@@ -43,13 +44,18 @@ def decode(settings: bytes) -> Environment:
             found.get("routes", {}),
         )
     except (orjson.JSONDecodeError, KeyError, TypeError):
-        raise DamagedData("these bytes are no environment settings") from None
+        raise DamagedData(
+            "the stored environment settings are corrupt or in an unknown format"
+        ) from None
 
 
 def open_route(
     settings: bytes, name: str, registry: Registry, limits: Limits
 ) -> tuple[Route, Connection]:
-    """A route with its connection. Raises `NotFound`, or `InvalidProcess` with what is wrong."""
+    """Return a notification route and its connection.
+
+    Raises `NotFound` if either is missing, or `InvalidProcess` if the connection is invalid.
+    """
     told = orjson.loads(settings)
     route = next(
         (
@@ -60,7 +66,7 @@ def open_route(
         None,
     )
     if route is None:
-        raise NotFound(f"{told['environment']} has no route {name}")
+        raise NotFound(f"environment {told['environment']} has no route {name}")
     for file, text in told["route_files"].items():
         stem = file.rpartition("/")[2].removesuffix(".yaml")
         if stem != route.connection:
@@ -76,4 +82,7 @@ def open_route(
         if made is None:
             raise InvalidProcess(tuple(findings.in_order()))
         return route, made
-    raise NotFound(f"route {name} has no file of its connection {route.connection}")
+    raise NotFound(
+        f"the environment settings do not include the connection {route.connection} used by "
+        f"route {name}"
+    )

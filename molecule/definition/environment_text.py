@@ -1,6 +1,6 @@
-"""The file of an environment, written from its settings: reading it gives the same settings.
+"""Generate an environment file that parses back to the same stored settings.
 
-Comments and order of what its author wrote are not kept by a cluster, so they are not here.
+The cluster does not store comments or key order, so the original ones are not reproduced.
 """
 
 import math
@@ -14,7 +14,7 @@ _PLAIN: Final = re.compile(r"[A-Za-z][A-Za-z0-9_.-]*")
 
 
 def write(settings: Mapping[str, Any]) -> str:
-    """`environments/NAME.yaml` of these settings; parts without content are left out."""
+    """Return the text of `environments/NAME.yaml` for these settings, omitting empty sections."""
     parts: dict[str, Any] = {"environment": settings["environment"]}
     parts |= {name: settings[name] for name in ("values", "connections") if settings[name]}
     if settings.get("routes"):
@@ -30,10 +30,10 @@ def write(settings: Mapping[str, Any]) -> str:
 
 
 class _Dumper(yaml.SafeDumper):
-    """Quotes every text that a reader of another version of YAML could take for something else."""
+    """Quotes every string that another YAML version could read as a different type."""
 
     def ignore_aliases(self, data: Any) -> bool:  # noqa: ARG002 - the library's signature
-        """Aliases are refused where this is read."""
+        """Never write aliases, because the parser rejects them."""
         return True
 
 

@@ -1,7 +1,9 @@
-"""Texts that do not belong where they stand: secrets anywhere, addresses outside environments.
+"""Warn about secrets in any file and about addresses outside `environments/`.
 
-Only forms that are a secret for certain, or a name that says so beside a plain text. What must
-stay true: no finding repeats the secret.
+A value counts as a secret only if its format is unmistakable, or if it is plain text under a name
+such as `password`.
+
+Invariant: a finding never includes the secret.
 """
 
 import re
@@ -30,36 +32,38 @@ _ADDRESS: Final = re.compile(
 _NOT_CALLED: Final = frozenset(
     {"schema", "input", "returns", "description", "namespace", "namespaces"}
 )
-"""Below these an address is the name of something, or text for people."""
-_SECRET: Final = "a secret stands in the text, and everybody who reads the files has it"  # noqa: S105
+"""Under these keys, a URL is an identifier or documentation, not an address to connect to."""
+_SECRET: Final = (
+    "this value looks like a plaintext secret, visible to anyone who can read the repository"  # noqa: S105
+)
 _REFERENCE: Final = (
-    "set it by `molecule credential set`, write its name (crm-token), env:NAME or file:PATH in "
-    "environments/, and change it where it counts"
+    "store it with `molecule credential set`, refer to it in environments/ by name, "
+    "env:NAME or file:PATH, and rotate the exposed secret"
 )
 
 
 def warn(root: Node, findings: Findings, folder: str) -> None:
-    """Warnings on every text of a file in this folder of the repository."""
+    """Check every string in one file. `folder` is the file's top-level repository folder."""
     for where, name, node, is_called in _texts(root, "", "", is_called=True):
         text, place = node.text, (node.line, node.column)
         is_named = folder != "processes" and bool(_NAMED.fullmatch(name))
         if _SECRETS.search(text) or (is_named and not _refers(text)):
             findings.warn(place, where, _SECRET, _REFERENCE)
         elif is_called and folder != "environments" and _ADDRESS.match(text):
-            what = "an address stands outside of environments/, so it is the same everywhere"
-            hint = "put it into the connection's settings of each environment"
+            what = "this address is outside environments/, so every environment would use it"
+            hint = "move it to the connection's settings in each environment file"
             findings.warn(place, where, what, hint)
 
 
 def _refers(text: str) -> bool:
-    """One word alone may name a credential, but people write passwords like that, too."""
+    """Return True for a secret reference. A purely alphanumeric word may be a password."""
     return text.startswith(ELSEWHERE) or (is_name(text) and not text.isalnum())
 
 
 def _texts(
     node: Node, where: str, name: str, *, is_called: bool
 ) -> Iterator[tuple[str, str, Node, bool]]:
-    """Each text with its place and name; `is_called`: an address there is one that is asked."""
+    """Yield each string's path, key and node, and whether a URL there would be connected to."""
     if node.kind == "scalar" and isinstance(node.value, str):
         yield where, name, node, is_called
     for key, item in node.items.items():

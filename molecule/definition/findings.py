@@ -1,4 +1,4 @@
-"""Collects every fault of a user's file, with its place; nothing stops at the first one."""
+"""Collect all errors and warnings in a user's file instead of stopping at the first."""
 
 import difflib
 from collections.abc import Iterable
@@ -7,7 +7,10 @@ from molecule.model.errors import Finding
 
 
 class Findings:
-    """Faults of one file, at most `bound`; the last one says when there were more."""
+    """The errors and warnings of one file.
+
+    Each list holds up to `limit` entries, followed by one that notes the overflow.
+    """
 
     def __init__(self, file: str, *, bound: int) -> None:
         self.file = file
@@ -16,19 +19,19 @@ class Findings:
         self.warnings: list[Finding] = []
 
     def add(self, place: tuple[int, int], where: str, what: str, hint: str = "") -> None:
-        """A fault: nothing is built from a file that has one."""
+        """Record an error. Nothing is built from a file that has one."""
         self._append(self.all, place, where, what, hint)
 
     def warn(self, place: tuple[int, int], where: str, what: str, hint: str = "") -> None:
-        """Something that works and may hurt."""
+        """Record a warning about something that is valid but risky."""
         self._append(self.warnings, place, where, what, hint)
 
     def in_order(self) -> tuple[Finding, ...]:
-        """All faults by place."""
+        """Return all errors, sorted by position."""
         return tuple(sorted(self.all, key=_by_place))
 
     def warnings_in_order(self) -> tuple[Finding, ...]:
-        """All warnings by place."""
+        """Return all warnings, sorted by position."""
         return tuple(sorted(self.warnings, key=_by_place))
 
     def _append(
@@ -37,16 +40,27 @@ class Findings:
         if len(to) < self._bound:
             to.append(Finding(self.file, *place, where, what, hint))
         elif len(to) == self._bound:
-            to.append(Finding(self.file, *place, "", "and more faults", "mend these first"))
+            to.append(
+                Finding(
+                    self.file,
+                    *place,
+                    "",
+                    "too many findings; the rest are not shown",
+                    "fix the ones above first",
+                )
+            )
 
 
 def did_you_mean(word: str, known: Iterable[str], *, or_all: bool = True) -> str:
-    """A hint with the nearest known word; with all of them, or none, when none is near."""
+    """Return a hint that suggests the closest match for `word`.
+
+    If nothing is close, the hint lists all candidates, or is empty if `or_all` is false.
+    """
     words = sorted(known)
     near = difflib.get_close_matches(word, words, n=1, cutoff=0.6)
     if near:
         return f"did you mean {near[0]}?"
-    return f"known: {', '.join(words)}" if words and or_all else ""
+    return f"available: {', '.join(words)}" if words and or_all else ""
 
 
 def _by_place(finding: Finding) -> tuple[str, int, int]:

@@ -1,7 +1,7 @@
-"""Functions of the repository: `functions/NAME.jsonata` is what expressions call as `$NAME(...)`.
+"""Load user-defined functions. Expressions call `functions/NAME.jsonata` as `$NAME(...)`.
 
-A file holds one function, `function($a, $b) { ... }`. It may call others; limits of depth and steps
-end what calls itself for ever.
+Each file holds one function, `function($a, $b) { ... }`, which may call other functions. The depth
+and step limits stop infinite recursion.
 """
 
 import re
@@ -16,7 +16,7 @@ from molecule.model.errors import Finding
 
 _NAME: Final = re.compile(r"[A-Za-z][A-Za-z0-9_]*")
 _ARGUMENTS_MAX: Final = 1_000
-_FORM: Final = "write function($value) { ... }"
+_FORM: Final = "write it as `function($value) { ... }`"
 
 
 def read_functions(
@@ -26,16 +26,19 @@ def read_functions(
     *,
     keep_names: bool,
 ) -> tuple[dict[str, Function], tuple[Finding, ...]]:
-    """The functions by name, and the faults of all; each is compiled beside all others.
+    """Return the functions by name and all their errors. Each one can call all the others.
 
-    `keep_names`: they may be called like others that `engine` knows, and stand in their place.
+    With `keep_names`, a function may override one that `engine` already defines.
     """
     found: dict[str, Function] = {}
     for name, content in contents.items():
         if engine.knows(name) and not keep_names:
-            findings[name].add((1, 1), "", f"${name} is there already", "choose another name")
+            findings[name].add(
+                (1, 1), "", f"${name} is already a built-in function or variable", "rename the file"
+            )
             continue
-        # A faulty one counts as there, so that it is told once and not by who calls it.
+        # Register a placeholder for an invalid function, so that its error is not repeated at every
+        # call.
         found[name] = _read(name, content, findings[name], engine) or _stand_in(name)
     beside = engine.also(found.values())
     for name, function in found.items():
@@ -45,28 +48,35 @@ def read_functions(
 
 
 def files_of(called: set[str], files: Mapping[str, str]) -> list[str]:
-    """The files of the functions among these names."""
+    """Return the files that define the called functions."""
     return [files[name] for name in sorted(called) if name in files]
 
 
 def _read(name: str, content: bytes, findings: Findings, engine: Engine) -> Function | None:
-    """The function by its form; what stands inside is looked at when all are there."""
+    """Check a function's name and outer form. Its body is compiled once all are loaded."""
     if not _NAME.fullmatch(name):
-        findings.add((1, 1), "", f"${name} is no name", "use letters, digits and _")
+        findings.add(
+            (1, 1),
+            "",
+            f"${name} is not a valid function name",
+            "start the file name with a letter and use only letters, digits and _",
+        )
         return None
     try:
         source = content.decode("utf-8-sig")
     except UnicodeDecodeError as error:
-        findings.add((content[: error.start].count(b"\n") + 1, 1), "", "not UTF-8")
+        findings.add(
+            (content[: error.start].count(b"\n") + 1, 1), "", "the file is not valid UTF-8"
+        )
         return None
     words = list(tokens.tokens(source))
     parameters = tokens.parameters(words)
     if parameters is None or not tokens.is_one_function(words):
         if not _has_fault(source, findings, engine):
-            findings.add((1, 1), "", "must be one function", _FORM)
+            findings.add((1, 1), "", "the file must contain exactly one function", _FORM)
         return None
     if len(set(parameters)) < len(parameters):
-        findings.add((1, 1), "", "two parameters have one name")
+        findings.add((1, 1), "", "the function has two parameters with the same name")
         return None
     return Function(name, len(parameters), len(parameters), source=source, file=findings.file)
 

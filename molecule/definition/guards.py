@@ -1,7 +1,9 @@
-"""`guard`: the gate of the steps inside, and what does not go together with it.
+"""Parse and check `guard` steps, which apply a gate to their nested steps.
 
-The gate is one like those of connections, under a name that no connection has. What must stay true:
-a request passes one `rate` at most, since a permit is for a moment and two would hardly meet.
+A guard's gate works like a connection gate, under a name that no connection can have.
+
+Invariant: a request is subject to at most one `rate`. A permit is valid only briefly, so permits
+from two rate limiters would rarely coincide.
 """
 
 import re
@@ -20,22 +22,31 @@ _NAME: Final = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?")
 
 
 def read(node: Node, reader: Reader, where: str, *, around: GatePolicy) -> GatePolicy:
-    """The gate of this guard; `around` is that of a guard outside of it, which is a fault."""
+    """Return this guard's gate. `around` is any enclosing guard's gate, which is an error."""
     name = node.items.get("name")
     if around.is_gated:
-        what = f"a guard inside of the guard {around.connection.removeprefix(PREFIX)}"
-        reader.fault(node, where, what, "a request passes one guard; put them side by side")
-    own = name.text if name is not None else ""  # its absence is told with the other fields
+        what = (
+            "guards cannot be nested, and this one is inside the guard "
+            f"{around.connection.removeprefix(PREFIX)}"
+        )
+        reader.fault(node, where, what, "move it out of the other guard")
+    # A missing name is reported with the other fields.
+    own = name.text if name is not None else ""
     gate = connection_gates.read_gate(node, reader, connection=f"{PREFIX}{own}", where=f"{where}.")
     if _NAME.fullmatch(own):
         return gate
     if name is not None:
-        reader.fault(name, f"{where}.name", "must be small letters, digits and -, 63 at most")
+        reader.fault(
+            name,
+            f"{where}.name",
+            "must be at most 63 lowercase letters, digits and hyphens, with no hyphen at "
+            "either end",
+        )
     return NO_GATE
 
 
 def gates(definition: ProcessDefinition) -> tuple[GatePolicy, ...]:
-    """Of all guards of a process, each once."""
+    """Return the distinct gates of all guards in a process."""
     found = {step.guard.connection: step.guard for step in _guarded(definition)}
     return tuple(found.values())
 
@@ -43,17 +54,23 @@ def gates(definition: ProcessDefinition) -> tuple[GatePolicy, ...]:
 def check(
     definition: ProcessDefinition, gates_of: Sequence[GatePolicy], findings: list[Finding]
 ) -> None:
-    """A fault for two guards of one name that differ, and for a request that has two rates."""
+    """Report guards that share a name but differ, and steps that have two rate limits."""
     with_rate = {gate.connection for gate in gates_of if gate.has_rate}
     known: dict[str, GatePolicy] = {}
     for step in _guarded(definition):
         name = step.guard.connection.removeprefix(PREFIX)
         if known.setdefault(name, step.guard) != step.guard:
-            what, hint = f"two guards {name} that differ", "give one of them another name"
+            what, hint = (
+                f"two guards are named {name} but have different settings",
+                "rename one of them or make their settings equal",
+            )
             findings.append(_finding(step, what, hint))
         elif step.guard.has_rate and step.connection in with_rate:
-            what = f"the guard {name} and the connection {step.connection} both have a rate"
-            findings.append(_finding(step, what, "write it in one of the two places"))
+            what = (
+                f"the guard {name} and the connection {step.connection} both set `rate`, but "
+                "only one rate limit can apply"
+            )
+            findings.append(_finding(step, what, "remove `rate` from one of them"))
 
 
 def _guarded(definition: ProcessDefinition) -> Iterator[StepNode]:

@@ -1,4 +1,4 @@
-"""Where a list of steps stands, as far as that decides what they may do."""
+"""The enclosing context of a list of steps, which determines what they may do."""
 
 from dataclasses import dataclass
 
@@ -7,16 +7,16 @@ from molecule.model.gate import NO_GATE, GatePolicy
 
 @dataclass(frozen=True, slots=True)
 class Inside:
-    """Where a list of steps stands."""
+    """The path of a list of steps and the blocks that enclose it."""
 
     path: str = ""
     foreach: bool = False
     verify: bool = False
     branches: bool = False
-    """In one of several paths that the same documents go down."""
+    """True inside one of several paths that receive the same documents (`branch`, `parallel`)."""
     undo: bool = False
     guard: GatePolicy = NO_GATE
 
     def of_called(self) -> "Inside":
-        """The steps of a called process: they know nothing of the blocks around the call."""
+        """Return the scope for a called process, which inherits only `verify` and the guard."""
         return Inside(self.path, verify=self.verify, guard=self.guard)

@@ -1,7 +1,7 @@
-"""Doubts about files larger than memory (`large: true`) whose records would be a list in memory.
+"""Warn when the records of a large file (`large: true`) would be held in memory at once.
 
-A `split` directly behind reads them little by little, for a `foreach` directly behind that. Whoever
-needs all of them at once is told before it runs. Where other steps stand between, nothing is said.
+A large file is streamed only if the read is directly followed by a `split` and then a `foreach`. If
+other steps come between the read and the `split`, no warning is given.
 """
 
 from collections.abc import Collection
@@ -14,13 +14,13 @@ from molecule.definition.findings import Findings
 from molecule.definition.yaml_guard import Node
 
 _MAKES_LESS: Final = frozenset({"aggregate", "stop", "return"})
-"""Steps with which a round ends that hands on little, or nothing."""
+"""Steps that leave an iteration with little or no output when they come last."""
 
 
 def warn(definition: ProcessDefinition, root: Node, findings: Findings) -> None:
-    """Warn at each `split` that would fail, and each `foreach` that may gather the whole file.
+    """Warn about each `split` that would fail and each `foreach` that may buffer the file.
 
-    `root` is the text of the process: who has written `hand_on` there has thought of it.
+    `root` is the process's YAML. A `foreach` that sets `hand_on` explicitly is not reported.
     """
     decided = {(node.line, node.column) for _, node in all_nodes(root) if "hand_on" in node.items}
     for step in definition.all_steps():
@@ -36,19 +36,22 @@ def _along(
     findings: Findings,
 ) -> None:
     for index, step in enumerate(steps[1:], start=1):
-        # Steps of a called process are looked at in their own file.
+        # Steps of a called process are checked in their own file.
         if not _reads_large(steps[index - 1]) or step.type != "split" or step.place.file != file:
             continue
         if not parts.splits(steps, index):
-            what = "a large file is split for a foreach directly behind, and fails without"
-            hint = "put a foreach behind, with an aggregate in it where all are needed"
+            what = "splitting a large file fails at run time unless the next step is a foreach"
+            hint = (
+                "add a foreach directly after this step; to summarize the records, put an "
+                "aggregate inside it"
+            )
             findings.warn((step.place.line, step.place.column), step.path, what, hint)
             continue
         each = steps[index + 1]
         place = (each.place.line, each.place.column)
         if place not in decided and each.paths["steps"][-1].type not in _MAKES_LESS:
-            what = "what these rounds hand on of a large file is one list in memory"
-            hint = "write hand_on: false, or hand_on: true where it is little"
+            what = "this foreach keeps the output of all iterations over a large file in memory"
+            hint = "set `hand_on: false` to discard the output, or `hand_on: true` if it is small"
             findings.warn(place, each.path, what, hint)
 
 

@@ -1,6 +1,7 @@
-"""Everything that can be said of a repository before a cluster sees it.
+"""Check a repository offline, without a cluster.
 
-Faults are those that `apply` would find, for every environment; warnings are more than it tells.
+The errors are those that `apply` would report, for every environment. Lint reports more warnings
+than `apply` does.
 """
 
 from collections.abc import Iterable, Mapping
@@ -21,14 +22,14 @@ _READ_BY_PEOPLE: Final = ("processes", "connections", "environments")
 
 @dataclass(frozen=True, slots=True)
 class Linted:
-    """Both in order of place, each once."""
+    """The errors and warnings of a repository, deduplicated and sorted by position."""
 
     faults: tuple[Finding, ...]
     warnings: tuple[Finding, ...]
 
 
 def lint(files: Mapping[str, bytes], registry: Registry, limits: Limits) -> Linted:
-    """What is wrong with these files (paths below the repository's root), and what may hurt."""
+    """Return the errors and warnings for `files`, keyed by path from the repository root."""
     read = package.read(files, registry, limits)
     faults, warnings = list(read.findings), list(read.warnings)
     for file in map(PurePosixPath, sorted(files)):
@@ -45,7 +46,14 @@ def lint(files: Mapping[str, bytes], registry: Registry, limits: Limits) -> Lint
             exposed.warn(root, findings, folder)
             warnings += findings.warnings_in_order()
     warnings += [
-        Finding(path, 1, 1, "", "nobody reads this file", "give its name the ending .yaml")
+        Finding(
+            path,
+            1,
+            1,
+            "",
+            "this file is ignored because its extension is .yml",
+            "rename it to end in .yaml",
+        )
         for path in files
         if path.endswith(".yml")
     ]
@@ -69,7 +77,7 @@ def _root(files: Mapping[str, bytes], path: str, limits: Limits) -> Node | None:
 
 
 def _given(roots: Mapping[str, Node]) -> dict[str, Fields]:
-    """Process -> the fields of its documents, as its cases show them."""
+    """Return the input document fields of each process, as inferred from its test cases."""
     found: dict[str, Fields] = {}
     for path, root in roots.items():
         process, cases = root.items.get("process"), root.items.get("cases")
@@ -78,7 +86,7 @@ def _given(roots: Mapping[str, Node]) -> dict[str, Fields]:
         for case in cases.elements:
             given = case.items.get("input")
             if given is None or (given.kind == "list" and not given.elements):
-                continue  # It shows no document, so nothing is known of their fields.
+                continue  # The case has no input document, so it says nothing about fields.
             fields = _fields(given.elements if given.kind == "list" else [given])
             before = found.get(process.text, frozenset())
             both = None if fields is None or before is None else fields | before

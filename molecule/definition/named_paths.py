@@ -1,7 +1,9 @@
-"""Paths whose names the user chooses: `route`, `branch`, `parallel`.
+"""Parse the user-named paths of `route`, `branch` and `parallel` steps.
 
-Each is a list of steps, or a map with `steps` and the fields that the step's spec declares for a
-path. What must stay true: a name never stands for two paths of one step.
+Each path is a list of steps, or a map with `steps` and the path fields that the step's spec
+declares.
+
+Invariant: path names are unique within a step.
 """
 
 import re
@@ -23,7 +25,7 @@ _NAME: Final = re.compile(r"[a-z0-9][a-z0-9_-]{0,62}")
 
 @dataclass(frozen=True, slots=True)
 class NamedPaths:
-    """Reads the named paths of one step."""
+    """Parses the named paths of one step."""
 
     steps: "StepReading"
     node: Node
@@ -33,29 +35,44 @@ class NamedPaths:
     def read(
         self, below: "Inside", paths: dict[str, tuple[StepNode, ...]]
     ) -> Mapping[str, Config] | None:
-        """The fields of each path; its steps are put before `paths`. None: there is a fault."""
+        """Return each path's configuration, or None on error. Prepend its steps to `paths`."""
         field = self.spec.named_paths
         if field is None:
             return {}
         reader, where = self.steps.reader, f"{self.where}.{field}"
         found = self.node.items.get(field)
         if found is None:
-            reader.fault(self.node, self.where, f"{field} is missing", "names with their steps")
+            reader.fault(
+                self.node,
+                self.where,
+                f"{field} is missing",
+                "add a map of path names to their steps",
+            )
             return None
         if not reader.is_map(found, where):
             return None
         bound = reader.limits.paths_per_step_max
         if not 0 < len(found.items) <= bound:
-            reader.fault(found, where, f"must name 1 to {bound} paths (paths_per_step_max)")
+            reader.fault(found, where, f"must have from 1 to {bound} paths (paths_per_step_max)")
         fixed = dict(paths)
         paths.clear()
         named: dict[str, Config] = {}
         for name, item in found.items.items():
             here = f"{where}.{name}"
             if not _NAME.fullmatch(name):
-                reader.fault(item, here, f"{name!r} is no name", "use a-z, 0-9, - and _")
+                reader.fault(
+                    item,
+                    here,
+                    f"{name!r} is not a valid path name",
+                    "use at most 63 of a-z, 0-9, - and _, starting with a letter or digit",
+                )
             elif name in self.spec.paths:
-                reader.fault(item, here, f"{name} is a path of its own", "choose another name")
+                reader.fault(
+                    item,
+                    here,
+                    f"{name} is reserved for a built-in path of this step",
+                    "choose another name",
+                )
             config = self._one(item, here, name, below, paths)
             if config is not None:
                 named[name] = config
@@ -78,7 +95,7 @@ class NamedPaths:
             return None
         reader.unknown_fields(node, ("steps", *fields), where)
         if "steps" not in node.items:
-            reader.fault(node, where, "steps is missing", "a list of steps")
+            reader.fault(node, where, "steps is missing", "add `steps:` with at least one step")
             return None
         paths[name] = self.steps.steps(node.items["steps"], f"{where}.steps", below)
         return reader.config(node, fields, where)

@@ -1,4 +1,4 @@
-"""The options of a process: defaults, bounds, and a clear word for those that come later."""
+"""Parse and validate the `options` of a process, filling in defaults."""
 
 import re
 from collections.abc import Mapping
@@ -36,7 +36,7 @@ KNOWN: Final = (
     "durability",
 )
 _SPILL: Final = "spill"
-"""Known from other tools, and not to come: lists between steps are in memory."""
+"""An option of other tools that Molecule will not support: lists between steps stay in memory."""
 _OVERLAP: Final = ("allow", "queue", "skip", "replace")
 _ON_PARK: Final = ("block", "pass")
 _ON_DEAD_LETTER: Final = ("continue", "hold_key")
@@ -50,13 +50,13 @@ _WHOLE: Final = 100
 
 
 def read_options(node: Node | None, reader: Reader) -> Options:
-    """The options; defaults stand in for what has a fault, because nothing is built then."""
+    """Return the options. Invalid ones get defaults, which is safe since nothing is built."""
     if node is None or not reader.is_map(node, "options"):
         return Options()
     reader.unknown_fields(node, (*KNOWN, _SPILL), "options")
     if _SPILL in node.keys:
-        what = "there is no such option: lists between steps are in memory"
-        hint = "remove it; read what is larger with large: true, split and foreach"
+        what = "spilling to disk is not supported; lists between steps are kept in memory"
+        hint = "remove it; stream large files with `large: true`, split and foreach"
         reader.findings.add(node.keys[_SPILL], f"options.{_SPILL}", what, hint)
     return _Reading(reader, node.items).options()
 
@@ -96,7 +96,7 @@ class _Reading:
         )
 
     def _choice(self, name: str, choices: tuple[str, ...]) -> str:
-        """One of these words; the first is the default."""
+        """Return an option that must be one of `choices`. The first choice is the default."""
         found = self.items.get(name)
         if found is None:
             return choices[0]
@@ -109,9 +109,9 @@ class _Reading:
         held_ms = self.reader.duration(found, where)
         failover = self.items.get("failover")
         if held_ms == 0:
-            self.reader.fault(found, where, "must be longer than nothing")
+            self.reader.fault(found, where, "must be greater than 0")
         elif failover is None or failover.text != "hold":
-            self.reader.fault(found, where, "has no effect without failover: hold")
+            self.reader.fault(found, where, "has no effect without `failover: hold`")
         return held_ms or 0
 
     def _integer(self, name: str, default: int, minimum: int, maximum: int) -> int:
@@ -145,8 +145,14 @@ class _Reading:
         retain_ms, where = self._duration("retain"), "options.retain"
         window_ms = self._duration("dedup_window") or self.reader.limits.dedup_window_ms
         if "retain" in self.items and retain_ms < window_ms:
-            what = f"must be at least {window_ms // 1_000} seconds, as long as keys count"
-            hint = "whoever sends a key again is given the first execution (options.dedup_window)"
+            what = (
+                "must be at least as long as the deduplication window of "
+                f"{window_ms // 1_000} seconds"
+            )
+            hint = (
+                "a repeated idempotency key returns the original execution; increase "
+                "`retain` or shorten options.dedup_window"
+            )
             self.reader.fault(self.items["retain"], where, what, hint)
         return retain_ms
 
@@ -156,7 +162,10 @@ class _Reading:
             return ""
         read = self.reader.choice(found, where, _OVERLAP) or ""
         if read == "allow" and keyed:
-            what = "allow contradicts options.concurrency, which lets one wait for another"
+            what = (
+                "allow cannot be used with options.concurrency, which makes executions with "
+                "the same key wait"
+            )
             self.reader.fault(found, where, what, "remove one of them")
         return read
 
@@ -166,7 +175,7 @@ class _Reading:
             return "continue"
         read = self.reader.choice(found, where, _ON_DEAD_LETTER) or "continue"
         if read == "hold_key" and not keyed:
-            what = "hold_key needs a key to hold"
+            what = "hold_key requires a concurrency key"
             self.reader.fault(found, where, what, "add options.concurrency.by")
         return read
 
@@ -176,7 +185,9 @@ class _Reading:
             return None, 0, "block"
         self.reader.unknown_fields(found, ("by", "limit", "on_park"), where)
         if "by" not in found.items:
-            self.reader.fault(found, where, "by is missing", "an expression that gives the key")
+            self.reader.fault(
+                found, where, "by is missing", "add an expression that returns the concurrency key"
+            )
             return None, 0, "block"
         on_park = found.items.get("on_park")
         parked = self.reader.choice(on_park, f"{where}.on_park", _ON_PARK) if on_park else "block"
@@ -211,7 +222,9 @@ class _Reading:
             return None
         bound = self.reader.limits.track_fields_max
         if len(found.items) > bound:
-            self.reader.fault(found, where, f"more than track_fields_max, {bound} keys")
+            self.reader.fault(
+                found, where, f"has more than the limit of {bound} keys (track_fields_max)"
+            )
         read = {
             name: self.reader.expression(item, f"{where}.{name}", f"{where}.{name}")
             for name, item in found.items.items()
@@ -228,5 +241,10 @@ class _Reading:
             return MaxFailed(percent=float(share[1]))
         if found.kind == "scalar" and found.text.isdecimal():
             return MaxFailed(count=int(found.text))
-        self.reader.fault(found, where, "must be a number of documents or a share", "such as 0, 5%")
+        self.reader.fault(
+            found,
+            where,
+            "must be a number of documents or a percentage up to 100%",
+            "for example 0 or 5%",
+        )
         return MaxFailed()

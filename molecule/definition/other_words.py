@@ -1,4 +1,4 @@
-"""What other tools call the steps and triggers that exist here, for whoever comes from there."""
+"""Suggest Molecule's step and trigger types for the names that other tools use."""
 
 from collections.abc import Collection
 from typing import Final
@@ -60,9 +60,9 @@ TRIGGERS: Final = {
 
 
 def hint(word: str, names: dict[str, str], known: Collection[str]) -> str:
-    """Our name for it, else the nearest one, else all that are known."""
+    """Return a hint with Molecule's name for `word`, the closest type, or else all types."""
     plain = "".join(letter for letter in word.lower() if letter.isalnum())
     for name, others in names.items():
         if name in known and plain in others.split():
-            return f"it is called {name} here"
+            return f"Molecule calls this {name}"
     return did_you_mean(word, known)

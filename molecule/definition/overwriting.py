@@ -1,7 +1,8 @@
-"""Doubts about many documents that are written to one file or object, of which the last stays.
+"""Warn when many documents are written to the same file or object, overwriting each other.
 
-Whoever knows tools in which a file is one document reads records and writes them back, and would
-lose all but one. Said only where there are many for certain, or a query might say that it is one.
+Users of tools that treat a file as one document tend to read records and write them straight back,
+which keeps only the last record. The warning is given only if there are certainly several
+documents, or if a query could be declared to return one row.
 """
 
 import re
@@ -16,7 +17,7 @@ _SAME_FOR_ALL: Final = re.compile(
     r"\s*\$(?:(?:trigger|execution|environment)(?:\.\w+)*|now\(\))\s*"
 )
 _ONE_VALUE: Final = frozenset({"json", "text", "bytes"})
-"""Formats whose files are one document."""
+"""Formats in which a file is a single document."""
 _WATCHES: Final = frozenset({"file.watch", "sftp.watch", "ftp.watch", "object.watch"})
 _READS: Final = frozenset({"file.read", "sftp.read", "ftp.read", "object.get"})
 _WRITES: Final = frozenset({"file.write", "sftp.write", "ftp.write", "object.put"})
@@ -24,7 +25,7 @@ _MAY_MAKE_ONE: Final = frozenset({"aggregate", "combine", "sql.transform"})
 
 
 def warn(definition: ProcessDefinition, findings: Findings) -> None:
-    """Warn at each step that writes all documents of a list to the same file."""
+    """Warn about each step that writes every document of a list to the same file."""
     trigger = definition.trigger
     begins_with_many = (
         trigger.type in _WATCHES
@@ -40,7 +41,10 @@ class _Looking:
         self._findings = findings
 
     def along(self, steps: tuple[StepNode, ...], *, many: bool) -> bool:
-        """True when many documents may reach the end of these steps, given whether many come."""
+        """Check the steps and return True if several documents may come out of the last one.
+
+        `many` says whether several documents go in.
+        """
         for step in steps:
             if many and step.type in _WRITES and step.when is None:
                 self._look(step)
@@ -48,10 +52,10 @@ class _Looking:
         return many
 
     def _look(self, step: StepNode) -> None:
-        is_here = step.place.file == self._file  # Steps of a called process have their own file.
+        is_here = step.place.file == self._file  # Called processes are checked separately.
         if is_here and _is_same_for_all(step.config.template("path")):
-            what = "each document is written to this one file, and the last one stays"
-            hint = "combine them before, or name the file by ${...} of the document"
+            what = "every document is written to the same file, so only the last one is kept"
+            hint = "combine the documents first, or put a document field in the path with ${...}"
             self._findings.warn((step.place.line, step.place.column), step.path, what, hint)
 
     def _behind(self, step: StepNode, *, many: bool) -> bool:
@@ -61,7 +65,7 @@ class _Looking:
                 return ends.get("body", any(ends.values()))
             case "block:paths":
                 return many and not step.config.has("take")
-            case "block:each":  # Its rounds write one after the other.
+            case "block:each":  # The iterations write one after another.
                 return many or any(ends.values())
         if step.type in _MAY_MAKE_ONE:
             return many and step.config.has("by")

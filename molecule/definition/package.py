@@ -1,9 +1,9 @@
-"""Packages: a version of a process as bytes, and back.
+"""Build process versions into packages, and open packages for execution.
 
-`read` takes a repository as it is, for no environment; `build` turns its files into versions, one
-per process; `open_package` turns a version and the settings of an environment into what a worker
-runs. The version id is the sha256 of the package, so equal text gives the equal version whatever
-the order of files.
+`read` parses a repository without an environment. `build` turns its files into versions, one per
+process. `open_package` combines a version with an environment's settings into what a worker runs. A
+version's ID is the SHA-256 of its package, so the same sources give the same version regardless of
+file order.
 """
 
 import hashlib
@@ -56,9 +56,9 @@ _LIMITS: Final = Limits()
 def build(
     files: Mapping[str, bytes], environment: str, registry: Registry, limits: Limits = _LIMITS
 ) -> Built:
-    """Every process below `processes/` for this environment; all faults at once in `findings`.
+    """Build every process in `processes/` for an environment, reporting all errors at once.
 
-    `files` maps paths below the repository's root, with `/`, to contents.
+    `files` maps `/`-separated paths, relative to the repository root, to their contents.
     """
     building = _Building(files, environment, registry, limits)
     settings = building.environment()
@@ -77,9 +77,9 @@ def build(
 def read(
     files: Mapping[str, bytes], registry: Registry, limits: Limits = _LIMITS
 ) -> ReadRepository:
-    """Every process below `processes/`, without addresses: what can be known before a deployment.
+    """Parse every process in `processes/` without an environment.
 
-    `files` are as for `build`.
+    `files` has the same form as for `build`.
     """
     building = _Building(files, "", registry, limits)
     building.shared_files()
@@ -96,7 +96,7 @@ def read(
 def open_package(
     package: bytes, environment_settings: bytes, registry: Registry, limits: Limits = _LIMITS
 ) -> RunnableProcess:
-    """A version opened. Raises `InvalidProcess` when the environment does not fit it."""
+    """Open a version for execution. Raises `InvalidProcess` if it does not fit the environment."""
     content = contents(package)
     environment = settings_of.decode(environment_settings)
     building = _Building(
@@ -130,20 +130,22 @@ def open_package(
 
 
 def version_of(package: bytes) -> VersionId:
-    """The id of a version: sha256 of its package."""
+    """Return a version's ID, which is the SHA-256 of its package."""
     return VersionId(hashlib.sha256(package).hexdigest())
 
 
 @dataclass(slots=True)
 class _Building:
-    """Reads a set of files step by step, gathering faults; used once."""
+    """Parses a set of repository files in stages and collects their findings. Single use."""
 
     files: Mapping[str, bytes]
     environment_name: str
     registry: Registry
     limits: Limits
     is_built: bool = False
-    """True: a version is opened; its functions keep names that a later release has taken."""
+    """True when opening a built version. Its functions may then keep names that a later release has
+    made built-in.
+    """
     findings: list[Finding] = field(default_factory=list)
     warnings: list[Finding] = field(default_factory=list)
     connection_files: dict[str, ConnectionFile] = field(default_factory=dict)
@@ -152,12 +154,14 @@ class _Building:
     named_tables: dict[str, str] = field(default_factory=dict)
     functions: dict[str, Function] = field(default_factory=dict)
     named_functions: dict[str, str] = field(default_factory=dict)
-    """Name -> file."""
+    """The file of each function, by name."""
     called_functions: dict[str, set[str]] = field(default_factory=dict)
-    """File of a process -> names of the functions that its expressions call."""
+    """The functions that each process's expressions call, by process file."""
     called: Processes = field(init=False)
     placed: dict[str, Node] = field(default_factory=dict)
-    """Settings of connections where they stand in the environment's file, while building."""
+    """The YAML node of each connection in the environment file, for error positions. Set only when
+    building.
+    """
 
     def __post_init__(self) -> None:
         self.called = Processes(self.files, self.limits)
@@ -175,12 +179,15 @@ class _Building:
                 limits=self.limits,
             )
         else:
-            collected.add((1, 1), "", "the environment has no file", f"add {file}")
+            collected.add((1, 1), "", "the environment file does not exist", f"create {file}")
         self.findings.extend(collected.in_order())
         return found
 
     def shared_files(self) -> None:
-        """Whatever processes share; a faulty one still counts as there, so that it is told once."""
+        """Load the connections, tables and functions that processes share.
+
+        An invalid table or function still counts as defined, so its error is reported only once.
+        """
         for stem, file in self._by_name("connections", ".yaml"):
             collected = self._collector(file)
             found = read_connection(
@@ -222,7 +229,13 @@ class _Building:
             if definition is None:
                 continue
             if definition.name in names:
-                place = Finding(file, 1, 1, "process", f"{definition.name} stands in two files")
+                place = Finding(
+                    file,
+                    1,
+                    1,
+                    "process",
+                    f"the process {definition.name} is also defined in another file",
+                )
                 self.findings.append(place)
                 continue
             names.add(definition.name)
@@ -231,16 +244,18 @@ class _Building:
             self.connect(fresh, environment)
             checked.update(fresh)
             routed.check_names(definition, environment, self.findings)
-            # A called process is part of those that call it and has no version of its own.
+            # A called process is part of its callers and has no version of its own.
             if definition.trigger.type != TRIGGER:
                 found[definition.name] = self._version(file, definition, environment)
         if not found and not self.findings:
-            what = "only processes that are called" if names else "there is no process"
-            self.findings.append(Finding("processes", 1, 1, "", f"{what} below it"))
+            what = "there are only called processes" if names else "there are no process files"
+            self.findings.append(
+                Finding("processes", 1, 1, "", f"nothing to deploy: {what} in this folder")
+            )
         self._check_hearings(triggers, found)
         for name in environment.triggers:
             if name not in found and not self.findings:
-                what = f"there is no process {name}"
+                what = f"unknown process {name}"
                 file = f"environments/{self.environment_name}.yaml"
                 self.findings.append(Finding(file, 1, 1, f"triggers.{name}", what))
         return tuple(found[name] for name in sorted(found))
@@ -248,15 +263,18 @@ class _Building:
     def _check_hearings(
         self, triggers: Iterable[TriggerNode], found: Mapping[str, BuiltVersion]
     ) -> None:
-        """Whoever hears a process that is not here waits for ever, unless others deploy it."""
+        """Warn about triggers that subscribe to a process that this repository does not deploy."""
         for one in triggers:
             if one.hearing is not None and one.hearing.process not in found:
-                what = f"no process {one.hearing.process} here has executions of its own"
+                what = (
+                    f"this repository has no process {one.hearing.process} that runs its own "
+                    "executions, so the trigger fires only if it is deployed from elsewhere"
+                )
                 at = one.place
                 self.warnings.append(Finding(at.file, at.line, at.column, "trigger.process", what))
 
     def definitions(self) -> list[ProcessDefinition]:
-        """Those without faults, called ones too."""
+        """Return all valid processes, including called ones."""
         found = [self.process(file) for file in self._below("processes", ".yaml")]
         return [definition for definition in found if definition is not None]
 
@@ -277,7 +295,7 @@ class _Building:
         return parsed.definition
 
     def connect(self, names: Iterable[str], environment: Environment) -> dict[str, Connection]:
-        """These connections with their settings of the environment."""
+        """Return the named connections, combined with their settings from the environment."""
         collected = self._collector(f"environments/{environment.name}.yaml")
         found: dict[str, Connection] = {}
         for name in names:
@@ -297,7 +315,7 @@ class _Building:
         return found
 
     def route_files(self, environment: Environment) -> dict[str, str]:
-        """The files of the connections that routes use."""
+        """Return the files of the connections that notification routes use."""
         names = self._routed(environment)
         found = (self.connection_files[name].file for name in names)
         return {file: self.files[file].decode("utf-8-sig") for file in found}
@@ -306,7 +324,7 @@ class _Building:
         return routed.check_connections(environment, self.connection_files, self.findings)
 
     def used(self, definition: ProcessDefinition) -> tuple[str, ...]:
-        """The files that a version of this process holds."""
+        """Return the files that a version of this process contains."""
         files = self.connection_files
         return (
             *(definition.file, *definition.calls),
@@ -324,7 +342,7 @@ class _Building:
                 "process": definition.name,
                 "file": file,
                 "files": {
-                    # What is not UTF-8 is a fault already, and then nothing is built.
+                    # Invalid UTF-8 has already been reported, so this package is discarded.
                     path: self.files[path].decode("utf-8-sig", "replace")
                     for path in self.used(definition)
                 },
@@ -334,7 +352,14 @@ class _Building:
         if len(package) > self.limits.package_bytes_max:
             bound = self.limits.package_bytes_max
             self.findings.append(
-                Finding(file, 1, 1, "", f"the package is larger than package_bytes_max, {bound}")
+                Finding(
+                    file,
+                    1,
+                    1,
+                    "",
+                    f"the process and the files it uses exceed the limit of {bound} bytes "
+                    "(package_bytes_max)",
+                )
             )
         trigger = definition.trigger
         switched_on = environment.triggers.get(definition.name, False)
@@ -356,13 +381,13 @@ class _Building:
         return own + guards.gates(definition)
 
     def _by_name(self, folder: str, suffix: str) -> list[tuple[str, str]]:
-        """Name and file of all below a folder, at any depth; a name that stands twice is told."""
+        """Return `(name, file)` for all files under a folder, reporting duplicate names."""
         files: dict[str, str] = {}
         for file in self._below(folder, suffix):
             name = PurePosixPath(file).stem
             if name in files:
-                what = f"{name} stands in {files[name]} too"
-                self.findings.append(Finding(file, 1, 1, "", what, "each needs a name of its own"))
+                what = f"the name {name} is already used by {files[name]}"
+                self.findings.append(Finding(file, 1, 1, "", what, "rename one of the files"))
             files.setdefault(name, file)
         return list(files.items())
 
@@ -376,11 +401,14 @@ class _Building:
 
 
 def contents(package: bytes) -> dict[str, Any]:
-    """`process`, its `file`, and `files`: every text that the version holds, by path."""
+    """Decode a package into `process`, its `file`, and all source `files` by path.
+
+    Raises `DamagedData` if the bytes are not a package.
+    """
     try:
         content = orjson.loads(package)
         if content["format"] == _FORMAT and isinstance(content["files"], dict):
             return dict(content)
     except (orjson.JSONDecodeError, KeyError, TypeError):
         pass
-    raise DamagedData("these bytes are no package of a process")
+    raise DamagedData("the process package is corrupt or in an unknown format")

@@ -1,4 +1,4 @@
-"""A process's text as a `ProcessDefinition`, with every fault of it found at once."""
+"""Parse a process file into a `ProcessDefinition`, reporting all its errors at once."""
 
 import re
 from collections.abc import Collection, Mapping
@@ -29,7 +29,7 @@ KNOWN: Final = ("molecule", "process", "description", "owner", "trigger", "optio
 
 @dataclass(frozen=True, slots=True)
 class Parsed:
-    """`definition` is None exactly when there are findings."""
+    """The result of parsing. `definition` is None if and only if there are findings."""
 
     definition: ProcessDefinition | None
     findings: tuple[Finding, ...]
@@ -46,10 +46,10 @@ def parse_process(
     tables: Collection[str] | None = None,
     processes: Processes | None = None,
 ) -> Parsed:
-    """The process in this text.
+    """Parse one process file.
 
-    `connections` (name -> connector) and `tables` are what the repository has; None: names are
-    taken as they are. `processes` are those that it may call.
+    `connections` (name to connector type) and `tables` are those that the repository defines. If
+    they are None, references are not checked. `processes` are the processes that this one may call.
     """
     findings = Findings(file, bound=limits.findings_max)
     definition = None
@@ -78,13 +78,18 @@ class _Process:
         trigger = self._trigger()
         options = read_options(self.root.items.get("options"), self.reader)
         if trigger is not None and trigger.type == calls.TRIGGER and "options" in self.root.items:
-            what = "options of a called process have no effect"
+            what = "a called process cannot have options"
             self.reader.fault(
-                self.root.items["options"], "options", what, "those of its caller hold"
+                self.root.items["options"],
+                "options",
+                what,
+                "remove them; the options of the calling process apply",
             )
         found = self.root.items.get("steps")
         if found is None:
-            self.reader.fault(self.root, "", "steps is missing", "a process has a list of steps")
+            self.reader.fault(
+                self.root, "", "steps is missing", "add `steps:` with at least one step"
+            )
             return None
         steps = self.steps.steps(found, "steps", Inside())
         undoing.check_options(self.root, self.reader, options, steps)
@@ -116,21 +121,26 @@ class _Process:
 
     def _language(self) -> None:
         found = self.root.items.get("molecule")
-        hint = f"write molecule: {LANGUAGE_VERSION}"
+        hint = f"set `molecule: {LANGUAGE_VERSION}`"
         if found is None:
             self.reader.fault(self.root, "molecule", "the language version is missing", hint)
         elif found.value != LANGUAGE_VERSION or isinstance(found.value, bool):
-            self.reader.fault(found, "molecule", f"unknown language version {found.text}", hint)
+            self.reader.fault(found, "molecule", f"unsupported language version {found.text}", hint)
 
     def _name(self) -> str:
         found = self.root.items.get("process")
         if found is None:
-            self.reader.fault(self.root, "process", "the process has no name")
+            self.reader.fault(
+                self.root, "process", "the process name is missing; add `process: NAME`"
+            )
             return ""
         name = self.reader.text(found, "process") or ""
         if name and not NAME.fullmatch(name):
             self.reader.fault(
-                found, "process", f"{name!r} is no name", "use a-z, 0-9 and -, at most 63"
+                found,
+                "process",
+                f"{name!r} is not a valid process name",
+                "use at most 63 of a-z, 0-9 and -, with no hyphen at either end",
             )
         return name
 
@@ -141,16 +151,21 @@ class _Process:
     def _trigger(self) -> TriggerNode | None:
         node = self.root.items.get("trigger")
         if node is None:
-            # A process without a trigger is started by those who may submit.
+            # A process without a trigger is started manually.
             node = Node("map", self.root.line, self.root.column)
             node.items["type"] = Node("scalar", node.line, node.column, "manual", "manual")
         if node.kind != "map":
-            self.reader.fault(node, "trigger", "must be a map of fields", "such as {type: manual}")
+            self.reader.fault(node, "trigger", "must be a map", "for example {type: manual}")
             return None
         found = node.items.get("type")
         type_ = self.reader.text(found, "trigger.type") if found else None
         if found is None:
-            self.reader.fault(node, "trigger", "type is missing", "such as manual or file.watch")
+            self.reader.fault(
+                node,
+                "trigger",
+                "type is missing",
+                "add a trigger type, such as manual or file.watch",
+            )
         if found is None or type_ is None:
             return None
         registry = self.steps.registry
@@ -158,7 +173,11 @@ class _Process:
             component = registry.trigger(type_)
         except UnknownComponent:
             comes = type_ in later.TRIGGERS
-            what = f"the trigger {type_} comes later" if comes else f"there is no trigger {type_}"
+            what = (
+                f"the trigger {type_} is not supported in this release"
+                if comes
+                else f"unknown trigger type {type_}"
+            )
             hint = other_words.hint(type_, other_words.TRIGGERS, registry.triggers)
             self.reader.fault(found, "trigger.type", what, "" if comes else hint)
             return None
@@ -179,7 +198,9 @@ class _Process:
         hearing: Hearing | None = getattr(made, "hearing", None)
         own = self.root.items.get("process")
         if hearing is not None and own is not None and own.text == hearing.process:
-            what = "a process that hears of its own ends would never come to one"
+            what = (
+                "a process cannot be triggered by its own executions, because it would run forever"
+            )
             self.reader.fault(node, "trigger.process", what, "name another process")
         return TriggerNode(
             type_,

@@ -1,7 +1,8 @@
-"""Steps whose one call sends several requests, and connections that count what leaves.
+"""Reject rate limits on steps that send several requests in one call.
 
-A permit is for one request. What must stay true: a `rate` is never exceeded, so these two do not go
-together.
+A rate-limit permit covers one request.
+
+Invariant: a `rate` is never exceeded, so it cannot be combined with such a step.
 """
 
 from collections.abc import Sequence
@@ -14,13 +15,16 @@ from molecule.model.gate import GatePolicy
 def check(
     definition: ProcessDefinition, gates: Sequence[GatePolicy], findings: list[Finding]
 ) -> None:
-    """A fault for each such step on a connection with a rate."""
+    """Report each multi-request step whose connection or guard has a rate limit."""
     with_rate = {gate.connection for gate in gates if gate.has_rate}
     for step in definition.all_steps():
         if step.spec.sends_many and (step.connection in with_rate or step.guard.has_rate):
             place = step.place
-            whose = "a guard" if step.guard.has_rate else f"the connection {step.connection}"
-            what = f"{whose} has a rate, which counts one request a call"
-            hint = "use a connection without rate, or http.request for each page"
+            whose = "its guard" if step.guard.has_rate else f"the connection {step.connection}"
+            what = (
+                f"this step sends several requests per call, so the `rate` of {whose} cannot "
+                "be enforced"
+            )
+            hint = "use a connection or guard without `rate`, or fetch each page with http.request"
             where = f"step {step.path} ({step.type})"
             findings.append(Finding(place.file, place.line, place.column, where, what, hint))

@@ -1,6 +1,7 @@
-"""Fields from nodes, by kind: the one place where what a user wrote becomes a `Config`.
+"""Validate YAML nodes by field kind and build a component's `Config` from them.
 
-Every fault goes to the findings with its place; reading goes on, so that all are found at once.
+Each error is added to the findings with its position, and reading continues so that all errors are
+found in one run.
 """
 
 from collections.abc import Callable, Collection, Mapping
@@ -26,7 +27,10 @@ _MISSING: Final = object()
 
 @dataclass(frozen=True, slots=True)
 class Reader:
-    """What reading needs to know: where faults go, which names exist (None: not checked)."""
+    """Reads typed values from YAML nodes and records errors in `findings`.
+
+    Getters return None after recording an error. If `tables` is None, table names are not checked.
+    """
 
     findings: Findings
     engine: Engine
@@ -34,17 +38,17 @@ class Reader:
     tables: Collection[str] | None = None
 
     def fault(self, node: Node, where: str, what: str, hint: str = "") -> None:
-        """A fault at this node."""
+        """Record an error at the position of `node`."""
         self.findings.add((node.line, node.column), where, what, hint)
 
     def refused(self, node: Node, where: str, error: InvalidConfig) -> None:
-        """What a component's constructor refused, at the line of the field that it names."""
+        """Record a component constructor's error, at the field and line it names, if any."""
         name, line = error.facts.get("field"), error.facts.get("line")
         found = node.items.get(name) if isinstance(name, str) else None
         if found is None or not isinstance(line, int):
             self.fault(node, where, error.message)
             return
-        # The text of a block begins below the place where the field does.
+        # The content of a block scalar starts on the line after its field.
         below = line if found.offset is None and "\n" in found.text else 0
         column = found.column if below == 0 else 1
         self.findings.add((found.line + below, column), f"{where}.{name}", error.message)
@@ -60,7 +64,7 @@ class Reader:
         catches: tuple[tuple[str, ...], ...] = (),
         named: Mapping[str, Config] | None = None,
     ) -> Config | None:
-        """The values of these fields in a map; None when one of them has a fault."""
+        """Read the declared fields from a map. Return None if any of them is invalid."""
         values: dict[str, Any] = {}
         sound = True
         for name, declared in fields.items():
@@ -87,20 +91,25 @@ class Reader:
         where: str,
         later: Mapping[str, str] | None = None,
     ) -> None:
-        """A fault for each key that is not known; one for each that is known to come later."""
+        """Report each key that is not `allowed`. Keys in `unsupported` get their own message."""
         for key, place in node.keys.items():
             if key in known:
                 continue
             at = f"{where}.{key}" if where else key
             if later and key in later:
-                self.findings.add(place, at, f"{key} comes later", later[key])
+                self.findings.add(place, at, f"{key} is not supported in this release", later[key])
             else:
                 self.findings.add(place, at, f"unknown field {key}", did_you_mean(key, known))
 
     def expression(self, node: Node, where: str, name: str) -> Expression | None:
-        """A compiled expression; `name` is what errors of documents will call it."""
+        """Compile an expression. `name` identifies it in run-time errors."""
         if node.kind != "scalar" or node.value is None:
-            self.fault(node, where, "must be an expression", "write JSONata as one text")
+            self.fault(
+                node,
+                where,
+                "must be an expression",
+                "write the JSONata expression as one string, in quotes if it starts with [ or {",
+            )
             return None
         try:
             return compile_one(node.text, self.engine, field=name)
@@ -109,58 +118,68 @@ class Reader:
             return None
 
     def text(self, node: Node, where: str) -> str | None:
-        """A plain text."""
+        """Read a plain string, which must not contain `${`."""
         if node.kind != "scalar" or not isinstance(node.value, str):
-            self.fault(node, where, f"must be a text, is {_kind(node)}", "put it in quotes")
+            self.fault(node, where, f"must be a string, got {_kind(node)}", "put it in quotes")
             return None
         if "${" in node.value:
-            self.fault(node, where, "${...} is not replaced here", "write the value itself")
+            self.fault(
+                node,
+                where,
+                "this field does not support ${...} interpolation",
+                "write a literal value",
+            )
             return None
         return node.value
 
     def duration(self, node: Node, where: str) -> int | None:
-        """Milliseconds."""
+        """Read a duration and return it in milliseconds."""
         found = durations.milliseconds(node.text) if node.kind == "scalar" else None
         if found is None:
-            self.fault(node, where, "must be a duration", "such as 250ms, 5s, 30m, 2h or 1d")
+            self.fault(
+                node,
+                where,
+                "must be a duration: an integer followed by a unit",
+                "for example 250ms, 5s, 30m, 2h or 1d",
+            )
         return found
 
     def choice(self, node: Node, where: str, choices: Collection[str]) -> str | None:
-        """One of a few words."""
+        """Read a string that must be one of `choices`."""
         if node.kind == "scalar" and node.text in choices:
             return node.text
         told = node.text if node.kind == "scalar" else _kind(node)
         hint = did_you_mean(told, choices, or_all=False)
-        self.fault(node, where, f"must be one of {', '.join(choices)}; is {told}", hint)
+        self.fault(node, where, f"must be one of {', '.join(choices)}; got {told}", hint)
         return None
 
     def integer(
         self, node: Node, where: str, *, minimum: int | None, maximum: int | None
     ) -> int | None:
-        """A whole number within bounds."""
+        """Read an integer from `minimum` to `maximum`."""
         value = node.value
         if node.kind != "scalar" or not isinstance(value, int) or isinstance(value, bool):
-            self.fault(node, where, f"must be a whole number, is {_kind(node)}")
+            self.fault(node, where, f"must be an integer, got {_kind(node)}")
             return None
         if (minimum is not None and value < minimum) or (maximum is not None and value > maximum):
-            self.fault(node, where, f"must be from {minimum} to {maximum}, is {value}")
+            self.fault(node, where, f"must be from {minimum} to {maximum}, got {value}")
             return None
         return value
 
     def is_map(self, node: Node, where: str) -> bool:
-        """True for a map; otherwise a fault."""
+        """Return True if the node is a map. Otherwise record an error and return False."""
         if node.kind != "map":
-            self.fault(node, where, f"must be a map of fields, is {_kind(node)}")
+            self.fault(node, where, f"must be a map, got {_kind(node)}")
         return node.kind == "map"
 
     def text_map(self, node: Node, where: str) -> dict[str, str] | None:
-        """Names to texts; numbers and booleans are taken as written."""
+        """Read a map of names to strings. Numbers and booleans keep their source text."""
         if not self.is_map(node, where):
             return None
         found: dict[str, str] = {}
         for key, item in node.items.items():
             if item.kind != "scalar" or item.value is None:
-                self.fault(item, f"{where}.{key}", f"must be a text, is {_kind(item)}")
+                self.fault(item, f"{where}.{key}", f"must be a string, got {_kind(item)}")
                 return None
             found[key] = item.text
         return found
@@ -216,7 +235,7 @@ class Reader:
         self, node: Node, where: str, name: str
     ) -> tuple[tuple[str, Expression | None], ...] | None:
         if node.kind != "list" or not node.elements:
-            self.fault(node, where, "must be a list of {name, that}")
+            self.fault(node, where, "must be a non-empty list of {name, that}")
             return None
         found: list[tuple[str, Expression | None]] = []
         for at, item in enumerate(node.elements):
@@ -226,7 +245,12 @@ class Reader:
             self.unknown_fields(item, ("name", "that"), here)
             missing = [part for part in ("name", "that") if part not in item.items]
             for part in missing:
-                self.fault(item, here, f"{part} is missing", "write {name: TEXT, that: EXPRESSION}")
+                self.fault(
+                    item,
+                    here,
+                    f"{part} is missing",
+                    "write each rule as {name: TEXT, that: EXPRESSION}",
+                )
             if missing:
                 found.append(("", None))
                 continue
@@ -235,7 +259,7 @@ class Reader:
             found.append((title, that))
         titles = [title for title, _ in found]
         if len(set(titles)) < len(titles):
-            self.fault(node, where, "each rule needs a name of its own")
+            self.fault(node, where, "rule names must be unique")
             return None
         return None if any(that is None or not title for title, that in found) else tuple(found)
 
@@ -244,7 +268,7 @@ class Reader:
             one = self._key(node, where, name)
             return None if one is None else (one,)
         if not node.elements:
-            self.fault(node, where, "must name an expression at least")
+            self.fault(node, where, "must contain at least one sort key")
             return None
         found = [
             self._key(item, f"{where}[{at}]", f"{name}[{at}]")
@@ -259,7 +283,9 @@ class Reader:
             return None if expression is None else SortKey(expression)
         self.unknown_fields(node, ("by", "order", "as"), where)
         if "by" not in node.items:
-            self.fault(node, where, "by is missing", "write {by: EXPRESSION, order: descending}")
+            self.fault(
+                node, where, "by is missing", "for example {by: EXPRESSION, order: descending}"
+            )
             return None
         by = self.expression(node.items["by"], f"{where}.by", name)
         words: dict[str, str | None] = {"order": "ascending", "as": ""}
@@ -282,13 +308,15 @@ class Reader:
         if node.kind == "scalar" and declared.or_expression:
             return self.expression(node, where, name)
         if node.kind != "map" or not node.items:
-            self.fault(node, where, f"must map names to expressions, is {_kind(node)}")
+            self.fault(
+                node, where, f"must be a non-empty map of names to expressions, got {_kind(node)}"
+            )
             return None
         sound = self._parts(node, where, name, may_nest=declared.or_expression)
         return together(sound, self.engine) if len(sound) == len(node.items) else None
 
     def _parts(self, node: Node, where: str, name: str, *, may_nest: bool) -> dict[str, Expression]:
-        """Those without a fault."""
+        """Compile the entries of a mapping and return the valid ones."""
         found = {}
         for key, item in node.items.items():
             at, called = f"{where}.{key}", f"{name}.{key}"
@@ -318,7 +346,7 @@ class Reader:
             return None
 
     def _bad_texts(self, node: Node, where: str, name: str) -> None:
-        """One fault for each text below that has one."""
+        """Record one error for each string under `node` that is an invalid template."""
         for key, item in node.items.items():
             self._bad_texts(item, f"{where}.{key}", name)
         for at, item in enumerate(node.elements):
@@ -340,13 +368,18 @@ class Reader:
     def _code(self, node: Node, where: str) -> str | None:
         if node.kind == "scalar" and isinstance(node.value, str):
             return node.value
-        self.fault(node, where, f"must be a text, is {_kind(node)}", "begin with | and a new line")
+        self.fault(
+            node,
+            where,
+            f"must be a string, got {_kind(node)}",
+            "write the code as a YAML block: | followed by indented lines",
+        )
         return None
 
     def _boolean(self, node: Node, where: str) -> bool | None:
         if node.kind == "scalar" and isinstance(node.value, bool):
             return node.value
-        self.fault(node, where, f"must be true or false, is {_kind(node)}")
+        self.fault(node, where, f"must be true or false, got {_kind(node)}")
         return None
 
     def _texts(self, node: Node, where: str) -> tuple[str, ...] | None:
@@ -358,8 +391,8 @@ class Reader:
     def _table(self, node: Node, where: str) -> str | None:
         name = self.text(node, where)
         if name is not None and self.tables is not None and name not in self.tables:
-            hint = did_you_mean(name, self.tables) or f"add tables/{name}.csv"
-            self.fault(node, where, f"there is no table {name}", hint)
+            hint = did_you_mean(name, self.tables) or f"create tables/{name}.csv"
+            self.fault(node, where, f"unknown table {name}", hint)
             return None
         return name
 
@@ -372,8 +405,8 @@ class Reader:
     def _credential(self, node: Node, where: str) -> str | None:
         text = self.text(node, where)
         if text is not None and not is_reference(text):
-            hint = "write the name of a credential, env:NAME or file:PATH"
-            self.fault(node, where, "must refer to a secret, not be one", hint)
+            hint = "use a credential name, env:NAME or file:PATH"
+            self.fault(node, where, "must be a reference to a secret, not the secret itself", hint)
             return None
         return text
 
@@ -383,4 +416,4 @@ def _kind(node: Node) -> str:
         return "a map" if node.kind == "map" else "a list"
     if node.value is None:
         return "nothing"
-    return f"{type(node.value).__name__} {node.text!r}" if len(node.text) < 60 else "a long text"
+    return f"{type(node.value).__name__} {node.text!r}" if len(node.text) < 60 else "a long string"

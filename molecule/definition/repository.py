@@ -1,8 +1,8 @@
-"""Connections and environments of a user's repository.
+"""Parse the connection and environment files of a repository.
 
-`connections/NAME.yaml` says what is the same everywhere; `environments/NAME.yaml` has addresses,
-values and references to secrets. A connection's settings are both together; neither ever holds a
-secret.
+`connections/NAME.yaml` holds the settings that are the same everywhere. `environments/NAME.yaml`
+holds addresses, values and secret references. A connection's settings are the merge of both, and
+neither file ever contains a secret.
 """
 
 from collections.abc import Mapping
@@ -37,7 +37,7 @@ _SWITCH = {"on": True, "off": False, "true": True, "false": False}
 
 @dataclass(frozen=True, slots=True)
 class ConnectionFile:
-    """A connection as its file says it: fields of its connector that are the same everywhere."""
+    """A parsed connection file, with the settings that all environments share."""
 
     name: str
     connector: Component
@@ -50,7 +50,7 @@ class ConnectionFile:
 def read_connection(
     content: bytes, findings: Findings, *, stem: str, file: str, registry: Registry, limits: Limits
 ) -> ConnectionFile | None:
-    """The connection of a file called `stem`.yaml; None with findings."""
+    """Parse the connection file `stem`.yaml. Return None if it is too invalid to use."""
     root = load(content, findings, limits)
     reader = Reader(findings, registry.expressions, limits)
     if root is None or not reader.is_map(root, ""):
@@ -67,7 +67,7 @@ def read_connection(
         component = registry.connector(type_)
     except UnknownComponent:
         hint = did_you_mean(type_, registry.connectors)
-        reader.fault(found, "connector", f"there is no connector {type_}", hint)
+        reader.fault(found, "connector", f"unknown connector {type_}", hint)
         return None
     spec = component.spec
     if not isinstance(spec, ConnectorSpec):
@@ -76,7 +76,10 @@ def read_connection(
     for name in spec.addresses:
         if name in settings.items:
             reader.fault(
-                settings.items[name], f"options.{name}", "addresses belong into environments/"
+                settings.items[name],
+                f"options.{name}",
+                "an address cannot be set in a connection file; move it to "
+                f"connections.{stem} in each file in environments/",
             )
     known = {name for name in spec.fields if name not in spec.addresses}
     others = {name: at for name, at in settings.keys.items() if name not in spec.addresses}
@@ -93,7 +96,7 @@ def connect(
     registry: Registry,
     limits: Limits,
 ) -> Connection | None:
-    """The connection with its `own` settings of an environment; None with findings."""
+    """Merge a connection file with an environment's `overrides`. Return None on error."""
     where = f"connections.{connection.name}"
     reader = Reader(findings, registry.expressions, limits)
     reader.unknown_fields(own, connection.spec.fields, where)
@@ -114,7 +117,7 @@ def connect(
 def read_environment(
     content: bytes, findings: Findings, *, stem: str, registry: Registry, limits: Limits
 ) -> tuple[Environment, dict[str, Node]]:
-    """The environment of a file called `stem`.yaml, and its connections with their places."""
+    """Parse the environment file `stem`.yaml. Also return the YAML node of each connection."""
     root = load(content, findings, limits)
     reader = Reader(findings, registry.expressions, limits)
     if root is None or not reader.is_map(root, ""):
@@ -139,10 +142,10 @@ def read_environment(
 def with_texts(
     environment: Environment, placed: Mapping[str, Node], files: Mapping[str, ConnectionFile]
 ) -> Environment:
-    """The environment with texts of its connections as they are written.
+    """Return the environment with the string maps of its connections exactly as written.
 
-    A header `0042` is read as a number, whose zeros would be lost on the way to a worker. All else
-    stays as it is, so that the settings have the bytes that they always had.
+    YAML reads a header value such as `0042` as a number, which would lose its zeros. All other
+    values are unchanged, so existing settings still encode to the same bytes.
     """
     connections = dict(environment.connections)
     for name, own in placed.items():
@@ -175,9 +178,14 @@ def _settings(root: Node, reader: Reader) -> Node:
 def _named(root: Node, field: str, stem: str, reader: Reader) -> None:
     found = root.items.get(field)
     if found is None:
-        reader.fault(root, "", f"{field} is missing", f"write {field}: {stem}")
+        reader.fault(root, "", f"{field} is missing", f"add `{field}: {stem}`")
     elif found.text != stem:
-        reader.fault(found, field, f"is {found.text}, the file is called {stem}", "use one name")
+        reader.fault(
+            found,
+            field,
+            f"the name {found.text} does not match the file name {stem}",
+            "rename one to match the other",
+        )
 
 
 def _map(root: Node, name: str, reader: Reader) -> dict[str, Node]:
@@ -188,7 +196,7 @@ def _map(root: Node, name: str, reader: Reader) -> dict[str, Node]:
 
 
 def as_node(value: Any) -> Node:
-    """A plain value as a node without a place of its own."""
+    """Wrap a plain value in a YAML node that has no source position."""
     if isinstance(value, Mapping):
         items = {str(key): as_node(item) for key, item in value.items()}
         return Node("map", 1, 1, items=items, keys=dict.fromkeys(items, (1, 1)))

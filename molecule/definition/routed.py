@@ -1,6 +1,6 @@
-"""Routes beside what they use and who uses them, before anything is deployed.
+"""Check notification routes against connections and processes before deployment.
 
-What must stay true: whoever names a route that is deployed is heard by it.
+Invariant: every route that a deployed process names exists and has a usable connection.
 """
 
 from collections.abc import Mapping
@@ -13,23 +13,29 @@ from molecule.model import routes
 from molecule.model.errors import Finding
 
 _NAMED_BY: Final = {"notify": "route", "approval": "notify"}
-"""Fields of steps that name a route, by type."""
+"""The field that names a route, by step type."""
 
 
 def check_connections(
     environment: Environment, files: Mapping[str, ConnectionFile], findings: list[Finding]
 ) -> tuple[str, ...]:
-    """Names of the connections that routes use; one of another kind than its way is a fault."""
+    """Return the connections that routes use, reporting unknown ones and wrong connectors."""
     used = []
     for route in routes.of_environment(environment.name, environment.routes):
         file, where = f"environments/{route.environment}.yaml", f"routes.{route.name}.connection"
         kind = "mail" if route.by == "mail" else "http"
         known = files.get(route.connection)
         if known is None:
-            what, hint = f"there is no connection {route.connection}", "add its file"
+            what, hint = (
+                f"unknown connection {route.connection}",
+                f"create connections/{route.connection}.yaml",
+            )
             findings.append(Finding(file, 1, 1, where, what, hint))
         elif known.connector.type != kind:
-            what = f"{route.connection} is of kind {known.connector.type}; {route.by} needs {kind}"
+            what = (
+                f"the connection {route.connection} uses the {known.connector.type} "
+                f"connector, but a {route.by} route requires {kind}"
+            )
             findings.append(Finding(file, 1, 1, where, what))
         else:
             used.append(route.connection)
@@ -39,7 +45,7 @@ def check_connections(
 def check_names(
     definition: ProcessDefinition, environment: Environment, findings: list[Finding]
 ) -> None:
-    """Each route that a process names must be one of the environment: else nobody would hear."""
+    """Report each route that the process names but the environment does not define."""
     asked = definition.options.deadline
     named = [("options.deadline.notify", asked.notify, 1, 1)] if asked and asked.notify else []
     for step in definition.all_steps():
@@ -49,5 +55,5 @@ def check_names(
     for where, name, line, column in named:
         if name not in environment.routes:
             what = f"environment {environment.name} has no route {name}"
-            hint = f"add it below `routes` in environments/{environment.name}.yaml"
+            hint = f"add it under `routes` in environments/{environment.name}.yaml"
             findings.append(Finding(definition.file, line, column, where, what, hint))

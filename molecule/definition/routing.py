@@ -1,9 +1,9 @@
-"""The routes in an environment's file: how people are told, each through a connection.
+"""Parse the notification routes in an environment file. Each route uses a connection.
 
     routes:
       night-shift: {by: pagerduty, connection: pager, credential: pager-key, alerts: [page]}
 
-Pure reading; `routed.py` checks them against connections and processes.
+`route_checks.py` checks the routes against connections and processes.
 """
 
 import re
@@ -19,43 +19,67 @@ from molecule.definition.yaml_guard import Node
 from molecule.model.routes import SEVERITIES, WAYS, Quiet, Route
 
 FIELDS: Final[Mapping[str, Field]] = {
-    "by": Field.choice("What reads the message.", WAYS),
-    "connection": Field.text("Connection of kind `mail` for mail, `http` for all others."),
-    "credential": Field.credential(
-        "PagerDuty: the integration key. Slack and webhook: the secret address, or its path."
+    "by": Field.choice("The kind of service that receives the notifications.", WAYS),
+    "connection": Field.text(
+        "The connection to send through: a `mail` connection for mail, otherwise an `http` one."
     ),
-    "path": Field.text("Webhook: path behind the connection's `base_url`.", required=False),
-    "from": Field.text("Mail: the sender.", required=False),
-    "to": Field.texts("Mail: who gets it.", required=False),
+    "credential": Field.credential(
+        "A secret reference. For PagerDuty, the integration key. For Slack and webhooks, "
+        "the secret URL or its path."
+    ),
+    "path": Field.text(
+        "For a webhook: the path appended to the connection's `base_url`.", required=False
+    ),
+    "from": Field.text("For mail: the sender address.", required=False),
+    "to": Field.texts("For mail: the recipient addresses.", required=False),
     "alerts": Field.texts(
-        "Alerts of these severities go here: `page`, `ticket`. Without it, only what names the "
-        "route.",
+        "The alert severities sent to this route: `page`, `ticket` or both. If omitted, "
+        "the route receives only notifications that name it.",
         required=False,
     ),
-    "processes": Field.texts("Only alerts of these processes.", required=False),
-    "cluster": Field.boolean("Alerts of the whole cluster, too.", default=True),
-    "group": Field.duration("What comes within this time is one message.", default="10s"),
-    "repeat": Field.duration("Tell again what goes on and nobody acknowledged.", default="4h"),
-    "rate": Field.any("At most `{limit: 20, per: 1h}` messages without a page; others wait."),
-    "quiet": Field.any('Only pages: `{from: "22:00", to: "07:00", zone: Europe/Berlin}`.'),
-    "resolved": Field.boolean("Tell when it is over.", default=True),
-    "escalate": Field.any("`{after: 15m, to: ROUTE}`, unless somebody acknowledged it."),
+    "processes": Field.texts(
+        "Limits process alerts to those of the listed processes.", required=False
+    ),
+    "cluster": Field.boolean("Whether the route also receives cluster-wide alerts.", default=True),
+    "group": Field.duration(
+        "Notifications that arrive within this time are grouped into one message.", default="10s"
+    ),
+    "repeat": Field.duration(
+        "How often a firing alert is sent again until it is acknowledged.", default="4h"
+    ),
+    "rate": Field.any(
+        "A rate limit for messages that contain no page, such as `{limit: 20, per: 1h}`. "
+        "Excess messages are delayed."
+    ),
+    "quiet": Field.any(
+        'Quiet hours during which only pages are sent, such as `{from: "22:00", to: "07:00", '
+        "zone: Europe/Berlin}`."
+    ),
+    "resolved": Field.boolean(
+        "Whether to send a notification when an alert is resolved.", default=True
+    ),
+    "escalate": Field.any(
+        "Forwards an unacknowledged alert to another route, such as `{after: 15m, to: ROUTE}`."
+    ),
     "heartbeat": Field.duration(
-        "Webhook: a message this often while the cluster is well, for a dead-man's switch."
+        "For a webhook: the interval of heartbeat messages sent while the cluster is "
+        "healthy, for a dead man's switch."
     ),
 }
 _RATE: Final = {
-    "limit": Field.integer("Messages.", minimum=1, maximum=10_000),
-    "per": Field.duration("In any such time.", required=True),
+    "limit": Field.integer("The maximum messages per period.", minimum=1, maximum=10_000),
+    "per": Field.duration("The period that `limit` applies to.", required=True),
 }
 _QUIET: Final = {
-    "from": Field.text("Time of the clock."),
-    "to": Field.text("Time of the clock."),
-    "zone": Field.text("Time zone.", default="UTC"),
+    "from": Field.text("The start of the quiet hours, as HH:MM."),
+    "to": Field.text("The end of the quiet hours, as HH:MM."),
+    "zone": Field.text("The IANA time zone of the quiet hours.", default="UTC"),
 }
 _ESCALATE: Final = {
-    "after": Field.duration("So long after it began.", required=True),
-    "to": Field.text("Another route."),
+    "after": Field.duration(
+        "How long an alert may stay unacknowledged before it is escalated.", required=True
+    ),
+    "to": Field.text("The route to escalate to."),
 }
 _AT: Final = re.compile(r"([01][0-9]|2[0-3]):[0-5][0-9]")
 _ROUTES_MAX: Final = 100
@@ -63,17 +87,19 @@ _HEARTBEAT_MS_MIN: Final = 10_000
 
 
 def read_routes(written: Mapping[str, Node], reader: Reader, *, environment: str) -> dict[str, Any]:
-    """Those without a fault, as settings keep them: `written` for people, `route` to use."""
+    """Return the routes in stored form: `written` is the source and `route` the parsed value."""
     found: dict[str, Any] = {}
     for name, node in list(written.items())[_ROUTES_MAX:]:
-        reader.fault(node, f"routes.{name}", f"more than {_ROUTES_MAX} routes")
+        reader.fault(
+            node, f"routes.{name}", f"an environment can have at most {_ROUTES_MAX} routes"
+        )
     for name, node in written.items():
         where = f"routes.{name}"
         route = _read(node, reader, where, environment=environment, name=name)
         if route is None:
             continue
         if route.escalate_to and route.escalate_to not in set(written) - {name}:
-            what = f"there is no other route {route.escalate_to}"
+            what = f"{route.escalate_to} is not another route in this environment"
             reader.fault(node, f"{where}.escalate.to", what)
         told = asdict(route)
         del told["environment"], told["name"]
@@ -132,7 +158,7 @@ def _part(
 
 
 def _check(node: Node, config: Config, reader: Reader, where: str) -> None:
-    """What goes together."""
+    """Check the fields that depend on each other."""
     by = config.text("by")
     needed = {"mail": ("from", "to"), "slack": ("credential",), "pagerduty": ("credential",)}
     for name in needed.get(by, ()):
@@ -140,25 +166,31 @@ def _check(node: Node, config: Config, reader: Reader, where: str) -> None:
             reader.fault(node, where, f"{name} is missing", FIELDS[name].doc)
     wrong = [one for one in config.texts("alerts") if one not in SEVERITIES[:2]]
     if wrong:
-        reader.fault(node.items["alerts"], f"{where}.alerts", f"{wrong[0]} is not page or ticket")
+        reader.fault(
+            node.items["alerts"], f"{where}.alerts", f"must be page or ticket, got {wrong[0]}"
+        )
     if config.has("heartbeat"):
         at = f"{where}.heartbeat"
         if by != "webhook":
-            reader.fault(node.items["heartbeat"], at, f"is for a webhook, not for {by}")
+            reader.fault(
+                node.items["heartbeat"],
+                at,
+                f"is only supported on webhook routes, not on {by} routes",
+            )
         if config.duration_ms("heartbeat") < _HEARTBEAT_MS_MIN:
-            reader.fault(node.items["heartbeat"], at, "must be 10s or longer")
+            reader.fault(node.items["heartbeat"], at, "must be at least 10s")
 
 
 def _check_quiet(node: Node, quiet: Config, reader: Reader, where: str) -> None:
     for name in ("from", "to"):
         if not _AT.fullmatch(quiet.text(name)):
-            hint = 'such as "22:00"'
-            reader.fault(node, f"{where}.{name}", "must be a time of the clock", hint)
+            hint = 'for example "22:00"'
+            reader.fault(node, f"{where}.{name}", "must be a time of day in HH:MM format", hint)
     try:
         ZoneInfo(quiet.text("zone"))
     except (ZoneInfoNotFoundError, ValueError, OSError):
-        hint = "name one such as Europe/Berlin or UTC"
-        reader.fault(node, f"{where}.zone", f"there is no time zone {quiet.text('zone')!r}", hint)
+        hint = "use an IANA name such as Europe/Berlin or UTC"
+        reader.fault(node, f"{where}.zone", f"unknown time zone {quiet.text('zone')!r}", hint)
 
 
 def _hours(quiet: Config) -> Quiet:

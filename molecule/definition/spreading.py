@@ -1,7 +1,9 @@
-"""What cannot stand in a `foreach` with `spread`: its rounds are executions of their own.
+"""Reject steps and options that cannot be used with a distributed `foreach` (`spread`).
 
-What belongs to the whole execution would end with a round. What must stay true: a process that
-passes here does the same with `spread` as without.
+Each iteration runs as a child execution, so anything that belongs to the whole execution would end
+with that iteration.
+
+Invariant: a process that passes these checks behaves the same with and without `spread`.
 """
 
 from collections.abc import Iterator, Sequence
@@ -15,9 +17,9 @@ from molecule.definition.yaml_guard import Node
 def check(
     root: Node, reader: Reader, *, options: Options, steps: Sequence[StepNode], file: str
 ) -> None:
-    """A fault for each such step, however deep, and for options that contradict `spread`.
+    """Report each step, at any depth, and each option that conflicts with `spread`.
 
-    Steps of called processes are told where the steps stand, with their path.
+    An error in a called process is reported at the caller's `steps`, with the step's path.
     """
     tell = _Telling(root, reader, file).fault
     spread = [step for step in _every(steps) if _is_spread(step)]
@@ -25,19 +27,32 @@ def check(
         for step in each.all_steps():
             found = "" if step is each else _refused(step)
             if found:
-                what = f"{found}; {each.path} spreads its rounds over nodes"
-                tell(step, what, "put it behind, or remove spread there")
+                what = (
+                    f"{found}, but {each.path} uses `spread`, which runs each iteration as a "
+                    "separate execution"
+                )
+                tell(step, what, "move this step after the foreach, or remove `spread`")
     for around in _every(steps):
         for each in around.all_steps() if getattr(around.component, "each", False) else ():
             if _is_spread(each):
-                what = f"no document could leave its round alone for {around.path} (each: true)"
-                tell(each, what, "put the try into the foreach")
+                what = (
+                    f"a foreach with `spread` cannot be inside {around.path}, which has "
+                    "`each: true`: a single document cannot leave its iteration to be caught"
+                )
+                tell(each, what, "move the try inside the foreach")
     for top in _every(steps):
         for step in top.verify.steps if top.verify else ():
             if any(_is_spread(inner) for inner in step.all_steps()):
-                tell(step, "a step of verify must only ask", "remove spread")
+                tell(
+                    step,
+                    "steps inside `verify` must be read-only, but `spread` starts executions",
+                    "remove `spread`",
+                )
     if spread and options.failover == "fail":
-        what = "fail would end the execution and not know what its parts did (spread)"
+        what = (
+            "fail cannot be used with `spread`: the execution would end without knowing what "
+            "its child executions did"
+        )
         reader.fault(root.items["options"].items["failover"], "options.failover", what)
 
 
@@ -48,7 +63,7 @@ class _Telling:
     file: str
 
     def fault(self, step: StepNode, what: str, hint: str) -> None:
-        """Where the step stands, or where the steps of the process do."""
+        """Report an error at the step, or at `steps` if the step is in a called process."""
         place, node = step.place, self.root.items["steps"]
         if place.file == self.file:
             node = Node("scalar", place.line, place.column)
@@ -65,7 +80,7 @@ def _is_spread(step: StepNode) -> bool:
 
 def _refused(step: StepNode) -> str:
     if step.undo:
-        return "what is undone must be known to the whole execution"
+        return "`undo` must be recorded on the whole execution"
     if step.spec.of_whole:
-        return f"{step.type} belongs to the whole execution"
-    return "a round of it cannot be spread again" if _is_spread(step) else ""
+        return f"{step.type} applies to the whole execution"
+    return "`spread` cannot be nested" if _is_spread(step) else ""

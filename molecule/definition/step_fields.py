@@ -1,4 +1,4 @@
-"""Fields that every step may have: output, retry, on_error, effect; read alike for all types."""
+"""Parse the fields that all steps share, such as `output`, `retry` and `on_error`."""
 
 import re
 from dataclasses import dataclass
@@ -40,19 +40,19 @@ _RETRIED: Final = {
 
 @dataclass(frozen=True, slots=True)
 class FieldReader:
-    """Reads the common fields of one step at a place."""
+    """Reads the common fields of one step."""
 
     reader: Reader
     node: Node
     where: str
 
     def label(self) -> str:
-        """For people; empty when it is not given."""
+        """Return the step's human-readable label, or "" if it has none."""
         found = self.node.items.get("label")
         return (self.reader.text(found, f"{self.where}.label") or "") if found else ""
 
     def output(self, default: str) -> Output:
-        """`replace`, `keep` or `{into: NAME}`."""
+        """Read `output`, which is `replace`, `keep` or `{into: NAME}`."""
         found, where = self.node.items.get("output"), f"{self.where}.output"
         if found is None:
             return Output(OutputMode(default))
@@ -62,12 +62,12 @@ class FieldReader:
         self.reader.unknown_fields(found, ("into",), where)
         into = found.items.get("into")
         if into is None:
-            self.reader.fault(found, where, "into is missing", "write {into: NAME}")
+            self.reader.fault(found, where, "into is missing", "write `output: {into: NAME}`")
             return Output(OutputMode(default))
         return Output(OutputMode.INTO, self.reader.text(into, f"{where}.into") or "")
 
     def retry(self, effect: Effect) -> RetryPolicy | None:
-        """The policy; errors default to what this effect may repeat."""
+        """Read `retry`. By default, it covers the errors that are safe to retry for `effect`."""
         found, where = self.node.items.get("retry"), f"{self.where}.retry"
         if found is None or not self.reader.is_map(found, where):
             return None
@@ -75,7 +75,12 @@ class FieldReader:
         items = found.items
         max_ = None
         if "max" not in items:
-            self.reader.fault(found, where, "max is missing", "how often to try again")
+            self.reader.fault(
+                found,
+                where,
+                "max is missing",
+                "add the maximum number of retries, such as `max: 3`",
+            )
         else:
             max_ = self.reader.integer(
                 items["max"],
@@ -95,13 +100,14 @@ class FieldReader:
             self.reader.fault(
                 items["errors"],
                 f"{where}.errors",
-                f"a once step must not be retried on {unknown}: it may have happened",
-                "declare verify; or effect_key with target_honours_key: true",
+                f"a step with effect once cannot be retried on {unknown}, because the "
+                "effect may already have happened",
+                "add `verify` instead, or set `effect_key` and `target_honours_key: true`",
             )
         return RetryPolicy(max_ if max_ is not None else 1, first, max(cap, first), errors)
 
     def errors(self, node: Node, where: str) -> tuple[str, ...]:
-        """Error classes and codes; a class misspelt is a fault."""
+        """Read a list of error classes and codes, reporting misspelled classes."""
         found: list[str] = []
         for at, item in enumerate(node.elements if node.kind == "list" else [node]):
             word = self.reader.text(item, f"{where}[{at}]")
@@ -109,12 +115,17 @@ class FieldReader:
                 continue
             if word not in _CLASSES and ("." in word or not _CODE.fullmatch(word)):
                 hint = did_you_mean(word, _CLASSES)
-                self.reader.fault(item, f"{where}[{at}]", f"no error class is {word}", hint)
+                self.reader.fault(
+                    item,
+                    f"{where}[{at}]",
+                    f"{word} is not an error class or a valid error code",
+                    hint,
+                )
             found.append(word)
         return tuple(found)
 
     def on_error(self, *, inside_foreach: bool) -> OnError:
-        """What becomes of a document that failed."""
+        """Read `on_error`, whose default depends on whether the step is inside a `foreach`."""
         found = self.node.items.get("on_error")
         default = OnError.FAIL_DOCUMENT if inside_foreach else OnError.FAIL
         if found is None:
@@ -124,30 +135,33 @@ class FieldReader:
         return OnError(word) if word else default
 
     def when_empty(self, *, reads: bool) -> WhenEmpty | None:
-        """What an empty list means here. `reads`: what the step finds replaces its document."""
+        """Read `when_empty`. `reads` is True if the step's result replaces its document."""
         found, where = self.node.items.get("when_empty"), f"{self.where}.when_empty"
         if found is None:
             return None
         word = self.reader.choice(found, where, tuple(choice.value for choice in WhenEmpty))
         if word == WhenEmpty.HAND_ON and not reads:
-            what = "pass belongs to steps that read and hand on what they find"
-            self.reader.fault(found, where, what, "write run to give this step an empty document")
+            what = "pass is only allowed on steps that read data and output what they find"
+            self.reader.fault(
+                found, where, what, "use `when_empty: run` to run this step with an empty document"
+            )
         return WhenEmpty(word) if word else None
 
     def timeout_ms(self) -> int | None:
-        """The step's time-out."""
+        """Return the step's `timeout` in milliseconds, or None if it has none."""
         found = self.node.items.get("timeout")
         return self.reader.duration(found, f"{self.where}.timeout") if found else None
 
     def effect(self, declared: Effect, *, is_operation: bool) -> Effect:
-        """The final effect: what is declared, overridden, or made idempotent by an honoured key."""
+        """Return the effect class after applying `effect` and `target_honours_key`."""
         items = self.node.items
         for name in ("effect", "effect_key", "target_honours_key", "verify"):
             if name in items and not is_operation:
                 self.reader.fault(
                     items[name],
                     f"{self.where}.{name}",
-                    f"{name} belongs to operations of connectors; this step leaves no trace",
+                    f"{name} is only allowed on connector operations; this step has no "
+                    "external effect",
                 )
         if not is_operation:
             return declared
@@ -167,7 +181,12 @@ class FieldReader:
             self.reader.fault(found, where, "must be true or false")
             return effect
         if found.value and "effect_key" not in self.node.items:
-            self.reader.fault(found, where, "needs effect_key", "say by which key it is honoured")
+            self.reader.fault(
+                found,
+                where,
+                "requires `effect_key`",
+                "add an expression for the key by which the target system deduplicates requests",
+            )
         return Effect.IDEMPOTENT if found.value and effect is Effect.ONCE else effect
 
     def _duration(self, node: Node, where: str, name: str, default: int) -> int:

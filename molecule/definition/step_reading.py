@@ -1,8 +1,8 @@
-"""Steps from nodes: looks a step's type up, reads it by its spec, makes its component.
+"""Parse steps: look up each type, validate its fields and create its component.
 
-A component's constructor has the last word on its configuration; what it refuses becomes a finding
-at the step. Ids are unique in the whole process, so that a name in a log, a test or an answer is
-enough.
+A component's constructor does the final validation, and its errors become findings at the step.
+Step IDs are unique in the whole process, so an ID alone identifies a step in logs, tests and
+responses.
 """
 
 import re
@@ -36,57 +36,64 @@ _CATCH_FIELDS: Final = ("errors", "steps")
 
 
 _Catches = list[tuple[tuple[str, ...], tuple[StepNode, ...]]]
-"""Error classes and codes, and the steps for them."""
+"""The error classes and codes of each `catch` item, with its steps."""
 
 
 @dataclass(slots=True)
 class StepReading:
-    """Reads the steps of one process; remembers ids, connections and tables on its way."""
+    """Parses the steps of one process and records the IDs, connections and tables they use."""
 
     reader: Reader
     registry: Registry
     file: str
     connections: Mapping[str, str] | None
-    """Known connections and their connectors; None: not checked."""
+    """The connector type of each connection, by name. If None, names are not checked."""
     ids: dict[str, int] = field(default_factory=dict)
     used_connections: set[str] = field(default_factory=set)
     used_tables: set[str] = field(default_factory=set)
     processes: Processes = field(default_factory=lambda: Processes({}, Limits()))
-    """Those that may be called."""
+    """The processes that may be called."""
     used_processes: set[str] = field(default_factory=set)
-    """Files of those that are."""
+    """The files of the processes that are called."""
     total: list[int] = field(default_factory=lambda: [0])
-    """Steps read so far, those of called processes included."""
+    """The number of steps parsed so far, shared with the parsers of called processes."""
 
     def steps(self, node: Node, where: str, inside: Inside) -> tuple[StepNode, ...]:
-        """The steps of a list; what has a fault is left out."""
+        """Parse a list of steps, omitting the invalid ones."""
         if node.kind != "list":
-            self.reader.fault(node, where, "must be a list of steps", "begin each with - id:")
+            self.reader.fault(
+                node, where, "must be a list of steps", "start each step with `- id: NAME`"
+            )
             return ()
         if not node.elements:
-            self.reader.fault(node, where, "has no steps")
+            self.reader.fault(node, where, "must contain at least one step")
         found = [
             self._step(item, f"{where}[{at}]", inside) for at, item in enumerate(node.elements)
         ]
         return tuple(step for step in found if step is not None)
 
     def inside_of(self, file: str, findings: Findings) -> "StepReading":
-        """Reads the steps of a called process: ids of its own, all else together with these."""
+        """Return a parser for a called process, with its own step IDs and findings."""
         return replace(self, reader=replace(self.reader, findings=findings), file=file, ids={})
 
     def connection(
         self, node: Node, component: Component, where: str, may_name: str = ""
     ) -> str | None:
-        """The name of the connection that this step or trigger uses, checked."""
+        """Validate and return the name of the connection that a step or trigger uses."""
         if (found := node.items.get("connection")) is None:
             if not may_name:
-                self.reader.fault(node, where, "connection is missing", "name one of connections/")
+                self.reader.fault(
+                    node,
+                    where,
+                    "connection is missing",
+                    "add the name of a connection defined in connections/",
+                )
             return None
         connector = may_name or component.connector
         return self._known(found, f"{where}.connection", connector, component.type)
 
     def _connections(self, node: Node, component: Component, where: str) -> tuple[str, ...]:
-        """Those of a step. That a second one is missing is told with the other fields."""
+        """Return a step's connections. A missing second one is reported with the other fields."""
         spec = component.spec
         if not isinstance(spec, Spec) or not spec.connection:
             return ()
@@ -104,15 +111,17 @@ class StepReading:
         if self.connections is None:
             return name
         if name not in self.connections:
-            hint = did_you_mean(name, self.connections) or f"add connections/{name}.yaml"
-            self.reader.fault(found, where, f"there is no connection {name}", hint)
+            hint = did_you_mean(name, self.connections) or f"create connections/{name}.yaml"
+            self.reader.fault(found, where, f"unknown connection {name}", hint)
         elif self.connections[name] != connector:
-            what = f"{name} is of connector {self.connections[name]}"
-            self.reader.fault(found, where, what, f"{who} needs {connector}")
+            what = f"the connection {name} uses the {self.connections[name]} connector"
+            self.reader.fault(
+                found, where, what, f"{who} requires a connection with `connector: {connector}`"
+            )
         return name
 
     def make(self, component: Component, config: Config | None, node: Node, where: str) -> Any:
-        """The component's instance; None when it, or its configuration, has a fault."""
+        """Create the component instance. Return None if its configuration is invalid."""
         if config is None:
             return None
         try:
@@ -122,7 +131,10 @@ class StepReading:
             return None
         if getattr(made, "waits_for_end", False):
             for name in sorted(_NOT_WITH_WAIT & set(node.items)):
-                what = f"{name} has no effect with wait: true: the cluster tells the end by itself"
+                what = (
+                    f"{name} has no effect with `wait: true`, because the cluster tracks the "
+                    "started execution itself"
+                )
                 self.reader.fault(node.items[name], f"{where}.{name}", what, "remove it")
         return made
 
@@ -188,7 +200,7 @@ class StepReading:
         )
 
     def _below(self, node: Node, spec: Spec, where: str, here: Inside) -> Inside:
-        # In a body whose errors may be caught a failure must reach the catch, so it fails the body.
+        # Inside a block with `catch`, a failure must fail the body so that it reaches the handler.
         is_each = spec.per == "block:each" or (here.foreach and spec.catch_path is None)
         branches, gate = here.branches or spec.per == "block:paths", here.guard
         if spec.guards:
@@ -198,7 +210,7 @@ class StepReading:
     def _retry(
         self, fields: FieldReader, spec: Spec, effect: Effect, *, is_operation: bool
     ) -> RetryPolicy | None:
-        """Warns of it, and of `output`, on a step that takes no notice."""
+        """Read `retry`, and warn if the step ignores `retry` or `output`."""
         node, findings = fields.node, self.reader.findings
         idle_fields.warn(node, spec, findings, fields.where, is_operation=is_operation)
         return fields.retry(effect)
@@ -206,7 +218,7 @@ class StepReading:
     def _tell_others(
         self, fields: FieldReader, spec: Spec, inside: Inside, *, is_operation: bool
     ) -> None:
-        """The faults of fields that every step may have, beside those that it has already."""
+        """Validate the common fields of an already invalid step, so all errors appear at once."""
         for name in ("when", "effect_key"):
             self._expression(fields.node, fields.where, name)
         self._timeout(fields, spec, is_operation=is_operation)
@@ -215,51 +227,77 @@ class StepReading:
 
     def _check_way_back(self, node: Node, spec: Spec, where: str, inside: Inside) -> None:
         if spec.hands_back and inside.verify:
-            self.reader.fault(node, where, "nothing can be handed back from verify")
+            self.reader.fault(node, where, "a return step is not allowed inside `verify`")
         elif spec.hands_back and inside.branches:
-            what = "nothing can be handed back from a path of branch or parallel"
-            self.reader.fault(node, where, what, "the other paths have the documents too")
+            what = "a return step is not allowed inside a path of branch or parallel"
+            self.reader.fault(
+                node,
+                where,
+                what,
+                "the other paths process the same documents; move it after the block",
+            )
 
     def _check_inside(
         self, node: Node, where: str, inside: Inside, component: Component, effect: Effect
     ) -> None:
         if inside.path and isinstance(component.spec, Spec) and component.spec.at_top:
-            what = f"{component.type} must stand among the steps of the process itself"
-            self.reader.fault(node, where, what, "what follows it is done with the whole list")
+            what = f"{component.type} must be a top-level step of the process"
+            self.reader.fault(
+                node,
+                where,
+                what,
+                "move it out of the enclosing block; the steps after it process the whole list",
+            )
         if inside.undo:
             undoing.check_step(self.reader, node, where, component)
         if inside.verify and isinstance(component.spec, Spec) and component.spec.waits:
-            what = f"a step of verify must only ask; {component.type} waits"
+            what = f"steps inside `verify` cannot wait, but {component.type} does"
             self.reader.fault(node, where, what)
         if inside.verify and effect is not Effect.PURE:
-            self.reader.fault(node, where, f"a step of verify must only ask; this is {effect}")
+            self.reader.fault(
+                node,
+                where,
+                f"steps inside `verify` must be read-only, but this step has effect {effect}",
+            )
 
     def _id(self, node: Node, where: str) -> str:
         self.total[0] += 1
         found = node.items.get("id")
         if found is None:
-            self.reader.fault(node, where, "id is missing", "a short name, unique in the process")
+            self.reader.fault(
+                node, where, "id is missing", "add a short name that is unique in the process"
+            )
             return "?"
         id_ = self.reader.text(found, f"{where}.id")
         if id_ is None:
             return "?"
         if not _ID.fullmatch(id_):
             self.reader.fault(
-                found, f"{where}.id", f"{id_!r} is no id", "use a-z, 0-9, - and _, at most 63"
+                found,
+                f"{where}.id",
+                f"{id_!r} is not a valid step ID",
+                "use at most 63 of a-z, 0-9, - and _, starting with a letter or digit",
             )
         if id_ in self.ids:
             self.reader.fault(
-                found, f"{where}.id", f"the id {id_} stands twice, first in line {self.ids[id_]}"
+                found, f"{where}.id", f"duplicate step ID {id_}, first used on line {self.ids[id_]}"
             )
         self.ids.setdefault(id_, found.line)
         if len(self.ids) == self.reader.limits.steps_per_process_max + 1:
-            self.reader.fault(found, where, f"more than {len(self.ids) - 1} steps")
+            self.reader.fault(
+                found,
+                where,
+                f"the process has more than the limit of {len(self.ids) - 1} steps "
+                "(steps_per_process_max)",
+            )
         return id_
 
     def _component(self, node: Node, where: str) -> Component | None:
         found = node.items.get("type")
         if found is None:
-            self.reader.fault(node, where, "type is missing", "such as map or http.request")
+            self.reader.fault(
+                node, where, "type is missing", "add a step type, such as map or http.request"
+            )
             return None
         type_ = self.reader.text(found, f"{where}.type")
         if type_ is None:
@@ -268,10 +306,12 @@ class StepReading:
             return self.registry.step(type_)
         except UnknownComponent:
             if type_ in later.STEPS:
-                self.reader.fault(found, f"{where}.type", f"the step {type_} comes later")
+                self.reader.fault(
+                    found, f"{where}.type", f"the step {type_} is not supported in this release"
+                )
             else:
                 hint = other_words.hint(type_, other_words.STEPS, self.registry.steps)
-                self.reader.fault(found, f"{where}.type", f"there is no step {type_}", hint)
+                self.reader.fault(found, f"{where}.type", f"unknown step type {type_}", hint)
             return None
 
     def _check_fields(self, node: Node, spec: Spec, where: str, inside: Inside) -> None:
@@ -282,8 +322,10 @@ class StepReading:
         known.update(name for name in (spec.catch_path, spec.named_paths) if name)
         own = later.FIELDS_OF.get(node.items["type"].text)
         if spec.per == "list" and spec.inside and "when" in node.items:
-            what = "this step always takes the whole list"
-            self.reader.fault(node.items["when"], f"{where}.when", what, "write a filter before it")
+            what = "`when` is not allowed here, because this step always takes the whole list"
+            self.reader.fault(
+                node.items["when"], f"{where}.when", what, "add a filter step before it"
+            )
         self.reader.unknown_fields(node, known, where, own)
 
     def _paths(
@@ -294,7 +336,7 @@ class StepReading:
             if name in node.items:
                 found[name] = self.steps(node.items[name], f"{where}.{name}", below)
             elif name in spec.required_paths:
-                self.reader.fault(node, where, f"{name} is missing", "a list of steps")
+                self.reader.fault(node, where, f"{name} is missing", "add it with a list of steps")
         return found
 
     def _catches(
@@ -316,7 +358,9 @@ class StepReading:
             errors = item.items.get("errors")
             caught = fields.errors(errors, f"{here}.errors") if errors else ()
             if "steps" not in item.items:
-                self.reader.fault(item, here, "steps is missing", "a list of steps")
+                self.reader.fault(
+                    item, here, "steps is missing", "add `steps:` with at least one step"
+                )
                 continue
             found.append((caught, self.steps(item.items["steps"], f"{here}.steps", below)))
         return found
@@ -328,8 +372,10 @@ class StepReading:
                 self.reader.findings.warn(
                     (node.line, node.column),
                     where,
-                    "a once step without verify waits for a person when its outcome is unknown",
-                    "declare verify with steps that ask the target",
+                    "this step has effect once but no `verify`, so an unknown outcome "
+                    "must be resolved by an operator",
+                    "add `verify` with steps that ask the target system whether the "
+                    "effect happened",
                 )
             return None
         if not self.reader.is_map(found, here):
@@ -356,14 +402,14 @@ class StepReading:
         return self.reader.expression(found, f"{where}.{name}", name) if found else None
 
     def _timeout(self, fields: FieldReader, spec: Spec, *, is_operation: bool) -> int | None:
-        # One that is declared by the step itself means something else there.
+        # If the step's own spec declares `timeout`, the field has a step-specific meaning.
         found = None if "timeout" in spec.fields else fields.timeout_ms()
         if found is not None and not is_operation and not spec.has_timeout:
             self.reader.fault(
                 fields.node.items["timeout"],
                 f"{fields.where}.timeout",
-                "timeout belongs to operations of connectors and to steps that wait for somebody",
-                "options.timeout bounds the whole execution",
+                "timeout is only allowed on connector operations and on steps that wait",
+                "use options.timeout to limit the whole execution",
             )
         if found is None and is_operation:
             return self.reader.limits.operation_timeout_default_ms
@@ -386,7 +432,7 @@ def _reads(made: Any) -> bool:
 
 
 def _effect(fields: FieldReader, spec: Spec, made: Any, *, is_operation: bool) -> Effect:
-    """As the step says, else as its settings make it, else as its kind is."""
+    """Return the effect class from the step's override, its configuration or its spec."""
     declared = made.effect if is_operation and made is not None else spec.effect
     return fields.effect(declared or Effect.PURE, is_operation=is_operation)
 

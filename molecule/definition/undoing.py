@@ -1,8 +1,10 @@
-"""`undo`: the steps that take back what a step did, read and checked.
+"""Parse and check `undo`, the steps that compensate for a step's effect.
 
-They run when nobody asks for the result any more, so each is a plain step with one thing to do:
-without paths, waits and ways out. What must stay true: whoever ends an execution as FAILED can run
-them, so a process that may be ended by somebody else cannot have them.
+Compensation runs when the result is no longer needed, so only simple steps are allowed: no nested
+paths, waits or exits.
+
+Invariant: the worker that fails an execution can run its compensation. A process that can be ended
+without a worker therefore cannot use `undo`.
 """
 
 from collections.abc import Sequence
@@ -23,36 +25,47 @@ if TYPE_CHECKING:
 def read(
     steps: "StepReading", node: Node, where: str, *, inside: "Inside", effect: Effect
 ) -> tuple[StepNode, ...]:
-    """The steps of `undo`; empty when there is none, or when it has a fault."""
+    """Return the steps of `undo`; empty if there are none or `undo` is not allowed here."""
     found = node.items.get("undo")
     if found is None:
         return ()
     if effect is not Effect.ONCE:
-        what = f"undo must know whether there is something to undo; this step is {effect}"
-        steps.reader.fault(found, f"{where}.undo", what, "write effect: once, and verify")
+        what = (
+            "undo requires effect once, so that it is known whether there is anything to "
+            f"undo; this step has effect {effect}"
+        )
+        steps.reader.fault(found, f"{where}.undo", what, "set `effect: once` and add `verify`")
         return ()
     return steps.steps(found, f"{where}.undo", inside)
 
 
 def check_step(reader: Reader, node: Node, where: str, component: Component) -> None:
-    """A fault for a step that cannot stand in `undo`."""
+    """Report a step that is not allowed inside `undo`."""
     spec = component.spec
     if not isinstance(spec, Spec):
         return
     has_paths = spec.paths or spec.named_paths or spec.calls
     ends = spec.hands_back or component.type == "stop"
     if has_paths or spec.waits or ends:
-        what = f"{component.type} cannot stand in undo: its steps have no paths, waits or ends"
-        reader.fault(node, where, what, "use operations and steps like map")
+        what = (
+            f"{component.type} is not allowed inside `undo`, whose steps cannot have nested "
+            "steps, wait or exit"
+        )
+        reader.fault(node, where, what, "use connector operations and simple steps such as map")
     if "undo" in node.items:
-        reader.fault(node.items["undo"], f"{where}.undo", "what undoes cannot be undone")
+        reader.fault(
+            node.items["undo"], f"{where}.undo", "a step inside `undo` cannot have its own `undo`"
+        )
 
 
 def check_options(root: Node, reader: Reader, options: Options, steps: Sequence[StepNode]) -> None:
-    """A fault for options by which an execution ends while nobody runs it."""
+    """Report options that can end an execution while no worker is running it."""
     if not any(step.undo for top in steps for step in top.all_steps()):
         return
     for name, value in (("failover", options.failover), ("overlap", options.overlap)):
         if value in ("fail", "replace"):
-            what = f"{value} ends executions that nobody runs, so no undo of a step would run"
+            what = (
+                f"{value} cannot be used with `undo`: it ends executions while no worker is "
+                "running them, so the undo steps would never run"
+            )
             reader.fault(root.items["options"].items[name], f"options.{name}", what)

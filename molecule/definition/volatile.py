@@ -1,8 +1,8 @@
-"""What a process with `durability: volatile` must not have.
+"""Reject the features that a process with `durability: volatile` cannot use.
 
-Its executions run and are answered, and nothing of them is kept, so all that needs something kept
-is refused. What must stay true: a process that passes here leaves no trace outside, whatever step
-of it runs how often.
+Nothing about a volatile execution is stored, so every feature that needs stored state is rejected.
+
+Invariant: a process that passes these checks has no external effects, however often its steps run.
 """
 
 from collections.abc import Sequence
@@ -23,9 +23,9 @@ from molecule.model.gate import GatePolicy
 
 VOLATILE: Final = "volatile"
 _KEEPS: Final = ("durability", "timeout")
-"""The options that mean something without a record of the execution."""
-_WITH: Final = "with durability: volatile"
-_INSTEAD: Final = "remove durability, or remove it"
+"""The options that still apply when an execution is not stored."""
+_WITH: Final = "with `durability: volatile`"
+_INSTEAD: Final = "remove this setting or `durability`"
 
 
 def check(
@@ -37,16 +37,16 @@ def check(
     steps: Sequence[StepNode],
     file: str,
 ) -> None:
-    """A fault for each option, trigger and step, however deep, that a volatile process cannot have.
+    """Report each option, trigger and step, at any depth, that a volatile process cannot use.
 
-    Steps of called processes are told where the option stands, with their path.
+    An error in a called process is reported at the `durability` option, with the step's path.
     """
     if options.durability != VOLATILE:
         return
     written = root.items["options"]
     for name, node in written.items.items():
         if name not in _KEEPS:
-            what = f"has no effect {_WITH}: nothing of its executions is kept"
+            what = f"has no effect {_WITH}, because executions are not stored"
             reader.fault(node, f"options.{name}", what, _INSTEAD)
     if trigger is not None:
         _check_trigger(root, reader, trigger)
@@ -64,42 +64,50 @@ def _check_trigger(root: Node, reader: Reader, trigger: TriggerNode) -> None:
     node = root.items.get("trigger", root)
     listening = trigger.listening
     if trigger.consumes:
-        what = f"{trigger.type} starts executions that nobody waits for; {_WITH} somebody must wait"
-        reader.fault(node, "trigger", what, "use manual or http.listen, or remove durability")
+        what = (
+            f"{trigger.type} cannot be used {_WITH}, which requires a caller that waits for "
+            "the result"
+        )
+        reader.fault(node, "trigger", what, "use manual or http.listen, or remove `durability`")
     if listening is not None and listening.reply != "result":
-        what = f"must be result {_WITH}: the caller waits"
+        what = f"must be result {_WITH}, because the caller has to wait for the execution"
         reader.fault(node.items.get("reply", node), "trigger.reply", what)
     if "dedup" in node.items:
-        what = f"has no effect {_WITH}: no key is remembered"
+        what = f"has no effect {_WITH}, because idempotency keys are not stored"
         reader.fault(node.items["dedup"], "trigger.dedup", what, _INSTEAD)
 
 
 def _refused(step: StepNode) -> tuple[str, str] | None:
     if step.effect is not Effect.PURE:
-        what = f"has the effect {step.effect}; {_WITH} steps only read"
-        return what, "remove durability; if the target only reads, write effect: pure"
+        what = f"steps must be read-only {_WITH}, but this step has effect {step.effect}"
+        return what, "remove `durability`, or set `effect: pure` if the request only reads"
     if step.spec.inside == "cluster":
-        return f"goes through the log of the cluster, which {VOLATILE} executions never do", ""
+        return f"this step needs the cluster's log, which {VOLATILE} executions bypass", ""
     if getattr(step.component, "spread", False):
-        return f"spread begins executions, which go through the log; {VOLATILE} ones never do", ""
+        return (
+            f"`spread` starts child executions through the cluster's log, which {VOLATILE} "
+            "executions bypass"
+        ), ""
     if step.spec.waits:
-        return f"waits, which executions {_WITH} cannot: nothing of them is kept meanwhile", ""
+        return f"steps cannot wait {_WITH}, because a waiting execution has to be stored", ""
     if step.on_error is OnError.DEAD_LETTER:
-        return f"on_error: dead_letter keeps a document; {_WITH} nothing is kept", ""
+        return f"`on_error: dead_letter` cannot be used {_WITH}, because it stores the document", ""
     return None
 
 
 def check_gates(
     definition: ProcessDefinition, gates: Sequence[GatePolicy], findings: list[Finding]
 ) -> None:
-    """A fault for each connection whose calls are counted in the log."""
+    """Report each connection gate of a volatile process, because gates need the log."""
     if definition.options.durability != VOLATILE:
         return
     for gate in gates:
         if gate.is_gated:
             place = definition.trigger.place
-            what = f"the connection {gate.connection} has a breaker, a rate or at_once, counted in"
-            what += f" the log of the cluster; {VOLATILE} executions never go through it"
-            hint = "use a connection without them, or remove durability"
+            what = (
+                f"the connection {gate.connection} sets `breaker`, `rate` or `at_once`; these need"
+            )
+            what += f" the cluster's log, which {VOLATILE} executions bypass"
+            hint = "use a connection without these settings, or remove `durability`"
             where = "options.durability"
             findings.append(Finding(definition.file, place.line, place.column, where, what, hint))

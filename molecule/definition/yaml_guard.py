@@ -1,8 +1,9 @@
-"""YAML that a stranger wrote, as nodes with places; every trick of the format refused.
+"""Parse untrusted YAML into nodes with positions, rejecting anchors, aliases and tags.
 
-The event stream is walked and nothing else of the library is used: no composer that recurses, no
-constructor that makes objects. Scalars follow YAML 1.2 (`NO` is a text). What must stay true: work
-and memory are bounded by the size of the text, whatever it says.
+Only PyYAML's event stream is used, not its recursive composer or its object constructors. Scalars
+follow YAML 1.2, so `NO` is a string.
+
+Invariant: time and memory are bounded by the size of the text, whatever it contains.
 """
 
 import math
@@ -30,10 +31,10 @@ _EXACT_MAX: Final = 2**53 - 1
 
 @dataclass(slots=True)
 class Node:
-    """One value and where it stands (from 1). `items` of a map are in file order.
+    """A YAML value and its 1-based position. The `items` of a map are in file order.
 
-    `text` is the scalar as written; `offset` is the column shift of its first character, None when
-    characters of the text cannot be found back in the file (folded or escaped).
+    `text` is a scalar's string form. `offset` is the distance from `column` to its first character,
+    or None if the scalar is folded or escaped, so that offsets cannot be mapped to columns.
     """
 
     kind: Kind
@@ -47,7 +48,7 @@ class Node:
     elements: list["Node"] = field(default_factory=list)
 
     def plain(self) -> Any:
-        """The value without places."""
+        """Return the value as plain Python data, without positions."""
         if self.kind == "map":
             return {key: item.plain() for key, item in self.items.items()}
         if self.kind == "list":
@@ -60,15 +61,19 @@ class _Refused(Exception):
 
 
 def load(content: bytes, findings: Findings, limits: Limits) -> Node | None:
-    """The one document in this text; None with findings when there is none or it is refused."""
+    """Parse a single YAML document. On any error, record findings and return None."""
     if len(content) > limits.yaml_bytes_max:
-        findings.add((1, 1), "", f"larger than yaml_bytes_max, {limits.yaml_bytes_max} bytes")
+        findings.add(
+            (1, 1),
+            "",
+            f"the file is larger than the limit of {limits.yaml_bytes_max} bytes (yaml_bytes_max)",
+        )
         return None
     try:
         text = content.decode("utf-8-sig")
     except UnicodeDecodeError as error:
         line = content[: error.start].count(b"\n") + 1
-        findings.add((line, 1), "", "not UTF-8")
+        findings.add((line, 1), "", "the file is not valid UTF-8")
         return None
     walk = _Walk(findings, limits)
     before = len(findings.all)
@@ -76,7 +81,7 @@ def load(content: bytes, findings: Findings, limits: Limits) -> Node | None:
         root = walk.document(_events(text))
     except yaml.YAMLError as error:
         place = _mark(error, text)
-        findings.add(place, "", f"not YAML: {_problem(error)}", _hint(text, *place))
+        findings.add(place, "", f"invalid YAML: {_problem(error)}", _hint(text, *place))
         return None
     except _Refused:
         return None
@@ -89,7 +94,7 @@ def _events(text: str) -> Iterator[Any]:
 
 
 class _Walk:
-    """Builds nodes from events with a stack of its own, so that depth costs no recursion."""
+    """Builds nodes from parser events with an explicit stack, so nesting needs no recursion."""
 
     def __init__(self, findings: Findings, limits: Limits) -> None:
         self._findings = findings
@@ -102,7 +107,11 @@ class _Walk:
     def document(self, events: Iterator[Any]) -> Node | None:
         for count, event in enumerate(events):
             if count >= self._limits.yaml_events_max:
-                self._refuse(event, f"more than yaml_events_max, {self._limits.yaml_events_max}")
+                self._refuse(
+                    event,
+                    "the file has more YAML elements than the limit of "
+                    f"{self._limits.yaml_events_max} (yaml_events_max)",
+                )
             self._take(event)
         if self._root is None and not self._findings.all:
             self._findings.add((1, 1), "", "the file is empty")
@@ -112,9 +121,17 @@ class _Walk:
         if isinstance(event, yaml.DocumentStartEvent):
             self._documents += 1
             if self._documents > 1:
-                self._refuse(event, "more than one document", "write one file each")
+                self._refuse(
+                    event,
+                    "the file contains more than one YAML document",
+                    "put each document in its own file",
+                )
         elif isinstance(event, yaml.AliasEvent):
-            self._refuse(event, f"aliases are refused: *{event.anchor}", "write the value out")
+            self._refuse(
+                event,
+                f"YAML aliases are not supported: *{event.anchor}",
+                "repeat the value instead, or quote a string that starts with *",
+            )
         elif isinstance(event, yaml.ScalarEvent):
             self._plain_only(event)
             self._scalar(event)
@@ -124,7 +141,11 @@ class _Walk:
             node = Node(kind, *_place(event))
             self._add(node, event)
             if len(self._stack) >= self._limits.yaml_depth_max:
-                self._refuse(event, f"nested deeper than {self._limits.yaml_depth_max} levels")
+                self._refuse(
+                    event,
+                    "the YAML is nested deeper than the limit of "
+                    f"{self._limits.yaml_depth_max} levels (yaml_depth_max)",
+                )
             self._stack.append(node)
             self._keys.append(None)
         elif isinstance(event, yaml.MappingEndEvent | yaml.SequenceEndEvent):
@@ -133,9 +154,17 @@ class _Walk:
 
     def _plain_only(self, event: Any) -> None:
         if event.anchor:
-            self._refuse(event, f"anchors are refused: &{event.anchor}", "write the value out")
+            self._refuse(
+                event,
+                f"YAML anchors are not supported: &{event.anchor}",
+                "remove the anchor and repeat the value where it is needed",
+            )
         if event.tag and event.tag != "!":
-            self._refuse(event, f"tags are refused: {event.tag}", "remove it")
+            self._refuse(
+                event,
+                f"YAML tags are not supported: {event.tag}",
+                "remove the tag, or quote a string that starts with !",
+            )
 
     def _scalar(self, event: Any) -> None:
         parent = self._stack[-1] if self._stack else None
@@ -148,7 +177,7 @@ class _Walk:
         if on_one_line and event.style in {None, "", "'", '"'}:
             written = event.end_mark.column - event.start_mark.column
             quotes = 1 if event.style in {"'", '"'} else 0
-            # Shorter than written means that something was escaped: then no offset is right.
+            # A value shorter than its source contained escapes, so offsets cannot be mapped.
             offset = quotes if written == len(event.value) + 2 * quotes else None
         value = _resolved(event.value) if not event.style and event.implicit[0] else event.value
         self._add(Node("scalar", line, column, value, event.value, offset), event)
@@ -163,14 +192,17 @@ class _Walk:
             return
         waiting = self._keys[-1]
         if waiting is None:
-            self._refuse(event, "a key must be a text")
+            self._refuse(event, "a map key must be a string")
             return
         key, place = waiting
         self._keys[-1] = None
         if key in parent.items:
             first = parent.keys[key]
             self._findings.add(
-                place, key, f"the key {key!r} stands twice, first in line {first[0]}", "keep one"
+                place,
+                key,
+                f"duplicate key {key!r}, first used on line {first[0]}",
+                "remove one of them",
             )
             return
         parent.items[key] = node
@@ -187,10 +219,10 @@ def _resolved(text: str) -> Any:
     if text in _BOOLEAN:
         return _BOOLEAN[text]
     if _INTEGER.fullmatch(text):
-        # Beyond this a number would lose digits on its way through expressions: it stays a text.
+        # A larger integer would lose digits in expressions, so it stays a string.
         is_exact = len(text) <= _DIGITS_MAX and abs(int(text)) <= _EXACT_MAX
         return int(text) if is_exact else text
-    # What is too large for a number would be null on its way.
+    # A float that overflows would become null in JSON, so it stays a string.
     is_number = _FLOAT.fullmatch(text) and math.isfinite(float(text))
     return float(text) if is_number else text
 
@@ -201,7 +233,7 @@ def _place(event: Any) -> tuple[int, int]:
 
 def _mark(error: yaml.YAMLError, text: str) -> tuple[int, int]:
     if isinstance(error, yaml.reader.ReaderError):
-        # It counts bytes, and has no mark.
+        # A `ReaderError` has a byte offset instead of a mark.
         before = text.encode()[: error.position].decode(errors="ignore")
         return before.count("\n") + 1, len(before) - before.rfind("\n")
     mark = getattr(error, "problem_mark", None)
@@ -209,16 +241,16 @@ def _mark(error: yaml.YAMLError, text: str) -> tuple[int, int]:
 
 
 def _hint(text: str, line: int, column: int) -> str:
-    """What to do about the character at this place."""
+    """Return a hint for fixing the syntax error at this position."""
     here = (text.split("\n")[line - 1 :] or [""])[0]
     found = here[column - 1 : column]
     if "\t" in here[: len(here) - len(here.lstrip())]:
-        return "indent by spaces, not by tabs"
+        return "indent with spaces, not tabs"
     if found in {"`", "@", "%"}:
-        return f"a text that begins with {found} stands in quotes"
+        return f"put quotes around a string that starts with {found}"
     if found and not found.isprintable():
-        return f"remove the character {ord(found):#04x}"
-    return "a text with , : # [ ] { or } stands in quotes"
+        return f"remove the non-printable character {ord(found):#04x}"
+    return "check the indentation, and put quotes around strings that contain , : # [ ] { or }"
 
 
 def _problem(error: yaml.YAMLError) -> str:
