@@ -1,7 +1,11 @@
-"""Connectors and their operations: all that talks to outside systems; registered by being here.
+"""Connectors and their operations: the components that talk to external systems.
 
-Layer 3: imports `component`, `expression` and `model`. A library that is an extra is imported when
-a client is opened, so that specs can be read without it. Start with `http.py`. What several share:
-`target_errors.py` sorts what went wrong, `trust.py` has the settings of TLS, `brokers.py` addresses
-and messages, `file.py` and `remote_files.py` names below a root.
+Each connector has a sub-package with a `connector` module and one module per operation; start with
+`http`. Shared TLS settings, broker addresses and error classification are in `support`.
+
+Component discovery imports every module here, except those whose name starts with an underscore.
+Only such modules may import an optional library at the top. All others import it when a client is
+opened, so that specs can be read without it.
+
+Layer 3: imports `component`, `expression` and `model`.
 """

@@ -1,8 +1,8 @@
-"""`amqp`: brokers that speak AMQP 0-9-1, such as RabbitMQ.
+"""The `amqp` connector for AMQP 0-9-1 brokers such as RabbitMQ.
 
-What is published waits for the broker's confirmation. Each call has a channel for itself, because
-an error ends the channel and with it whatever else is under way there. Triggers take a connection
-of their own: a broker that is full holds back those that publish.
+Every publish waits for a publisher confirm. Each call has its own channel, because an error closes
+the channel and aborts everything else on it. Triggers use a separate connection, because a full
+broker blocks publishing connections.
 """
 
 import asyncio
@@ -29,14 +29,14 @@ _PORTS: Final = {"amqp": 5672, "amqps": 5671}
 _CONNECT_S: Final = 10
 _NOT_ALLOWED: Final = 530
 _LIMIT: Final = re.compile(r"limit (of )?\(\d")
-"""Of connections or channels: it is reached now, and another time it may not be."""
+"""Matches a connection or channel limit, which is a temporary condition."""
 _HEARTBEAT_S: Final = 20
-"""A broker gives back what a lost consumer had after about twice as long."""
+"""The broker requeues a lost consumer's messages after about twice this interval."""
 
 
 @dataclass(frozen=True, slots=True)
 class Route:
-    """Where a message goes."""
+    """The destination of a message: exchange, routing key and `mandatory` flag."""
 
     exchange: str
     key: str
@@ -46,9 +46,11 @@ class Route:
 @connector(
     "amqp",
     ConnectorSpec(
-        summary="A broker that speaks AMQP 0-9-1, such as RabbitMQ.",
+        summary="An AMQP 0-9-1 broker, such as RabbitMQ.",
         fields={
-            "url": Field.text("amqps://USER@HOST:PORT/VIRTUAL_HOST; without one it is `/`."),
+            "url": Field.text(
+                "`amqps://USER@HOST:PORT/VIRTUAL_HOST`. The virtual host defaults to `/`."
+            ),
             **brokers.ADDRESS,
             "pool": brokers.pool(10),
         },
@@ -58,7 +60,7 @@ class Route:
     ),
 )
 class Amqp:
-    """The client of one connection."""
+    """The client of an `amqp` connection."""
 
     def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
         self._address = brokers.read_address(settings, _PORTS)
@@ -70,7 +72,7 @@ class Amqp:
         self._idle: list[AbstractChannel] = []
 
     async def open(self) -> None:
-        """Nothing is sent yet. `StepError` when the library is missing."""
+        """Load the library without connecting; raise `StepError` if it is missing."""
         try:
             import aio_pika  # noqa: F401 - only whether it is there
         except ImportError:
@@ -80,23 +82,23 @@ class Amqp:
         amqp_values.read_whatever_comes()
 
     async def close(self) -> None:
-        """Give back the connection with its channels."""
+        """Close the connection and its channels."""
         connection, self._connection = self._connection, None
         self._idle.clear()
         if connection is not None:
             await connection.close()
 
     async def test(self) -> str:
-        """Log in, and leave."""
+        """Check that the login succeeds."""
         try:
             connection = await self.connect("asks")
         except StepError as error:
             raise reason(error, self._address.shown) from None
         await connection.close()
-        return f"logged in at {self._address.shown}"
+        return f"logged in to {self._address.shown}"
 
     async def connect(self, what_for: str) -> "AbstractConnection":
-        """A new connection, which the caller closes. Raises `StepError`."""
+        """Open a new connection, which the caller must close. Raises `StepError`."""
         import aio_pika
 
         address = self._address
@@ -123,12 +125,12 @@ class Amqp:
                 )
         except Exception as found:  # noqa: BLE001 - sorted there
             for failed in begun:
-                # Else it closes itself when it is forgotten, which may be outside of any loop.
+                # Otherwise it closes on garbage collection, possibly outside any event loop.
                 await failed.close()
             raise sorted_error(found) from None
 
     async def publish(self, message: "AbstractMessage", route: Route, call: CallContext) -> None:
-        """Done when the broker has taken it. Raises `StepError`."""
+        """Publish a message and wait for the broker's confirmation. Raises `StepError`."""
         sent = False
         try:
             with cancelled_by_nobody_else():
@@ -146,7 +148,7 @@ class Amqp:
 
     @asynccontextmanager
     async def _channel(self) -> AsyncIterator["AbstractChannel"]:
-        """One that nobody else uses meanwhile; it is kept for the next caller while it lives."""
+        """Borrow a channel for exclusive use, and return it to the pool if it is still open."""
         async with self._room:
             connection = await self._connected()
             while self._idle:
@@ -169,17 +171,17 @@ class Amqp:
                 await self.close()
                 known = self._connection = await self.connect("publishes")
         if known.transport is not None:
-            # While the broker is short of memory or disk it reads nothing: what is written now
-            # would arrive when nobody expects it any more.
+            # A broker that is low on memory or disk stops reading. A message written now would
+            # arrive after the call has timed out.
             await known.transport.ready()
         return known
 
 
 @contextmanager
 def cancelled_by_nobody_else() -> Iterator[None]:
-    """Lets through a cancellation that somebody asked for.
+    """Convert a `CancelledError` that no caller requested into a connection error.
 
-    The library ends what waits on a broker that went silent in the same way: that is an error.
+    The library cancels pending operations when the broker stops responding.
     """
     try:
         yield
@@ -187,13 +189,13 @@ def cancelled_by_nobody_else() -> Iterator[None]:
         task = asyncio.current_task()
         if task is None or task.cancelling():
             raise
-        raise ConnectionResetError("the broker says nothing any more") from None
+        raise ConnectionResetError("the broker stopped responding") from None
 
 
 def sorted_error(found: Exception, *, sent: bool | None = None) -> Exception:
-    """By what the broker said; a fault of ours passes through while nothing was sent.
+    """Classify a broker error. Unexpected errors pass through if nothing was sent.
 
-    `sent`: None where nothing is published.
+    Pass None for `sent` if the call does not publish.
     """
     from aio_pika import exceptions as of
     from aiormq.exceptions import ChannelAccessRefused
@@ -203,29 +205,31 @@ def sorted_error(found: Exception, *, sent: bool | None = None) -> Exception:
         case MoleculeError():
             return found
         case of.PublishError():
-            return refused("no queue takes it: nothing is bound for its key", "unroutable")
+            return refused(
+                "the message is unroutable: no queue is bound to its routing key", "unroutable"
+            )
         case of.DeliveryError():
-            # Other queues of the same exchange may have taken it. And a queue that loses its node
-            # is told in the same way as a full one, although it may have the message on its disk.
-            told = "the broker refused it: a queue is full, or has lost its node"
+            # Other queues of the exchange may have accepted the message. Also, a queue that lost
+            # its node is reported like a full one, although it may have persisted the message.
+            told = "the broker rejected the message: a queue is full or has lost its node"
             return refused(told, "not_taken", ErrorClass.TRANSIENT_UNKNOWN)
         case of.ProbableAuthenticationError() | of.AuthenticationError():
-            return refused(f"the broker refused the credential: {told}", "credential")
+            return refused(f"the broker rejected the credentials: {told}", "credential")
         case of.ConnectionClosed(args=(code, *_)) if (
             sent is None and code == _NOT_ALLOWED and not _LIMIT.search(told)
         ):
-            return refused(f"the broker refused the virtual host: {told}", "not_allowed")
+            return refused(f"the broker denied access to the virtual host: {told}", "not_allowed")
         case of.ChannelNotFoundEntity():
             return refused(told, "not_found")
         case ChannelAccessRefused() | of.ChannelPreconditionFailed():
             return refused(told, "not_allowed")
         case TimeoutError():
-            return no_answer("no answer in time", "timed_out", sent=sent)
+            return no_answer("timed out", "timed_out", sent=sent)
         case _ if isinstance(found.__cause__, ssl.SSLCertVerificationError):
             return refused(f"TLS: {told}", "certificate")
         case of.AMQPError() | of.ChannelInvalidStateError() | OSError():
             return no_answer(told, "unreachable", sent=sent)
         case _:
-            # The library has no kind of its own for some errors of a lost connection.
+            # The library raises generic exceptions for some lost connections.
             is_lost = sent or type(found) in (Exception, RuntimeError)
             return no_answer(told, "unreachable", sent=sent) if is_lost else found

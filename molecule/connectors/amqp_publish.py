@@ -1,4 +1,4 @@
-"""`amqp.publish`: one message per document, confirmed by the broker."""
+"""The `amqp.publish` operation, which sends one confirmed message per document."""
 
 from collections.abc import Mapping
 from typing import Any, Final
@@ -15,48 +15,57 @@ from molecule.model.document import Document
 from molecule.model.effect import Effect
 
 _SHORT_BYTES_MAX: Final = 255
-"""Of a routing key and of most properties."""
+"""The AMQP short string limit, which applies to routing keys and most properties."""
 _PRIORITY_MAX: Final = 255
 _TEXTS: Final = {
     "message_type": "type",
     "correlation_id": "correlation_id",
     "reply_to": "reply_to",
 }
-"""Fields and the properties that they become."""
+"""Maps each field to the AMQP property that it sets."""
 
 
 @operation(
     "amqp.publish",
     Spec(
-        summary="Publish each document, or what `content` makes of it, and wait until it is taken.",
+        summary="Publish each document and wait for the broker's confirmation.",
         fields={
-            "exchange": Field.template("Without one the key is the name of a queue.", default=""),
-            "routing_key": Field.template("By which the exchange finds queues.", default=""),
+            "exchange": Field.template(
+                "Exchange to publish to. If empty, `routing_key` is a queue name.", default=""
+            ),
+            "routing_key": Field.template("Routing key of the message.", default=""),
             **brokers.CONTENT,
-            "headers": Field.template("Names to texts, numbers, true or false.", default={}),
-            "message_type": Field.template("What kind of message it is.", required=False),
-            "correlation_id": Field.template("To which other message it belongs.", required=False),
-            "reply_to": Field.template("The queue that an answer should go to.", required=False),
+            "headers": Field.template(
+                "Message headers, as a map of names to strings, numbers or booleans.", default={}
+            ),
+            "message_type": Field.template("The `type` property of the message.", required=False),
+            "correlation_id": Field.template(
+                "ID that links the message to another, such as its request.", required=False
+            ),
+            "reply_to": Field.template("Queue that replies should be sent to.", required=False),
             "priority": Field.integer(
-                "Higher ones first, where the queue knows priorities.",
+                "Message priority. Priority queues deliver higher values first.",
                 default=0,
                 maximum=_PRIORITY_MAX,
             ),
-            "expires": Field.duration("The broker drops it when nobody took it by then."),
-            "persistent": Field.boolean("It outlives a restart of the broker.", default=True),
-            "mandatory": Field.boolean("It is an error when no queue gets it.", default=True),
+            "expires": Field.duration(
+                "How long the broker keeps the message if it is not consumed."
+            ),
+            "persistent": Field.boolean("Keep the message across broker restarts.", default=True),
+            "mandatory": Field.boolean("Fail if no queue receives the message.", default=True),
         },
         effect=None,
         connection=True,
         errors=(
-            "transient.definite: no connection, a broker without memory or disk. "
-            "transient.unknown: no confirmation, or a queue refused it: brokers do not say whether "
-            "it is full, or has lost its node and may have it. permanent: no queue for it, no such "
-            "exchange, no right."
+            "transient.definite: connection failure, or the broker is out of memory or "
+            "disk. transient.unknown: no confirmation, or a queue rejected the message "
+            "(it is full, or it lost its node and may have stored it). permanent: "
+            "unroutable message, exchange not found, or access denied."
         ),
         across_failover=(
-            "Never published again on a guess. Its message id is the effect key: with consumers "
-            "that know an id again, `effect_key` and `target_honours_key` let it be repeated."
+            "A message that may have been published is not resent. Its message ID is the "
+            "effect key, so if consumers deduplicate by ID, set `effect_key` and "
+            "`target_honours_key` to allow a retry."
         ),
         example=Example(
             config="""
@@ -83,7 +92,7 @@ _TEXTS: Final = {
     ),
 )
 class AmqpPublish:
-    """The broker keeps no ids, so a repeat would be a second message."""
+    """Publishes a message. Its effect is `once`, because the broker does not deduplicate."""
 
     effect = Effect.ONCE
     default_output = "keep"
@@ -100,7 +109,7 @@ class AmqpPublish:
         self._mandatory = config.boolean("mandatory")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """Exchange, key, bytes and properties."""
+        """Build the request from the exchange, routing key, body, headers and properties."""
         names = context.names
         exchange = _short("exchange", self._exchange.text(document, names))
         key = _short("routing_key", self._key.text(document, names))
@@ -120,7 +129,7 @@ class AmqpPublish:
         )
 
     async def perform(self, client: Amqp, request: Request, call: CallContext) -> Reply:
-        """The broker has it, on disk if it is persistent and the queue is durable."""
+        """Publish and await confirmation. A persistent message in a durable queue is on disk."""
         from aio_pika import DeliveryMode, Message
 
         body = request.body
@@ -140,10 +149,11 @@ class AmqpPublish:
     def _headers_of(self, document: Document, names: Names) -> Mapping[str, Any]:
         headers = self._headers.value(document, names)
         if not isinstance(headers, dict):
-            raise data_error("headers: must be names with values", field="headers")
+            raise data_error("headers: must be a map of names to values", field="headers")
         for name, value in headers.items():
-            if not isinstance(value, str | int | float):  # whole numbers beyond 2^53 are texts
-                told = f"headers.{name}: must be a text, a number, true or false"
+            # Integers beyond 2^53 are already strings.
+            if not isinstance(value, str | int | float):
+                told = f"headers.{name}: must be a string, a number or a boolean"
                 raise data_error(told, field="headers")
             _short("headers", str(name))
         return headers

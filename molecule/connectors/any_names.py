@@ -1,6 +1,7 @@
-"""An encoding for libraries that take one by its name: UTF-8, with all that is none kept as it is.
+"""Register a UTF-8 codec that preserves invalid bytes as surrogate escapes.
 
-Servers have names and messages of any age. One that is not UTF-8 must hold up no other file.
+The codec is for libraries that accept an encoding name but no error handler. Servers may send file
+names and messages in legacy encodings, and one such name must not block the other files.
 """
 
 import codecs
@@ -11,12 +12,15 @@ _ERRORS: Final = "surrogateescape"
 
 
 def shown(text: str) -> str:
-    """The same as every text can hold it."""
+    """Return `text` with undecodable bytes replaced by backslash escapes."""
     return text.encode(errors="backslashreplace").decode()
 
 
 def as_latin(text: str) -> str:
-    """One that kept bytes which are no UTF-8 as Latin-1, which old servers mean by them."""
+    """Return `text` unchanged if it is valid UTF-8; otherwise decode its bytes as Latin-1.
+
+    Older servers use Latin-1.
+    """
     content = text.encode("utf-8", _ERRORS)
     try:
         return content.decode()

@@ -1,6 +1,6 @@
-"""What connectors of brokers share: their address and its TLS, and what is published.
+"""Shared code of the message broker connectors: addresses, TLS and message bodies.
 
-A connection to a broker is encrypted unless its settings say openly that it is not.
+A broker connection is encrypted unless its settings explicitly contain `tls: off`.
 """
 
 import hashlib
@@ -22,37 +22,40 @@ from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
 
 ADDRESS: Final = {
-    "password": Field.credential("Of the user."),
+    "password": Field.credential("Password to log in with."),
     **trust.FIELDS,
 }
-"""Settings of a connection beside its `url`."""
+"""The connection fields that accompany a broker's `url`."""
 
 _POOL_MAX: Final = 1_000
 
 
 def pool(default: int) -> Field:
-    """The setting of a connection that bounds what is published at a time."""
-    told = "Messages on their way at once, per worker."
+    """Return the connection field that limits the number of concurrent publishes."""
+    told = "Maximum messages in flight per worker."
     return Field.integer(told, default=default, minimum=1, maximum=_POOL_MAX)
 
 
 CONTENT: Final = {
-    "content": Field.template("Sent instead of the document.", required=False),
-    "format": Field.choice("How it is written.", FORMATS, default="json"),
-    "charset": Field.choice("Of all but JSON.", CHARSETS, default="utf-8"),
+    "content": Field.template("Message body to send instead of the document.", required=False),
+    "format": Field.choice("Format of the message body.", FORMATS, default="json"),
+    "charset": Field.choice(
+        "Character encoding of the body. Ignored for JSON.", CHARSETS, default="utf-8"
+    ),
     "layout": Field.layout(),
 }
-"""Settings of an operation that publishes."""
+"""The message body fields that all publish operations share."""
 MESSAGE_ID: Final = "message-id"
-"""The header that holds the effect key where a protocol has no place of its own for an id: readers
-can drop by it what they have seen."""
+"""The header that carries the effect key if the protocol has no message ID field. Consumers can use
+it to drop duplicates.
+"""
 _SERVER: Final = re.compile(r"(?P<host>[A-Za-z0-9._-]+|\[[0-9A-Fa-f:.]+\]):(?P<port>[0-9]{1,5})")
 _PORT_MAX: Final = 65_535
 
 
 @dataclass(frozen=True, slots=True)
 class Address:
-    """Where a broker is; the password is a credential and never part of it."""
+    """The address and TLS settings of a broker. Never contains the password."""
 
     host: str
     port: int
@@ -63,37 +66,41 @@ class Address:
 
     @property
     def shown(self) -> str:
-        """`HOST:PORT`, an address of IPv6 in brackets."""
+        """The address as `HOST:PORT`, with an IPv6 host in brackets."""
         return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
 
     def trust(self) -> ssl.SSLContext | None:
-        """By what its certificate is checked; None without TLS. Reads files."""
+        """Return the TLS context that verifies the broker, or None if TLS is off.
+
+        Blocks while it reads the CA file.
+        """
         return trust.context_of(self.ca) if self.is_encrypted else None
 
 
 def read_address(settings: Config, ports: Mapping[str, int]) -> Address:
-    """From `url`, `tls` and `ca`. `ports`: the plain scheme with its port, then the encrypted one.
+    """Parse a broker address from the `url`, `tls` and `ca` settings.
 
-    Raises `InvalidConfig`.
+    `ports` maps two URL schemes to their default ports: first the plain scheme, then the encrypted
+    one. Raises `InvalidConfig`.
     """
     plain, encrypted = ports
     try:
         parts = urlsplit(settings.text("url"))
         port = parts.port
-    except ValueError:  # which repeats a part of it
+    except ValueError:  # The error quotes part of the URL, which may be a password.
         raise InvalidConfig(f"url: {trust.UNREADABLE}") from None
     if parts.scheme not in ports or not parts.hostname:
         raise InvalidConfig(f"url: must be {encrypted}://USER@HOST:PORT")
     if parts.password is not None:
-        raise InvalidConfig("url: must not hold a password; put it into `password`")
+        raise InvalidConfig("url: must not contain a password; use the `password` field")
     if parts.query or parts.fragment:
-        raise InvalidConfig("url: takes no options behind `?`")
+        raise InvalidConfig("url: must not contain a query string or fragment")
     is_encrypted = parts.scheme == encrypted
     if is_encrypted != (settings.text("tls") != "off"):
         raise InvalidConfig(
-            f"url: {plain}:// is not encrypted; write {encrypted}://, or say `tls: off`"
+            f"url: {plain}:// is not encrypted; use {encrypted}://, or set `tls: off`"
             if not is_encrypted
-            else f"tls: off does not go with {encrypted}://"
+            else f"tls: off cannot be combined with {encrypted}://"
         )
     return Address(
         host=parts.hostname,
@@ -106,12 +113,15 @@ def read_address(settings: Config, ports: Mapping[str, int]) -> Address:
 
 
 def read_servers(settings: Config) -> tuple[Address, ...]:
-    """From `servers` with several `HOST:PORT`, `tls` and `ca`. Raises `InvalidConfig`."""
+    """Parse broker addresses from the `servers` (`HOST:PORT`), `tls` and `ca` settings.
+
+    Raises `InvalidConfig`.
+    """
     found = []
     for written in settings.texts("servers"):
         match = _SERVER.fullmatch(written)
         if match is None or not 0 < int(match["port"]) <= _PORT_MAX:
-            raise InvalidConfig("servers: each is HOST:PORT, without user or password")
+            raise InvalidConfig("servers: each entry must be HOST:PORT, without a user or password")
         found.append(
             Address(
                 host=match["host"].strip("[]"),
@@ -123,12 +133,12 @@ def read_servers(settings: Config) -> tuple[Address, ...]:
             )
         )
     if not found:
-        raise InvalidConfig("servers: name at least one")
+        raise InvalidConfig("servers: must list at least one server")
     return tuple(found)
 
 
 class Content:
-    """What becomes of a document on its way out; made from the values of `CONTENT`."""
+    """Serializes documents into message bodies, as configured by the `CONTENT` fields."""
 
     def __init__(self, config: Config) -> None:
         self._content = config.optional_template("content")
@@ -138,15 +148,18 @@ class Content:
 
     @property
     def media_type(self) -> str:
-        """Of what `write` gives."""
+        """The media type of the bodies that `write` returns."""
         return MEDIA_TYPES[self._format]
 
     def write(self, document: Document, names: Names) -> bytes:
-        """Raises a data error for what the format cannot hold."""
+        """Return the message body for `document`.
+
+        Raises a data error if the format cannot represent the value.
+        """
         value: Any = self._content.value(document, names) if self._content else document.value
         return writing.write(value, self._format, charset=self._charset, layout=self._layout)
 
 
 def short_id(key: str, *, bytes_max: int) -> str:
-    """The key as the id of a message; a digest of one that is too long for it."""
+    """Return `key` as a message ID, or its SHA-256 digest if it exceeds `bytes_max`."""
     return key if len(key.encode()) <= bytes_max else hashlib.sha256(key.encode()).hexdigest()

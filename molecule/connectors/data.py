@@ -1,7 +1,8 @@
-"""`data`: a key for signing and encrypting, by the name that processes know it by.
+"""The `data` connector: a named key for signing and encryption.
 
-An environment says where the secret lies; processes never see it. What must stay true: no error,
-no answer and no text for people holds a byte of a key.
+The environment specifies where the secret is stored, and processes never see it.
+
+Invariant: no error, result or message contains any part of a key.
 """
 
 import base64
@@ -28,13 +29,13 @@ _PRIVATE: Final = "PRIVATE KEY-----"
     ConnectorSpec(
         summary="A key for `data.sign`, `data.verify`, `data.encrypt` and `data.decrypt`.",
         fields={
-            "credential": Field.credential("The key; required."),
+            "credential": Field.credential("The current key. Required."),
             "previous": Field.credential(
-                "The key before it, which data.verify and data.decrypt take too, while keys change."
+                "The previous key, which `data.verify` and `data.decrypt` also accept "
+                "during key rotation."
             ),
             "written": Field.choice(
-                "How the keys are written: as they are, or as the hex or base64 of their bytes. "
-                "Those of Ed25519 are PEM.",
+                "Encoding of the keys. Ed25519 keys are always PEM.",
                 ("text", "hex", "base64"),
                 default="text",
             ),
@@ -44,12 +45,15 @@ _PRIVATE: Final = "PRIVATE KEY-----"
     ),
 )
 class Data:
-    """The newest key comes first and alone makes new things. Implements `steps.data_keys.Keys`."""
+    """Provides the keys of a `data` connection to the signing and encryption steps.
+
+    The current key comes first and is the only one used to sign or encrypt.
+    """
 
     def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
         newest = settings.optional_text("credential")
         if newest is None:
-            raise InvalidConfig("credential is missing: write env:NAME or file:PATH")
+            raise InvalidConfig("credential is missing: set it to env:NAME or file:PATH")
         previous = settings.optional_text("previous")
         self._references = (newest,) if previous is None else (newest, previous)
         self._written = settings.text("written")
@@ -57,7 +61,7 @@ class Data:
         self._texts: tuple[str, ...] = ()
 
     async def open(self) -> None:
-        """Read the keys. Raises `InvalidConfig` for one that is not there, or is empty."""
+        """Load the keys; raise `InvalidConfig` if one is missing or empty."""
         texts = tuple(self._credential(reference) for reference in self._references)
         for reference, text in zip(self._references, texts, strict=True):
             if not text.strip():
@@ -65,39 +69,39 @@ class Data:
         self._texts = texts
 
     async def close(self) -> None:
-        """Forget the keys."""
+        """Discard the keys."""
         self._texts = ()
 
     async def test(self) -> str:
-        """Whether the keys can be read as they are said to be written."""
+        """Check that the keys can be decoded in their declared encoding."""
         for reference, text in self._pairs():
             if not text.startswith(_PEM):
                 self._bytes(reference, text)
             elif _loaded(text) is None:
-                raise _refused(f"the key {reference} is no key in PEM")
+                raise _refused(f"the key {reference} is not a valid PEM key")
         return "the key can be read" if len(self._texts) == 1 else "both keys can be read"
 
     def secrets(self) -> Sequence[bytes]:
-        """The keys as bytes. Raises `StepError` for what is not written as it should be."""
+        """Return the keys as bytes; raise `StepError` if one is not correctly encoded."""
         return [self._bytes(*pair) for pair in self._pairs()]
 
     def signing_key(self) -> Ed25519PrivateKey:
-        """The newest one. Raises `StepError` unless it is a private key of Ed25519 in PEM."""
+        """Return the current key; raise `StepError` unless it is a private Ed25519 PEM key."""
         reference, text = self._pairs()[0]
         found = _loaded(text)
         if not isinstance(found, Ed25519PrivateKey):
-            raise _refused(f"the key {reference} is no private key of Ed25519 in PEM")
+            raise _refused(f"the key {reference} is not a private Ed25519 key in PEM format")
         return found
 
     def checking_keys(self) -> Sequence[Ed25519PublicKey]:
-        """Public ones, also of private ones. Raises `StepError` for any other."""
+        """Return the public key of each key; raise `StepError` unless all are Ed25519."""
         keys = []
         for reference, text in self._pairs():
             found = _loaded(text)
             if isinstance(found, Ed25519PrivateKey):
                 found = found.public_key()
             if not isinstance(found, Ed25519PublicKey):
-                raise _refused(f"the key {reference} is no key of Ed25519 in PEM")
+                raise _refused(f"the key {reference} is not an Ed25519 key in PEM format")
             keys.append(found)
         return keys
 
@@ -108,7 +112,7 @@ class Data:
 
     def _bytes(self, reference: str, text: str) -> bytes:
         if text.startswith(_PEM):
-            raise _refused(f"the key {reference} is PEM, which Ed25519 alone takes")
+            raise _refused(f"the key {reference} is in PEM format, which only Ed25519 uses")
         try:
             match self._written:
                 case "hex":
@@ -118,8 +122,8 @@ class Data:
                 case _:
                     return text.encode()
         except ValueError:
-            # What the library says may hold a part of the key.
-            raise _refused(f"the key {reference} is not written as {self._written}") from None
+            # The library's message may contain part of the key.
+            raise _refused(f"the key {reference} is not valid {self._written}") from None
 
 
 def _refused(message: str) -> StepError:
@@ -127,7 +131,7 @@ def _refused(message: str) -> StepError:
 
 
 def _loaded(text: str) -> object:
-    """A key of any kind; None for what is none."""
+    """Load a private or public PEM key of any type; return None if it is invalid."""
     content = text.strip().encode()
     try:
         if _PRIVATE in text:

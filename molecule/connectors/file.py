@@ -1,6 +1,7 @@
-"""`file`: a folder of files. No path leaves its root, by `..`, by a link or by an absolute name.
+"""The `file` connector: a folder on the node's file system.
 
-Nor does one lead to the files of the node itself, wherever the root is.
+Invariant: no path escapes the root, whether through `..`, a link or an absolute name. No path
+reaches the node's own files, wherever the root is.
 """
 
 import asyncio
@@ -27,23 +28,23 @@ _RECORD_BYTES_DEFAULT: Final = 1024 * 1024
 
 BOUNDS: Final[Mapping[str, Field]] = {
     "file_bytes_max": Field.integer(
-        "Larger files are not read as a whole.",
+        "Maximum size of a file that is read into memory.",
         default=_BYTES_DEFAULT,
         minimum=1,
         maximum=_BYTES_MAX,
     ),
     "record_bytes_max": Field.integer(
-        "A longer record is a bad one.",
+        "Maximum size of one record. Longer records are invalid.",
         default=_RECORD_BYTES_DEFAULT,
         minimum=1,
         maximum=_RECORD_BYTES_MAX,
     ),
 }
-"""Of every connection to files."""
+"""The size limit fields that all file connections share."""
 
 
 class Bounds(Protocol):
-    """What a connection says of sizes."""
+    """The file and record size limits of a connection."""
 
     file_bytes_max: int
     record_bytes_max: int
@@ -52,7 +53,7 @@ class Bounds(Protocol):
 @connector(
     "file",
     ConnectorSpec(
-        summary="A folder that this node can reach.",
+        summary="A local or mounted folder on the node.",
         fields={
             "root": Field.text("Absolute path of the folder."),
             **BOUNDS,
@@ -62,7 +63,7 @@ class Bounds(Protocol):
     ),
 )
 class File:
-    """The client of one connection: resolves names below the root."""
+    """The client of a `file` connection, which resolves paths under its root."""
 
     def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:  # noqa: ARG002
         self.root = Path(settings.text("root"))
@@ -72,13 +73,13 @@ class File:
             raise InvalidConfig("root: must be an absolute path")
 
     async def open(self) -> None:
-        """Nothing to make ready: the folder may appear later."""
+        """Do nothing, because the folder may be created later."""
 
     async def close(self) -> None:
-        """Nothing to give back."""
+        """Do nothing, because the client holds no resources."""
 
     async def test(self) -> str:
-        """Whether the folder is there, and may be read and written."""
+        """Check that the folder is readable, and report whether it is writable."""
         return await asyncio.to_thread(self._rights)
 
     def _rights(self) -> str:
@@ -88,27 +89,28 @@ class File:
         except OSError as error:
             raise as_step_error(error, str(self.root)) from None
         may_write = os.access(self.root, os.W_OK | os.X_OK)
-        return f"{self.root} can be read" + (" and written" if may_write else ", but not written")
+        return f"{self.root} is readable" + (" and writable" if may_write else " but not writable")
 
     @property
     def real_root(self) -> Path:
-        """The root with its links followed. Raises `PermissionError` for one of the node itself."""
+        """The root with symlinks resolved. Raises `PermissionError` if it belongs to the node."""
         return NODE.checked(Path(os.path.realpath(self.root)))
 
     def below(self, name: str) -> Path:
-        """The real path of a name below the root. Raises `StepError` (data) for any other.
+        """Return the real path of `name` under the root, with all symlinks resolved.
 
-        `PermissionError` for one of the node itself.
+        Raises a data error if the path escapes the root, and `PermissionError` if it belongs to the
+        node.
         """
         check_name(name)
         root = Path(os.path.realpath(self.root))
         path = Path(os.path.realpath(root / name))
         if root not in path.parents:
-            raise data_error(f"path: {name} leaves the root", field="path")
+            raise data_error(f"path: {name} is outside the connection root", field="path")
         return NODE.checked(path)
 
     def entry(self, name: str) -> Path:
-        """Where the name itself stands: links to its folder are followed, it may be one itself."""
+        """Return the path of `name`, resolving symlinks in all but its last component."""
         check_name(name)
         folder, _, last = name.rpartition("/")
         return NODE.checked((self.below(folder) if folder else self.real_root) / last)
@@ -116,27 +118,27 @@ class File:
 
 @dataclass(frozen=True, slots=True)
 class FileFacts:
-    """What a folder tells of one name in it."""
+    """The metadata of one directory entry."""
 
     name: str
     size: int
     modified_ns: int
     is_file: bool = True
-    """False for folders, links and the like."""
+    """False for folders, links and other entries that are not regular files."""
 
     @classmethod
     def of(cls, name: str, found: os.stat_result) -> "FileFacts":
-        """Of a file on this machine."""
+        """Build the metadata of a local file from its `stat` result."""
         return cls(name, found.st_size, found.st_mtime_ns, stat.S_ISREG(found.st_mode))
 
     @property
     def stamp(self) -> str:
-        """What tells a file from a later one of the same name, at whichever node."""
+        """A version marker that distinguishes files of the same name, equal on all nodes."""
         return f"{self.size}-{self.modified_ns}"
 
 
 def check_name(name: str) -> None:
-    """Raises `StepError` (data) for a name that is absolute, climbs or cannot be one."""
+    """Raise a data error if `name` is absolute, malformed, or has a `.` or `..` part."""
     parts = name.split("/")
     if (
         not name
@@ -145,11 +147,17 @@ def check_name(name: str) -> None:
         or {"..", "."} & set(parts)
         or not parts[-1]
     ):
-        raise data_error(f"path: {name[:120]!r} is no name below the root", field="path")
+        raise data_error(
+            f"path: {name[:120]!r} is not a valid path relative to the connection root",
+            field="path",
+        )
 
 
 def file_at(path: Path, name: str) -> os.stat_result | None:
-    """The state of a file; None when nothing is there. Raises `StepError` for all but files."""
+    """Return the status of a regular file, or None if the path does not exist.
+
+    Raises `StepError` if the path is not a regular file.
+    """
     try:
         found = path.lstat()
     except FileNotFoundError:
@@ -160,7 +168,10 @@ def file_at(path: Path, name: str) -> os.stat_result | None:
 
 
 def opened(path: Path, name: str) -> BinaryIO:
-    """A file to be read. Raises `StepError` for a folder or a pipe, which would hold us up."""
+    """Open a regular file for reading.
+
+    Raises `StepError` for anything else, such as a folder or a pipe that could block forever.
+    """
     handle = os.open(path, os.O_RDONLY | os.O_NONBLOCK)
     if not stat.S_ISREG(os.fstat(handle).st_mode):
         os.close(handle)
@@ -169,15 +180,15 @@ def opened(path: Path, name: str) -> BinaryIO:
 
 
 def no_file(name: str) -> StepError:
-    """A folder, a link or the like."""
+    """Return the error for a path that is not a regular file."""
     return StepError(
-        f"{name}: is no file", error_class=ErrorClass.PERMANENT, error_code="not_allowed"
+        f"{name}: not a regular file", error_class=ErrorClass.PERMANENT, error_code="not_allowed"
     )
 
 
 def as_step_error(error: OSError, name: str) -> StepError:
-    """A file system's error in our classes."""
-    told = f"{name}: {error.strerror or error or 'no answer in time'}"
+    """Classify a file system error as a `StepError`."""
+    told = f"{name}: {error.strerror or error or 'timed out'}"
     if isinstance(error, FileNotFoundError):
         return StepError(told, error_class=ErrorClass.PERMANENT, error_code="not_found")
     if isinstance(error, PermissionError | IsADirectoryError | NotADirectoryError):

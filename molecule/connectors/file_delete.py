@@ -1,4 +1,4 @@
-"""`file.delete`: a file is gone."""
+"""The `file.delete` operation, and the logic that it shares with FTP and SFTP."""
 
 import asyncio
 from collections.abc import Mapping
@@ -14,15 +14,15 @@ from molecule.model.document import Document
 from molecule.model.effect import Effect
 
 FIELDS: Final[Mapping[str, Field]] = {
-    "path": Field.template("Below the root of the connection."),
+    "path": Field.template("Path of the file, relative to the connection root."),
     "stamp": Field.template(
-        "What `list` said of it: a later file of the same name stays.", required=False
+        "Delete the file only if it still has this `stamp`, as returned by `list`.", required=False
     ),
 }
 
 
 class DeleteFile:
-    """What is asked, wherever the file lies. Whoever deleted it: it is not there afterwards."""
+    """Base class of the local and remote delete operations. A missing file is a success."""
 
     effect = Effect.IDEMPOTENT
     default_output = "keep"
@@ -32,7 +32,7 @@ class DeleteFile:
         self._stamp = config.optional_template("stamp")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """The name, and which file of that name."""
+        """Build the request from the file's path and its expected stamp."""
         name = self._path.text(document, context.names)
         check_name(name)
         stamp = self._stamp.text(document, context.names) if self._stamp else ""
@@ -40,26 +40,26 @@ class DeleteFile:
 
 
 def deleted(name: str, found: FileFacts | None, stamp: str) -> Reply:
-    """Whether there was one to delete."""
+    """Return a reply whose `deleted` is true if the file exists and matches `stamp`."""
     is_there = found is not None and stamp in ("", found.stamp)
-    told = "deleted" if is_there else "another file is there" if found else "was not there"
+    told = "deleted" if is_there else "not deleted, stamp differs" if found else "did not exist"
     return Reply(({"deleted": is_there},), f"{name}: {told}")
 
 
 @operation(
     "file.delete",
     Spec(
-        summary="Delete the file that each document names.",
+        summary="Delete a file for each document.",
         fields=FIELDS,
         effect=None,
         connection=True,
         errors=(
-            "permanent: not allowed, a folder or link. data: a path outside. "
-            "transient.definite: the disk. That no such file is there is none."
+            "permanent: access denied, or a folder or link. data: path outside the root. "
+            "transient.definite: disk error. A missing file is not an error."
         ),
         across_failover=(
-            "Deleted again. A file of the same name that came meanwhile goes too, unless `stamp` "
-            "is given."
+            "The deletion is repeated. A newer file with the same name is also deleted, "
+            "unless `stamp` is set."
         ),
         example=Example(
             config="{type: file.delete, connection: inbox, path: '${path}', stamp: '${stamp}'}",
@@ -74,17 +74,18 @@ def deleted(name: str, found: FileFacts | None, stamp: str) -> Reply:
     ),
 )
 class FileDelete(DeleteFile):
-    """On this machine."""
+    """Deletes a file on the node's file system."""
 
     async def perform(self, client: File, request: Request, call: CallContext) -> Reply:
-        """Whether there was one to delete."""
+        """Delete the file and report whether there was one to delete."""
         name, stamp = request.body["path"], request.body["stamp"]
         try:
             async with asyncio.timeout(call.timeout_s):
                 path = await asyncio.to_thread(client.entry, name)
                 await asyncio.to_thread(file_at, path, name)
             call.before_send()
-            # Not in a thread: nothing may come between the fence and the effect.
+            # Run on the event loop, so that nothing can intervene between the fencing check and the
+            # deletion.
             status = file_at(path, name)
             found = None if status is None else FileFacts.of(name, status)
             reply = deleted(name, found, stamp)

@@ -1,4 +1,4 @@
-"""Names in folders: given without replacing another file, and made to outlive a loss of power."""
+"""Directory helpers: rename without overwriting, and make directory entries durable."""
 
 import ctypes
 import errno
@@ -7,22 +7,22 @@ from pathlib import Path
 from typing import Final
 
 _HERE: Final = -100
-"""Of the kernel: names count from the working folder, unless they are absolute."""
+"""The kernel's marker for paths that are relative to the working directory."""
 _NO_REPLACE: Final = 1
 _UNKNOWN: Final = frozenset({errno.EINVAL, errno.ENOSYS, errno.EOPNOTSUPP})
 
 
 def rename_to_free(source: Path, target: Path) -> None:
-    """Rename a file. Raises `FileExistsError` when the name is taken, however late."""
+    """Rename a file, raising `FileExistsError` if the target exists. Free of races."""
     if _has_renamed(source, target):
         return
-    # Between these two the file has both names, which a repeat must recognise.
+    # Between these two calls the file has both names. A retry must recognize that state.
     os.link(source, target, follow_symlinks=False)
     source.unlink()
 
 
 def _has_renamed(source: Path, target: Path) -> bool:
-    """False where the file system, as one over a network, cannot do it in one go."""
+    """Rename atomically with `renameat2`; return False if it is unsupported, as on NFS."""
     rename = getattr(ctypes.CDLL(None, use_errno=True), "renameat2", None)
     if rename is None:
         return False
@@ -36,7 +36,7 @@ def _has_renamed(source: Path, target: Path) -> bool:
 
 
 def make_root(root: Path) -> None:
-    """The root of a connection, with the folders above it."""
+    """Create the root of a connection and any missing parents durably."""
     missing = [folder for folder in (root, *root.parents) if not folder.exists()]
     for folder in reversed(missing):
         folder.mkdir(exist_ok=True)
@@ -44,9 +44,10 @@ def make_root(root: Path) -> None:
 
 
 def sync_names(path: Path, root: Path) -> None:
-    """The name of the file and of each folder up to the root, which an earlier try may have made.
+    """Sync each directory from the file's parent up to `root`.
 
-    Where the root itself was missing, its name is synced by whoever made it.
+    An earlier attempt may have created any of them. The entry of `root` itself is synced when it is
+    created.
     """
     for folder in path.parents:
         sync_folder(folder)
@@ -55,7 +56,7 @@ def sync_names(path: Path, root: Path) -> None:
 
 
 def sync_folder(folder: Path) -> None:
-    """What is named in it, and what is not any more."""
+    """Flush the added and removed entries of a directory to disk."""
     handle = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
     try:
         os.fsync(handle)

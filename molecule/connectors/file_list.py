@@ -1,4 +1,4 @@
-"""`file.list`: which files a folder holds."""
+"""The `file.list` operation, and the logic that it shares with FTP and SFTP."""
 
 import asyncio
 import datetime as dt
@@ -23,25 +23,31 @@ _FILES_MAX: Final = 100_000
 
 FIELDS: Final[Mapping[str, Field]] = {
     "path": Field.template(
-        "The folder, below the root of the connection; empty: the root.", default=""
+        "Folder to list, relative to the connection root. Empty means the root.", default=""
     ),
     "pattern": Field.template(
-        "Names to take, such as orders-*.csv; no folders, no hidden files.", default="*"
+        "File name pattern, such as `orders-*.csv`. Folders and hidden files never match.",
+        default="*",
     ),
-    "order": Field.choice("Which file first; age: the oldest.", ("name", "age"), default="name"),
+    "order": Field.choice(
+        "Sort by `name`, or by `age` with the oldest first.", ("name", "age"), default="name"
+    ),
     "rows": Field.choice(
-        "A document per file, or one with the list of all.", ("each", "all"), default="each"
+        "`each` outputs one document per file; `all` outputs one list.",
+        ("each", "all"),
+        default="each",
     ),
     "files_max": Field.integer(
-        "More files that match are an error.", default=1_000, minimum=1, maximum=_FILES_MAX
+        "Fail if more than this many files match.", default=1_000, minimum=1, maximum=_FILES_MAX
     ),
 }
 
 
 class ListFiles:
-    """What is asked, and how it is told, wherever the files lie.
+    """Base class of the local and remote list operations.
 
-    Gives `path` as other operations take it, `name`, `size`, `modified` and `stamp`.
+    Each output has `path` (in the form that other operations accept), `name`, `size`, `modified`
+    and `stamp`.
     """
 
     effect = Effect.PURE
@@ -55,55 +61,59 @@ class ListFiles:
         self._files_max = config.integer("files_max")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """Folder and pattern."""
+        """Build the request from the folder and the name pattern."""
         folder = self._path.text(document, context.names)
         pattern = self._pattern.text(document, context.names)
         if folder:
             check_name(folder)
         if not pattern or "/" in pattern or pattern.startswith("."):
             raise data_error(
-                "pattern: must be for names of files, without folders", field="pattern"
+                "pattern: must not be empty, contain `/` or start with `.`", field="pattern"
             )
         told = f"{folder}/{pattern}" if folder else pattern
         return Request(f"list {told}", {"path": folder, "pattern": pattern})
 
     def add(self, file: FileFacts, found: list[FileFacts], folder: str) -> None:
-        """One more; files alone count. Raises `StepError` when there are too many."""
+        """Append `file` to `files` if it is a regular file.
+
+        Raises `StepError` if that would exceed `files_max`.
+        """
         if not file.is_file:
             return
         if len(found) == self._files_max:
             raise StepError(
-                f"{folder}: more than files_max, {self._files_max} files",
+                f"{folder}: more than {self._files_max} files match (files_max)",
                 error_class=ErrorClass.LIMIT,
                 error_code="files_max",
             )
         found.append(file)
 
     def reply(self, found: list[FileFacts], folder: str) -> Reply:
-        """All of them, in order."""
+        """Sort the files and return them as a reply."""
         found.sort(key=lambda file: (file.modified_ns if self._by_age else 0, file.name))
         values = tuple(_told(folder, file) for file in found)
         return Reply((list(values),) if self._rows == "all" else values, f"{len(found)} files")
 
 
 def is_listed(name: str, pattern: str) -> bool:
-    """Hidden files never are."""
+    """Return whether `name` matches `pattern` and is not a hidden file."""
     return not name.startswith(".") and fnmatch.fnmatchcase(name, pattern)
 
 
 @operation(
     "file.list",
     Spec(
-        summary="List the files of a folder; hand on their names, sizes and times.",
+        summary="List the files in a folder, with their names, sizes and modification times.",
         fields=FIELDS,
         effect=None,
         connection=True,
         reads_outside=True,
         errors=(
-            "permanent: no such folder, not allowed. data: a path outside, a name that is not "
-            "UTF-8. limit: more than files_max. transient.definite: the disk."
+            "permanent: folder not found, or access denied. data: path outside the root, "
+            "or a name that is not UTF-8. limit: more than `files_max` files. "
+            "transient.definite: disk error."
         ),
-        across_failover="Listed again; other files may be there by then.",
+        across_failover="The folder is listed again, and its contents may have changed.",
         example=Example(
             config="{type: file.list, connection: inbox, path: '${airline}', pattern: '*.csv'}",
             given=({"airline": "UA"},),
@@ -112,10 +122,10 @@ def is_listed(name: str, pattern: str) -> bool:
     ),
 )
 class FileList(ListFiles):
-    """On this machine."""
+    """Lists a folder on the node's file system."""
 
     async def perform(self, client: File, request: Request, call: CallContext) -> Reply:
-        """All files that match, or an error."""
+        """Return all matching files; never return a partial list."""
         folder, pattern = request.body["path"], request.body["pattern"]
         call.before_send()
         try:
@@ -136,7 +146,7 @@ class FileList(ListFiles):
                 try:
                     state = entry.stat(follow_symlinks=False)
                 except FileNotFoundError:
-                    continue  # gone since it was named
+                    continue  # Deleted during the scan.
                 self.add(FileFacts.of(entry.name, state), found, folder)
         return found
 

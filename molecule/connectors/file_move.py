@@ -1,8 +1,7 @@
-"""`file.move`: a file gets another name below the same root.
+"""The `file.move` operation, and the logic that it shares with FTP and SFTP.
 
-The file carries the key of its move, as an attribute that the file system keeps with it. So a
-repeat knows the file that it finds at the target for the one that it had moved, and leaves a new
-one alone that came under the old name since.
+Before the move, a hash of the effect key is stored in an extended attribute of the file. A retry
+uses it to recognize the file that it already moved, and leaves any new file at the old path alone.
 """
 
 import asyncio
@@ -31,26 +30,28 @@ _ATTRIBUTE: Final = "user.molecule.moved"
 
 @dataclass(frozen=True, slots=True)
 class _Move:
-    """What is left to do."""
+    """The resolved paths of a move, and how far an earlier attempt got."""
 
     source: Path
     target: Path
     is_done: bool = False
     has_both_names: bool = False
-    """An earlier try had given the file its new name and not yet taken the old one away."""
+    """An earlier attempt linked the file to its new name but did not remove the old one."""
 
 
 FIELDS: Final[Mapping[str, Field]] = {
-    "path": Field.template("Below the root of the connection."),
-    "to": Field.template("Its new path below the root; with / at the end a folder."),
+    "path": Field.template("Path of the file, relative to the connection root."),
+    "to": Field.template(
+        "Destination, relative to the connection root. End it with `/` to keep the file name."
+    ),
     "if_exists": Field.choice(
-        "When another file has that path.", ("fail", "replace"), default="fail"
+        "What to do if the destination already exists.", ("fail", "replace"), default="fail"
     ),
 }
 
 
 class MoveFile:
-    """What is asked, wherever the file lies."""
+    """Base class of the local and remote move operations."""
 
     effect = Effect.IDEMPOTENT
     default_output = "keep"
@@ -61,7 +62,7 @@ class MoveFile:
         self.replaces = config.text("if_exists") == "replace"
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """Both names."""
+        """Build the request from the source and destination paths."""
         name = self._path.text(document, context.names)
         to = self._to.text(document, context.names)
         if to.endswith("/"):
@@ -69,26 +70,26 @@ class MoveFile:
         check_name(name)
         check_name(to)
         if to == name:
-            raise data_error(f"to: {name} is where the file is", field="to")
+            raise data_error(f"to: {name} is the same as the source path", field="to")
         return Request(f"move {name} to {to}", {"path": name, "to": to})
 
 
 @operation(
     "file.move",
     Spec(
-        summary="Move the file that each document names; never half of it, never twice.",
+        summary="Move a file for each document, atomically and only once.",
         fields=FIELDS,
         effect=None,
         connection=True,
         errors=(
-            "permanent: no such file, another one at the target, not allowed, a folder or link, "
-            "a target on another disk. "
-            "data: a path outside. transient.definite: the disk."
+            "permanent: file not found, destination exists or is on another disk, access "
+            "denied, or a folder or link. data: path outside the root. "
+            "transient.definite: disk error."
         ),
         across_failover=(
-            "What was moved counts as done, also when a new file has the old name by then. Where "
-            "the node cannot write attributes of the file, or it has left its target, nobody can "
-            "know: then there is no such file."
+            "A completed move is recognized, even if a new file has the old name. If the "
+            "node cannot set extended attributes, or the file has left its destination, "
+            "the retry fails as not found."
         ),
         example=Example(
             config="{type: file.move, connection: inbox, path: '${path}', to: done/}",
@@ -103,10 +104,10 @@ class MoveFile:
     ),
 )
 class FileMove(MoveFile):
-    """Within one file system: there a file has its new name at once, or not at all."""
+    """Renames a file atomically within one file system."""
 
     async def perform(self, client: File, request: Request, call: CallContext) -> Reply:
-        """The file has its new name, durably."""
+        """Move the file and make the rename durable."""
         name, to = request.body["path"], request.body["to"]
         try:
             async with asyncio.timeout(call.timeout_s):
@@ -115,13 +116,14 @@ class FileMove(MoveFile):
                 )
             call.before_send()
             if not move.is_done:
-                # Not in a thread: nothing may come between the fence and the effect.
+                # Run on the event loop, so that nothing can intervene between the fencing check and
+                # the rename.
                 self._carry_out(move, to)
             await asyncio.to_thread(sync_names, move.target, client.real_root)
             await asyncio.to_thread(_sync_old, move.source.parent)
         except OSError as error:
             raise as_step_error(error, name) from None
-        told = "was moved already" if move.is_done else "moved"
+        told = "already moved" if move.is_done else "moved"
         return Reply(({"path": to},), f"{name}: {told}")
 
     def _look(self, client: File, name: str, *, to: str, mark: bytes) -> _Move:
@@ -136,7 +138,7 @@ class FileMove(MoveFile):
             raise taken(to)
         make_root(client.real_root)
         target.parent.mkdir(parents=True, exist_ok=True)
-        with contextlib.suppress(OSError):  # not every file system has attributes
+        with contextlib.suppress(OSError):  # Not all file systems have extended attributes.
             os.setxattr(source, _ATTRIBUTE, mark, follow_symlinks=False)
         return _Move(source, target, has_both_names=is_same)
 
@@ -153,18 +155,20 @@ class FileMove(MoveFile):
 
 
 def gone(name: str) -> StepError:
-    """Nothing to move."""
+    """Return the error for a file that does not exist."""
     return StepError(
-        f"{name}: there is no such file",
+        f"{name}: no such file",
         error_class=ErrorClass.PERMANENT,
         error_code="not_found",
     )
 
 
 def taken(to: str) -> StepError:
-    """A file is there that must not be replaced."""
+    """Return the error for a destination that exists and must not be replaced."""
     return StepError(
-        f"{to}: another file is there", error_class=ErrorClass.PERMANENT, error_code="exists"
+        f"{to}: the destination already exists",
+        error_class=ErrorClass.PERMANENT,
+        error_code="exists",
     )
 
 
@@ -180,5 +184,5 @@ def _mark_of(path: Path) -> bytes:
 
 
 def _sync_old(folder: Path) -> None:
-    with contextlib.suppress(FileNotFoundError):  # somebody took the empty folder away
+    with contextlib.suppress(FileNotFoundError):  # Another program removed the empty folder.
         sync_folder(folder)

@@ -1,4 +1,4 @@
-"""`file.read`: the records of a file become documents."""
+"""The `file.read` operation, and the logic that it shares with FTP and SFTP."""
 
 import asyncio
 import os
@@ -30,25 +30,27 @@ from molecule.model.errors import InvalidConfig, StepError
 _CHUNK_BYTES: Final = 256 * 1024
 PART_BYTES: Final = 8 * 1024 * 1024
 _PARTS_MAX: Final = 1_024
-"""Each checkpoint names them all."""
+"""Limited because every checkpoint lists all parts of a stored file."""
 
 FIELDS: Final[Mapping[str, Field]] = {
-    "path": Field.template("Below the root of the connection."),
-    "format": Field.choice("What the file holds.", FORMATS, default="json"),
-    "charset": Field.choice("Of all but JSON.", CHARSETS, default="utf-8"),
-    "compression": Field.choice("How it is packed.", COMPRESSIONS, default="none"),
+    "path": Field.template("Path of the file, relative to the connection root."),
+    "format": Field.choice("Format of the file.", FORMATS, default="json"),
+    "charset": Field.choice(
+        "Character encoding of the file. Ignored for JSON.", CHARSETS, default="utf-8"
+    ),
+    "compression": Field.choice("Compression of the file.", COMPRESSIONS, default="none"),
     "layout": Field.layout(),
     "large": Field.boolean(
-        "With format bytes: the cluster keeps them, however many, for a `split` directly "
-        "before a `foreach`."
+        "Store the file in the cluster instead of memory, for a `split` directly before "
+        "a `foreach`. Requires `format: bytes`."
     ),
 }
 
 
 class ReadFile:
-    """What is asked, wherever the file lies.
+    """Base class of the local and remote read operations.
 
-    JSON, text and bytes give one document, the others one for each record.
+    The JSON, text and bytes formats output one document. The others output one per record.
     """
 
     effect = Effect.PURE
@@ -62,16 +64,22 @@ class ReadFile:
         self._layout = read_layout(self._format, config.anything("layout"))
         self.is_large = config.boolean("large")
         if self.is_large and (self._format, self._compression) != ("bytes", "none"):
-            raise InvalidConfig("large: needs format: bytes; what they hold is said at the split")
+            raise InvalidConfig(
+                "large: requires `format: bytes` and no compression; declare both on the "
+                "split step instead"
+            )
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """The name."""
+        """Build the request from the file's path."""
         name = self._path.text(document, context.names)
         check_name(name)
         return Request(f"read {name}", {"path": name})
 
     def reply(self, chunks: Iterable[bytes], name: str, client: Bounds) -> Reply:
-        """The records, all or none. Raises `StepError`, and the `OSError` of the chunks."""
+        """Parse `chunks` and return all records as a reply.
+
+        Raises `StepError` if any record is invalid. An `OSError` from `chunks` propagates.
+        """
         bound = client.file_bytes_max if self._format in WHOLE else client.record_bytes_max
         declared = Declared(
             self._format,
@@ -90,17 +98,17 @@ class ReadFile:
 @operation(
     "file.read",
     Spec(
-        summary="Read a file; hand on its records.",
+        summary="Read a file and output its records.",
         fields=FIELDS,
         effect=None,
         connection=True,
         reads_outside=True,
         errors=(
-            "permanent: no such file, not allowed. data: a bad record, named by its line. "
-            "limit: larger than file_bytes_max, with `large` than 8 GB. transient.definite: the "
-            "disk; a large file changed while it was read."
+            "permanent: file not found, or access denied. data: invalid record, reported "
+            "with its line. limit: larger than `file_bytes_max` (8 GB with `large`). "
+            "transient.definite: disk error, or a large file changed during the read."
         ),
-        across_failover="Read again; the file may then be a newer one.",
+        across_failover="The file is read again, and it may have changed.",
         example=Example(
             config="{type: file.read, connection: inbox, path: 'orders/${number}.json'}",
             given=({"number": 7},),
@@ -109,10 +117,10 @@ class ReadFile:
     ),
 )
 class FileRead(ReadFile):
-    """On this machine."""
+    """Reads a file on the node's file system."""
 
     async def perform(self, client: File, request: Request, call: CallContext) -> Reply:
-        """The records, all or none."""
+        """Return all records of the file; never return a partial result."""
         name = request.body["path"]
         call.before_send()
         try:
@@ -120,7 +128,7 @@ class FileRead(ReadFile):
                 if self.is_large and call.keep is not None:
                     return await _stored(client.below(name), name, call.keep)
                 return await asyncio.to_thread(self._read, client, name)
-        except OSError as error:  # a time-out, too
+        except OSError as error:  # Includes timeouts.
             raise as_step_error(error, name) from None
 
     def _read(self, client: File, name: str) -> Reply:
@@ -131,7 +139,7 @@ class FileRead(ReadFile):
 async def stored(
     parts: AsyncIterator[bytes], name: str, keep: Callable[[bytes], Awaitable[DocumentRef]]
 ) -> Stored:
-    """The file in the cluster, part by part."""
+    """Store a file in the cluster, one part at a time."""
     kept: list[DocumentRef] = []
     async for content in parts:
         if len(kept) >= _PARTS_MAX:
@@ -145,18 +153,18 @@ async def stored(
 
 
 def stored_reply(found: Stored, name: str, *, is_same: bool) -> Reply:
-    """Raises `StepError` when the file was another one before than after."""
+    """Return the reply for a stored file; raise `StepError` if it changed while read."""
     if not is_same:
-        told = f"{name}: changed while it was read"
+        told = f"{name}: the file changed while it was being read"
         raise StepError(told, error_class=ErrorClass.TRANSIENT_DEFINITE, error_code="changed")
     return Reply((found,), f"{name}: {found.size_bytes} bytes")
 
 
 def check_size(taken: int, name: str, bytes_max: int) -> None:
-    """Raises `StepError` for a file that is too large to be read as a whole."""
+    """Raise `StepError` if a file is too large to read into memory."""
     if taken > bytes_max:
         raise StepError(
-            f"{name}: larger than file_bytes_max, {bytes_max}",
+            f"{name}: larger than {bytes_max} bytes (file_bytes_max)",
             error_class=ErrorClass.LIMIT,
             error_code="file_bytes_max",
         )

@@ -1,4 +1,4 @@
-"""`file.write`: a document becomes a file, whole or not at all."""
+"""The `file.write` operation, and the logic that it shares with FTP and SFTP."""
 
 import asyncio
 import hashlib
@@ -24,16 +24,18 @@ _MODE: Final = 0o666
 
 
 FIELDS: Final[Mapping[str, Field]] = {
-    "path": Field.template("Below the root of the connection."),
-    "content": Field.template("Written instead of the document.", required=False),
-    "format": Field.choice("How it is written.", FORMATS, default="json"),
-    "charset": Field.choice("Of all but JSON.", CHARSETS, default="utf-8"),
+    "path": Field.template("Path of the file, relative to the connection root."),
+    "content": Field.template("Content to write instead of the document.", required=False),
+    "format": Field.choice("Format of the file.", FORMATS, default="json"),
+    "charset": Field.choice(
+        "Character encoding of the file. Ignored for JSON.", CHARSETS, default="utf-8"
+    ),
     "layout": Field.layout(),
 }
 
 
 class WriteFile:
-    """What is asked, wherever the file is to lie."""
+    """Base class of the local and remote write operations."""
 
     effect = Effect.IDEMPOTENT
     default_output = "keep"
@@ -46,7 +48,7 @@ class WriteFile:
         self._layout = read_layout(self._format, config.anything("layout"))
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """Name and bytes."""
+        """Build the request from the file's path and its serialized content."""
         name = self._path.text(document, context.names)
         check_name(name)
         value = self._content.value(document, context.names) if self._content else document.value
@@ -57,15 +59,15 @@ class WriteFile:
 @operation(
     "file.write",
     Spec(
-        summary="Write each document, or what `content` makes of it, to a file of its own.",
+        summary="Write each document to its own file.",
         fields=FIELDS,
         effect=None,
         connection=True,
         errors=(
-            "permanent: not allowed. data: a value that the format cannot hold, a path outside. "
-            "transient.definite: the disk."
+            "permanent: access denied. data: a value that the format cannot represent, "
+            "or path outside the root. transient.definite: disk error."
         ),
-        across_failover="Written again under the same temporary name, then renamed: no change.",
+        across_failover="The file is written again and renamed into place, with the same result.",
         example=Example(
             config="{type: file.write, connection: outbox, path: 'late/${flight}.json'}",
             given=({"flight": "UA15"},),
@@ -79,10 +81,10 @@ class WriteFile:
     ),
 )
 class FileWrite(WriteFile):
-    """Temporary name under the effect key, then rename: readers never see half a file."""
+    """Writes a temporary file and renames it, so readers never see a partial file."""
 
     async def perform(self, client: File, request: Request, call: CallContext) -> Reply:
-        """The file is there, synced, under its name."""
+        """Write the file and make its content and name durable."""
         name, content = request.body["path"], request.body["content"]
         try:
             async with asyncio.timeout(call.timeout_s):
@@ -98,9 +100,10 @@ class FileWrite(WriteFile):
 
 
 def waiting_name(key: str, name: str) -> str:
-    """What a file is called until it is whole; the same for each try of an effect.
+    """Return the temporary name of a file, which is the same for every attempt.
 
-    Of its name as well: a process may give one `effect_key` to several files.
+    The name depends on the path as well as the effect key, because a process may use one
+    `effect_key` for several files.
     """
     keyed = hashlib.sha256(f"{key}\0{name}".encode()).hexdigest()[:_KEYED_LENGTH]
     return f".{keyed}.part"
@@ -111,8 +114,8 @@ def _put(client: File, name: str, content: bytes, key: str) -> tuple[Path, Path]
     path = client.below(name)
     path.parent.mkdir(parents=True, exist_ok=True)
     waiting = path.parent / waiting_name(key, name)
-    # Never cut to nothing first: a thread of an earlier try may wake up late, and what it writes is
-    # the same.
+    # Do not truncate on open. A thread of an earlier attempt may resume late, which is harmless
+    # only if it just writes the same bytes.
     with os.fdopen(os.open(waiting, os.O_WRONLY | os.O_CREAT, _MODE), "wb") as file:
         file.write(content)
         file.truncate()
@@ -122,5 +125,5 @@ def _put(client: File, name: str, content: bytes, key: str) -> tuple[Path, Path]
 
 
 def _rename(waiting: Path, path: Path) -> None:
-    # Not in a thread: nothing may come between the fence and the effect.
+    # Run on the event loop, so that nothing can intervene between the fencing check and the rename.
     waiting.replace(path)

@@ -1,7 +1,7 @@
-"""`ftp`: a folder on an FTP server. Its operations are those of `sftp`, too: see `remote_*.py`.
+"""The `ftp` connector: a folder on an FTP server. It shares its operations with `sftp`.
 
-Servers differ in what they tell of a file. Those that know `MLST` tell it exactly; of others size
-and time are asked one by one, for their lists are made for people.
+Servers that support `MLST` report exact file metadata. For other servers, the size and time of each
+file are requested separately, because their listings are not machine-readable.
 """
 
 import asyncio
@@ -34,20 +34,22 @@ _TIME_LENGTH: Final = 14
 _UNKNOWN: Final = ("500", "501", "502", "504")
 _NO_ROOM: Final = ("452", "552")
 _PLAIN: Final = ("WRONG_VERSION_NUMBER", "BAD_RECORD_TYPE", "RECORD_LAYER_FAILURE")
-"""What plain words are taken for where encrypted ones are due; each OpenSSL says it differently."""
+"""The errors that OpenSSL versions report when they receive plain text instead of TLS."""
 _FULL: Final = re.compile("maximum|too many", re.IGNORECASE)
-"""Some servers say with the code of a wrong password that others are logged in already."""
+"""Some servers report "too many logins" with the same code as a wrong password."""
 
 
 @connector(
     "ftp",
     ConnectorSpec(
-        summary="A folder on an FTP server; encrypted, unless said otherwise.",
+        summary="A folder on an FTP server, using TLS by default.",
         fields={
-            "host": Field.text("Name or address of the server."),
-            "port": Field.integer("Its port.", default=_PORT, minimum=1, maximum=_PORT_MAX),
-            "user": Field.text("Who logs in."),
-            "password": Field.credential("Of the user."),
+            "host": Field.text("Host name or IP address of the server."),
+            "port": Field.integer(
+                "Port of the server.", default=_PORT, minimum=1, maximum=_PORT_MAX
+            ),
+            "user": Field.text("User name to log in with."),
+            "password": Field.credential("Password to log in with."),
             **trust.FIELDS,
             **FIELDS,
         },
@@ -64,7 +66,7 @@ _FULL: Final = re.compile("maximum|too many", re.IGNORECASE)
     ),
 )
 class Ftp(RemoteFiles):
-    """The client of one connection."""
+    """The client of an `ftp` connection."""
 
     def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
         super().__init__(settings)
@@ -75,10 +77,10 @@ class Ftp(RemoteFiles):
         self._password: str | None = None
         self._trust: ssl.SSLContext | None = None
         if self._reference is None:
-            raise InvalidConfig("password: is missing in the environment's connection")
+            raise InvalidConfig("password: required; set it on the connection in the environment")
 
     async def open(self) -> None:
-        """Read certificates and the password; the server is reached by the first call."""
+        """Load the CA certificates and the password. The first call connects."""
         try:
             import aioftp  # noqa: F401
         except ImportError:
@@ -88,7 +90,7 @@ class Ftp(RemoteFiles):
         self._password = self._credential(self._reference or "")
 
     async def log_in(self) -> Session:
-        """Connect, encrypt, log in."""
+        """Connect, start TLS and log in."""
         import aioftp
 
         if self._password is None:
@@ -101,12 +103,13 @@ class Ftp(RemoteFiles):
                 await _encrypt(client, self._trust, self.host, where)
             await client.login(self.user, self._password)
             await client.command("OPTS UTF8 ON", ("2xx", "5xx"))
-            await client.command("TYPE I", "200")  # else some tell no sizes
+            # Some servers report sizes only in binary mode.
+            await client.command("TYPE I", "200")
             code, _ = await client.command("MLST", ("2xx", "5xx"))
             return _Session(client, self.host, tells_facts=code.matches("2xx"))
         except BaseException as error:
             client.close()
-            # Those are the last ones of a server that dies.
+            # A crashing server may send plain text, which is not a certificate problem.
             if isinstance(error, ssl.SSLError) and error.reason not in _PLAIN:
                 raise refused(f"{where}: TLS: {error}", "certificate") from None
             if isinstance(error, aioftp.StatusCodeError):
@@ -119,12 +122,12 @@ class Ftp(RemoteFiles):
 
     def _answered(self, code: str, told: str, where: str) -> Exception:
         if code == "530" and not _FULL.search(told):
-            return refused(f"{where} rejects the credential of {self.user}", "credential")
-        return ConnectionError(errno.ECONNABORTED, f"{where} answered {code}")
+            return refused(f"{where} rejected the credentials of {self.user}", "credential")
+        return ConnectionError(errno.ECONNABORTED, f"{where} responded with {code}")
 
 
 class _Session:
-    """See `Session`."""
+    """The FTP implementation of `Session`."""
 
     def __init__(self, client: "Client", host: str, *, tells_facts: bool) -> None:
         self._client = client
@@ -136,7 +139,7 @@ class _Session:
         return not self._client.stream.reader.at_eof()
 
     async def real(self, folder: str) -> str:
-        # Servers follow links when they change the folder, and tell where that led.
+        # Servers resolve links on CWD and then report the real path.
         with _sorted(missing=True):
             await self._client.command(f"CWD {folder}", "2xx")
             return str(await self._client.get_current_directory())
@@ -188,16 +191,21 @@ class _Session:
         return bool(code.matches("2xx"))
 
     async def _check_plain(self, path: str) -> None:
-        """Raises `PermissionError` for a link, which could lead anywhere: only lists tell of it."""
+        """Raise `PermissionError` unless a listing shows that `path` is a regular file.
+
+        A link could point outside the root, and only listings reveal links.
+        """
         folder, _, name = path.rpartition("/")
         await self._client.command(f"CWD {folder or '/'}", "2xx")
-        for command in (f"LIST {name}*", "LIST"):  # not every server takes patterns
+        for command in (f"LIST {name}*", "LIST"):  # Not all servers accept patterns.
             found = dict(entries(await self._listed(command)))
             if found.get(name):
                 return
             if name in found:
-                raise PermissionError(errno.EACCES, "is a link, or no file")
-        raise PermissionError(errno.EACCES, "the server does not list it: it could be a link")
+                raise PermissionError(errno.EACCES, "not a regular file (it may be a link)")
+        raise PermissionError(
+            errno.EACCES, "the server does not list this file, so it could be a link"
+        )
 
     async def read(self, path: str) -> AsyncIterator[bytes]:
         with _sorted():
@@ -222,15 +230,16 @@ class _Session:
                 raise _cut_off(size, len(content))
 
     async def _size(self, path: str) -> int | None:
-        """None when the server does not tell."""
+        """Return the size of a file, or None if the server does not report it."""
         code, told = await self._client.command(f"SIZE {path}", ("213", "5xx"))
         return int(told[-1]) if code.matches("213") else None
 
     async def rename(
         self, path: str, to: str, *, replaces: bool, before_send: Callable[[], None]
     ) -> None:
-        # The protocol does not say what becomes of a file at the target. Most servers replace it,
-        # and whoever does not want that has looked; for others it is deleted first.
+        # FTP does not specify what happens to an existing target. Most servers replace it, and
+        # callers that do not want this have already checked. For the other servers, delete the
+        # target first.
         with _sorted():
             await self._client.command(f"RNFR {path}", "350")
             before_send()
@@ -251,7 +260,7 @@ class _Session:
         with _sorted():
             code, _ = await self._client.command(f"MKD {path}", ("2xx", "5xx"))
             if not code.matches("2xx") and not await self._is_folder(path):
-                raise PermissionError(errno.EACCES, "the server makes no folder")
+                raise PermissionError(errno.EACCES, "the server refused to create the folder")
 
     def close(self) -> None:
         self._client.close()
@@ -260,9 +269,9 @@ class _Session:
     async def _data(
         self, command: str
     ) -> AsyncIterator[tuple[asyncio.StreamReader, asyncio.StreamWriter]]:
-        """A second connection, for what the command moves; the server says when it has all.
+        """Run `command` over a data connection, then wait for the server's confirmation.
 
-        The library's own is encrypted before the command is given, for which servers wait.
+        aioftp starts TLS before it sends the command, but servers wait for the command first.
         """
         reader, writer = await asyncio.open_connection(self._host, await self._data_port())
         try:
@@ -285,16 +294,22 @@ class _Session:
 
 
 def _cut_off(there: int, size: int) -> OSError:
-    """The end of a connection is all that tells the end of a file, and anybody may end it."""
-    told = f"{there} of {size} bytes arrived"
+    """Return the error for a truncated transfer.
+
+    FTP marks the end of a file only by closing the connection, which can also happen early.
+    """
+    told = f"incomplete transfer: {there} of {size} bytes arrived"
     return ConnectionResetError(errno.ECONNRESET, told)
 
 
 async def _encrypt(client: "Client", trust: ssl.SSLContext, host: str, where: str) -> None:
-    """As the library does it, which would believe answers that came before the encryption."""
+    """Start TLS like aioftp does, but reject responses injected before the handshake."""
     code, _ = await client.command("AUTH TLS", ("234", *_UNKNOWN))
     if code in _UNKNOWN:
-        raise refused(f"{where} has no TLS, which `tls: off` would do without", "certificate")
+        raise refused(
+            f"{where} does not support TLS; set `tls: off` to connect without encryption",
+            "certificate",
+        )
     _check_silent(client.stream.reader)
     await client.stream.start_tls(trust, host)
     await client.command("PBSZ 0", "200")
@@ -302,23 +317,24 @@ async def _encrypt(client: "Client", trust: ssl.SSLContext, host: str, where: st
 
 
 def _check_silent(reader: asyncio.StreamReader) -> None:
-    """Raises `ConnectionError` for bytes in clear text, which a reader gives out behind TLS, too.
+    """Raise `ConnectionError` if the reader has buffered data before the TLS handshake.
 
-    No server sends any there; somebody in between could.
+    The reader would return those bytes as if they had been encrypted. No server sends any, but a
+    man in the middle could.
     """
     if reader._buffer:  # type: ignore[attr-defined]  # noqa: SLF001 - nothing else tells it
-        told = "somebody sent data before the encryption began"
+        told = "received unexpected data before the TLS handshake"
         raise ConnectionResetError(errno.ECONNRESET, told)
 
 
 class _Resumed(ssl.SSLContext):
-    """Goes on with a TLS session, by which many servers see that it is the same client."""
+    """Resumes the control connection's TLS session, as many servers require for data."""
 
     known: "ssl.SSLObject"
 
     @classmethod
     def of(cls, known: "ssl.SSLObject") -> "_Resumed":
-        """The session of the connection that is there."""
+        """Return a context that resumes the TLS session of `control_tls`."""
         made = cls(ssl.PROTOCOL_TLS_CLIENT)
         made.known = known
         return made
@@ -331,7 +347,7 @@ class _Resumed(ssl.SSLContext):
         server_hostname: str | bytes | None = None,
         session: ssl.SSLSession | None = None,
     ) -> ssl.SSLObject:
-        """By the context that the session is of: it checks the certificate."""
+        """Delegate to the control connection's context, which verifies the certificate."""
         return self.known.context.wrap_bio(
             incoming, outgoing, server_side, server_hostname, session or self.known.session
         )
@@ -343,7 +359,7 @@ def _facts(name: str, facts: Mapping[str, Any]) -> FileFacts:
 
 
 def _ns(text: str) -> int:
-    """`20261223161027` or with parts of a second behind a dot; always UTC."""
+    """Convert a UTC time such as `20261223161027` or `20261223161027.5` to nanoseconds."""
     whole, _, part = text.partition(".")
     found = dt.datetime.strptime(whole[:_TIME_LENGTH], _TIME).replace(tzinfo=dt.UTC)
     return int(found.timestamp()) * 10**9 + int(part.ljust(9, "0")[:9] or 0)
@@ -351,14 +367,14 @@ def _ns(text: str) -> int:
 
 @contextmanager
 def _sorted(*, missing: bool = False) -> Iterator[None]:
-    """Errors of the library as those of Python; `missing`: a refusal says that nothing is there."""
+    """Convert aioftp errors to `OSError`s. With `missing`, code 550 means "not found"."""
     import aioftp
 
     try:
         yield
     except aioftp.StatusCodeError as error:
         code = str(error.received_codes[-1])
-        told = any_names.shown(f"the server answers {code}{' '.join(error.info)}")
+        told = any_names.shown(f"the server responded with {code}{' '.join(error.info)}")
         if code in _NO_ROOM:
             raise OSError(errno.ENOSPC, told) from None
         if code == "421":

@@ -1,6 +1,6 @@
-"""Lists that FTP servers make for people: names, and which of them are files.
+"""Parse the human-readable output of the FTP `LIST` command.
 
-No two servers write them alike, so nothing else is read from them: sizes and times are asked for.
+The format varies between servers, so only the name and type of each entry are extracted.
 """
 
 import errno
@@ -13,7 +13,7 @@ _UNIX: Final = re.compile(
     r"(?:[0-9]{4}-[0-9]{2}-[0-9]{2}|[^\s0-9]\S*\s+[0-9]{1,2}\.?|[0-9]{1,2}\.?\s+[^\s0-9]\S*)\s+"
     r"(?:[0-9]{4}|[0-9]{1,2}:[0-9]{2}) (?P<name>.+)"
 )
-"""As `ls -l` has it, with dates of some languages; a point or plus behind the rights says more."""
+"""A line of `ls -l`, with localized dates and an optional ACL marker after the mode."""
 _WINDOWS: Final = re.compile(
     r"[0-9]{1,2}[-/][0-9]{1,2}[-/][0-9]{2,4}\s+[0-9]{1,2}:[0-9]{2}\s?(?:[AP]M)?\s+"
     r"(?:(?P<kind><\w+>)\s+|[0-9.,]+ )(?P<name>.+)"
@@ -21,13 +21,13 @@ _WINDOWS: Final = re.compile(
 _FILE: Final = ("-", None)
 _LINK: Final = " -> "
 _SUM: Final = re.compile(r"\S+\s+[0-9]+\s*")
-"""`total 42`, in any language."""
+"""The `total 42` line, in any language."""
 
 
 def entries(lines: Iterable[str]) -> list[tuple[str, bool]]:
-    """Each name, and whether it is a file: not a folder, link or the like.
+    """Return the name of each entry and whether it is a regular file.
 
-    Raises `OSError` for a list of which nothing can be read.
+    Raises `OSError` if the listing has entries but none can be parsed.
     """
     found: list[tuple[str, bool]] = []
     odd = ""
@@ -40,5 +40,5 @@ def entries(lines: Iterable[str]) -> list[tuple[str, bool]]:
         elif told.strip() and not _SUM.fullmatch(told):
             odd = odd or told
     if odd and not found:
-        raise OSError(errno.EIO, f"the server lists its files in an unknown way: {odd[:80]!a}")
+        raise OSError(errno.EIO, f"the server's listing format is not recognized: {odd[:80]!a}")
     return found

@@ -1,8 +1,8 @@
-"""`http`: requests to HTTP services.
+"""The `http` connector: a pooled client for an HTTP service.
 
-One pooled session per connection and worker. Whether a request left is known: the fence is asked,
-and the fact noted, directly before the first byte is written, so an error before that is definite.
-The operation stands in `http_request.py`.
+Each worker has one session per connection. The fencing check runs immediately before the first byte
+is written, and the client records that moment. Any earlier error is therefore definite: the request
+was not sent.
 """
 
 import asyncio
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from aiohttp import ClientResponse, ClientSession
 
 _KEEP_ALIVE_S: Final = 4
-"""Many servers hang up after 5 s: a write that leaves in that moment would be in doubt."""
+"""Many servers close idle connections after 5 s. A write sent just then would be in doubt."""
 _CONNECTIONS_MAX: Final = 1_000
 _BODY_MAX: Final = 64 * 1024 * 1024
 SAFE: Final = frozenset({"GET", "HEAD", "OPTIONS"})
@@ -44,20 +44,20 @@ _NOT_READY: Final = (502, 503, 504)
 
 @dataclass(slots=True)
 class _Sending:
-    """One `perform`: its fence, and whether bytes may have left."""
+    """Tracks one request: its fencing check and whether any bytes may have been sent."""
 
     before_send: Callable[[], None]
     reads: bool
-    """Its method changes nothing, so it may be sent again."""
+    """Whether the method is safe, so that the request may be resent."""
     origin: Any
     secret: str
-    """The header that only this origin may see."""
+    """The name of the credential header, which must not be sent to another origin."""
     sent: tuple[str, Any] | None = None
-    """Method and URL of what has left last; a redirect leads to another one."""
+    """The method and URL last sent. A redirect changes them."""
 
 
 class _TokenRefused(Exception):
-    """A 401 to a token that may be too old."""
+    """The server responded with 401 to an access token that may have expired."""
 
 
 _Received = TypeVar("_Received")
@@ -69,39 +69,45 @@ _SENDING: ContextVar[_Sending] = ContextVar("molecule_http_sending")
     ConnectorSpec(
         summary="An HTTP service.",
         fields={
-            "base_url": Field.text("Where paths begin: https://host[:port][/prefix]."),
+            "base_url": Field.text(
+                "Base URL of all request paths: `https://host[:port][/prefix]`."
+            ),
             "pool": Field.integer(
-                "Requests at once, per worker.", default=20, minimum=1, maximum=_CONNECTIONS_MAX
+                "Maximum concurrent requests per worker.",
+                default=20,
+                minimum=1,
+                maximum=_CONNECTIONS_MAX,
             ),
-            "headers": Field.text_map("Sent with every request; never secrets."),
+            "headers": Field.text_map("Headers sent with every request. Do not put secrets here."),
             "auth": Field.any(
-                "{type: bearer}, {type: basic, user: ...}, {type: api_key, header: ...}, "
-                "{type: hmac, signature: ..., timestamp: ...}, which signs each request, with the "
-                "settings of http.listen, or "
-                "{type: oauth2.client_credentials, client: ..., scope: ..., audience: ..., as: "
-                "header}; as: form sends client and secret in the form."
+                "Authentication, by `type`: `bearer`, `basic` (`user`), `api_key` "
+                "(`header`), `hmac` (`signature`, `timestamp` and more, as in "
+                "`http.listen`) or `oauth2.client_credentials` (`client`, `scope`, "
+                "`audience`, `as`). `as` sends the client credentials in the `header` "
+                "(default) or the `form`."
             ),
-            "credential": Field.credential("The secret of `auth`."),
-            "token_url": Field.text("Who gives the tokens of OAuth2.", required=False),
+            "credential": Field.credential("Token, password, key or client secret used by `auth`."),
+            "token_url": Field.text("URL of the OAuth2 token endpoint.", required=False),
             "certificate": Field.credential(
-                "What this client shows to servers that ask for it (mTLS): certificate and key in "
-                "one PEM text."
+                "Client certificate and private key for mutual TLS, in one PEM string."
             ),
-            "ca": Field.text("PEM file to trust besides the machine's own.", required=False),
-            "ca_file": Field.text("The former name of `ca`.", required=False),
+            "ca": Field.text(
+                "Path of a PEM file with CAs to trust in addition to the system's.", required=False
+            ),
+            "ca_file": Field.text("Former name of `ca`.", required=False),
             "tls": Field.choice(
-                "verify: http:// is refused; off: http:// is meant, though everybody on the way "
-                "reads the credential. https:// is always verified.",
+                "`verify` rejects `http://` URLs; `off` accepts sending credentials "
+                "unencrypted. `https://` is always verified.",
                 ("verify", "off"),
                 required=False,
             ),
             "refuses_by_503": Field.boolean(
-                "Every 503 of this service, and of what stands before it, means that nothing "
-                "happened. Without it a write counts as in doubt when the answer has no "
-                "Retry-After."
+                "Treat every 503, even from a proxy, as proof that the request had no "
+                "effect. Otherwise a write that gets a 503 without `Retry-After` is in "
+                "doubt."
             ),
             "response_bytes_max": Field.integer(
-                "Larger answers are an error.",
+                "Maximum size of a response body.",
                 default=8 * 1024 * 1024,
                 minimum=1,
                 maximum=_BODY_MAX,
@@ -114,7 +120,7 @@ _SENDING: ContextVar[_Sending] = ContextVar("molecule_http_sending")
     ),
 )
 class Http:
-    """The client of one connection."""
+    """The client of an `http` connection."""
 
     def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
         http_addresses.check(settings)
@@ -140,7 +146,7 @@ class Http:
         self._session: ClientSession | None = None
 
     async def open(self) -> None:
-        """Make the session; nothing is sent."""
+        """Create the session without sending any request."""
         try:
             import aiohttp
         except ImportError:
@@ -188,7 +194,7 @@ class Http:
         self._own_header = next(iter(header))
 
     async def close(self) -> None:
-        """Give back every connection."""
+        """Close all pooled connections."""
         if self._tokens is not None:
             await self._tokens.close()
         if self._session is not None:
@@ -196,7 +202,7 @@ class Http:
             self._session = None
 
     async def test(self) -> str:
-        """HEAD of the base URL: any answer shows that somebody is there."""
+        """Send HEAD to the base URL. Any response but 401, 502, 503 or 504 is a success."""
         now = asyncio.get_running_loop().time()
         call = CallContext(EffectKey("test"), _TEST_S, now + _TEST_S, lambda: None)
         asked: dict[str, Any] = {"method": "HEAD", "path": "", "redirects": False}
@@ -207,26 +213,27 @@ class Http:
         except StepError as error:
             raise unreachable(error, host) from None
         if status == HTTPStatus.UNAUTHORIZED:
-            told = "the credential was rejected" if self._own_header else "it wants a credential"
+            told = "the credential was rejected" if self._own_header else "a credential is required"
             raise StepError(
-                f"{host} answered 401: {told}",
+                f"{host} responded with 401: {told}",
                 error_class=ErrorClass.PERMANENT,
                 error_code="credential",
             )
         if status in _NOT_READY:
             raise StepError(
-                f"{host} answered {status}: it is there, but not ready",
+                f"{host} responded with {status}: the service is reachable but not ready",
                 error_class=ErrorClass.TRANSIENT_DEFINITE,
                 error_code="not_ready",
             )
-        return f"answered {status} to HEAD {self.base_url}"
+        return f"responded with {status} to HEAD {self.base_url}"
 
     async def send(
         self, body: Mapping[str, Any], call: CallContext
     ) -> tuple[int, dict[str, str], bytes | None]:
-        """Status, headers (lower case), body of the answer; None for one over the bound.
+        """Send a request and return the status, lower-case headers and body of the response.
 
-        Raises `StepError` when no answer came.
+        The body is None if it exceeds `response_bytes_max`. Raises `StepError` if no response
+        arrives.
         """
 
         async def whole(
@@ -240,7 +247,10 @@ class Http:
         return status, headers, content
 
     def hidden(self, content: bytes) -> bytes:
-        """What errors may quote of an answer: the redactor does not know the tokens of OAuth2."""
+        """Remove the OAuth2 access token from `content`, so that errors can quote it.
+
+        The general secret redactor does not know these tokens.
+        """
         return self._tokens.hidden(content) if self._tokens is not None else content
 
     async def exchange(
@@ -249,9 +259,10 @@ class Http:
         call: CallContext,
         receive: Callable[["ClientResponse", dict[str, str]], Awaitable[_Received]],
     ) -> _Received:
-        """What `receive` makes of the answer while it comes; its headers have lower case.
+        """Send a request and return the result of `receive`, which streams the response.
 
-        Raises `StepError` when no answer came, or it broke off.
+        `receive` gets the headers with lower-case names. Raises `StepError` if the response is
+        missing or interrupted.
         """
         if self._tokens is None:
             return await self._exchange(body, call, receive)
@@ -259,7 +270,7 @@ class Http:
         try:
             return await self._exchange(body, call, receive, token, may_renew=True)
         except _TokenRefused:
-            # By a 401 a server says that it did nothing.
+            # A 401 means that the request had no effect, so it is safe to resend.
             self._tokens.refuse(token)
         token = await self._token(self._tokens, call)
         return await self._exchange(body, call, receive, token)
@@ -269,7 +280,7 @@ class Http:
             async with asyncio.timeout_at(call.deadline):
                 return await tokens.get()
         except TimeoutError:
-            told = "no token in time, before sending"
+            told = "timed out waiting for an access token, before sending"
             raise StepError(
                 told, error_class=ErrorClass.TRANSIENT_DEFINITE, error_code="timed_out"
             ) from None
@@ -311,18 +322,18 @@ class Http:
                 if may_renew and response.status == 401 and not response.history:
                     raise _TokenRefused
                 headers = {name.lower(): as_latin(told) for name, told in response.headers.items()}
-                if "link" in headers:  # often one line for each
+                if "link" in headers:  # Servers often send one header line per link.
                     headers["link"] = as_latin(", ".join(response.headers.getall("Link")))
                 if response.method != body["method"] and response.status not in range(200, 300):
                     raise _refused(f"a redirect led to {response.status}", sending)
                 return await receive(response, headers)
         except TimeoutError:
-            raise _no_answer("timed_out", "no answer in time", sending) from None
+            raise _no_answer("timed_out", "timed out", sending) from None
         except (aiohttp.ClientConnectorCertificateError, aiohttp.ClientConnectorSSLError) as error:
-            # Before the next one: Python's error of a certificate is a ValueError.
+            # Must precede the next clause, because certificate errors are also `ValueError`s.
             raise _refused(f"TLS: {error}", sending) from None
         except (aiohttp.InvalidURL, ValueError) as error:
-            raise _refused(f"no valid request: {error}", sending, ErrorClass.DATA) from None
+            raise _refused(f"invalid request: {error}", sending, ErrorClass.DATA) from None
         except aiohttp.TooManyRedirects:
             raise _refused("too many redirects", sending) from None
         except (aiohttp.ClientError, OSError) as error:
@@ -343,17 +354,17 @@ def _fenced_request_class() -> type[Any]:
     import aiohttp
 
     class FencedRequest(aiohttp.ClientRequest):
-        """Asks the fence when a connection is there, directly before bytes are written."""
+        """Runs the fencing check after connecting, immediately before the first byte is sent."""
 
         async def send(self, *args: Any, **kwargs: Any) -> Any:
             sending = _SENDING.get()
             sent, sending_now = sending.sent, (self.method, self.url)
             if sent == sending_now and not sending.reads:
-                # The library would send again on a connection that broke; whether to is not its
-                # decision.
-                raise aiohttp.ServerDisconnectedError("the connection broke after sending")
+                # aiohttp would resend after a lost connection, but only the engine may retry a
+                # write.
+                raise aiohttp.ServerDisconnectedError("connection lost")
             if sending.secret and self.url.origin() != sending.origin:
-                # The library takes away only `Authorization` when a redirect leads elsewhere.
+                # On a cross-origin redirect, aiohttp removes only `Authorization`.
                 self.headers.popall(sending.secret, None)
             check_all(self.headers, sending.secret)
             sending.before_send()
@@ -366,7 +377,10 @@ def _fenced_request_class() -> type[Any]:
 def _refused(
     told: str, sending: _Sending, error_class: ErrorClass = ErrorClass.PERMANENT
 ) -> StepError:
-    """Nothing could be sent; unless it was behind a redirect: a write may be done by then."""
+    """Return the error for a request that could not be sent.
+
+    If a write was already sent and then redirected, its outcome is unknown.
+    """
     if sending.sent and not sending.reads:
         return _no_answer("redirected", told, sending)
     return StepError(told, error_class=error_class)
@@ -383,7 +397,7 @@ def _no_answer(code: str, told: str, sending: _Sending) -> StepError:
 
 
 def _shared(headers: Mapping[str, str], call: CallContext) -> dict[str, str]:
-    """With those of the call; of its trace only what the step has not written itself."""
+    """Add the idempotency key, and the trace headers unless the step set its own."""
     is_written = call.trace.keys() & {name.lower() for name in headers}
     trace = {} if is_written else call.trace
     return {**headers, **trace, "Idempotency-Key": call.effect_key}

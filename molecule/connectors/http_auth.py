@@ -1,4 +1,4 @@
-"""Who a connection of `http` is: what its `auth` says, and the certificate that it shows."""
+"""Authentication of `http` connections: the `auth` settings and client certificates."""
 
 import base64
 import os
@@ -25,9 +25,9 @@ _WAYS: Final = frozenset({"header", "form"})
 
 
 def read_auth(auth: Any, *, has_credential: bool, has_token_url: bool) -> dict[str, str] | None:
-    """The settings, all texts. Raises `InvalidConfig`."""
+    """Validate the `auth` settings and return them as strings. Raises `InvalidConfig`."""
     if has_token_url and not (isinstance(auth, dict) and auth.get("type") == OAUTH2):
-        raise InvalidConfig(f"token_url: is for auth of type {OAUTH2}")
+        raise InvalidConfig(f"token_url: applies only to auth of type {OAUTH2}")
     if auth is None:
         return None
     if not isinstance(auth, dict) or auth.get("type") not in _FIELDS:
@@ -36,7 +36,7 @@ def read_auth(auth: Any, *, has_credential: bool, has_token_url: bool) -> dict[s
     if unknown := set(auth) - _FIELDS[kind]:
         raise InvalidConfig(f"auth: unknown field {min(unknown)}")
     if not all(isinstance(value, str) for value in auth.values()):
-        raise InvalidConfig("auth: all its fields are texts")
+        raise InvalidConfig("auth: all fields must be strings")
     if kind in _NEEDED and not auth.get(_NEEDED[kind]):
         raise InvalidConfig(f"auth.{_NEEDED[kind]} is missing")
     if kind == "hmac":
@@ -44,29 +44,35 @@ def read_auth(auth: Any, *, has_credential: bool, has_token_url: bool) -> dict[s
     if auth.get("as", "header") not in _WAYS:
         raise InvalidConfig("auth.as: must be header or form")
     if not has_credential:
-        raise InvalidConfig("auth: needs a credential in the environment's connection")
+        raise InvalidConfig(
+            "auth: requires a credential; set it on the connection in the environment"
+        )
     if kind == OAUTH2 and not has_token_url:
-        raise InvalidConfig("auth: needs a token_url in the environment's connection")
+        raise InvalidConfig(
+            "auth: requires a token_url; set it on the connection in the environment"
+        )
     return {str(name): str(value) for name, value in auth.items()}
 
 
 def signature_of(auth: Mapping[str, str]) -> Signature:
-    """How requests are signed by `type: hmac`. Raises `InvalidConfig`."""
+    """Return the signature scheme for `type: hmac`. Raises `InvalidConfig`."""
     told = {name: text for name, text in auth.items() if name not in {"type", "signature"}}
     try:
         found = Signature(auth.get("signature", ""), **told)
     except InvalidConfig as error:
         raise InvalidConfig(f"auth.{error.message}") from None
     if others := set(found.names) - {"body", METHOD, PATH, found.timestamp}:
-        # The others are made when it is sent, by those who know nothing of the signature.
-        raise InvalidConfig(f"auth.signed: only timestamp can be signed, not {min(others)}")
+        # Other headers are added at send time, after the signature has been computed.
+        raise InvalidConfig(
+            f"auth.signed: the timestamp is the only header that can be signed, not {min(others)}"
+        )
     return found
 
 
 def signed(
     signature: Signature, secret: str, content: bytes | None, now_s: int, *, method: str, path: str
 ) -> dict[str, str]:
-    """The headers of one request; made anew when it is sent again. `path`: with its query."""
+    """Return the signature headers of one attempt. `path` includes the query string."""
     headers = {signature.timestamp: str(now_s)} if signature.timestamp else {}
     asked = {**headers, METHOD: method, PATH: path}
     made = signature.made(Came(asked, content or b""), secret.encode())
@@ -74,7 +80,7 @@ def signed(
 
 
 def auth_headers(auth: Mapping[str, str], secret: str) -> dict[str, str]:
-    """The one header that says it, for all types but OAuth2 and HMAC."""
+    """Return the credential header for the `bearer`, `basic` and `api_key` types."""
     if auth["type"] == "bearer":
         return {"Authorization": f"Bearer {secret}"}
     if auth["type"] == "basic":
@@ -83,12 +89,15 @@ def auth_headers(auth: Mapping[str, str], secret: str) -> dict[str, str]:
 
 
 def basic(user: str, secret: str) -> str:
-    """The value of an `Authorization` header."""
+    """Return the `Authorization` header value for HTTP basic authentication."""
     return f"Basic {base64.b64encode(f'{user}:{secret}'.encode()).decode()}"
 
 
 def tls(ca_file: str | None, certificate: str | None) -> ssl.SSLContext:
-    """What to trust, and what to show: certificate and key in one PEM text. Reads files."""
+    """Return a TLS context with optional extra CAs and an optional client certificate.
+
+    `certificate` contains the certificate and its key in one PEM string. Blocks on file reads.
+    """
     context = ssl.create_default_context()
     if ca_file:
         context.load_verify_locations(trust.named(ca_file))
@@ -98,7 +107,10 @@ def tls(ca_file: str | None, certificate: str | None) -> ssl.SSLContext:
 
 
 def _show(context: ssl.SSLContext, certificate: str) -> None:
-    """Python takes names of files only, and a key must not lie on a disk for that."""
+    """Load the certificate from an in-memory file, so that its key never touches disk.
+
+    The `ssl` module accepts only file names.
+    """
     held = kernel_calls.memfd_create("certificate")
     try:
         with os.fdopen(os.dup(held), "w") as file:
@@ -106,12 +118,12 @@ def _show(context: ssl.SSLContext, certificate: str) -> None:
         context.load_cert_chain(f"/proc/self/fd/{held}", password=_no_password)
     except (ssl.SSLError, ValueError):
         raise InvalidConfig(
-            "certificate: must hold a certificate and its key, not encrypted, in PEM"
+            "certificate: must contain a certificate and its unencrypted key in PEM format"
         ) from None
     finally:
         os.close(held)
 
 
 def _no_password() -> str:
-    """Otherwise the library would ask at a terminal."""
+    """Return an empty password, so that OpenSSL does not prompt on the terminal."""
     return ""

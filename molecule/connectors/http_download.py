@@ -1,7 +1,7 @@
-"""`http.download`: an answer of any size becomes a file, and is never in memory as a whole.
+"""The `http.download` operation, which streams a response of any size to a file.
 
-Each try sends one request. What came before the connection broke is kept, and the next try asks for
-the rest (`Range`), where the server tells versions apart by a strong `ETag`; else it begins anew.
+Each attempt sends one request. If the connection breaks and the server sent a strong `ETag`, the
+next attempt requests only the missing `Range`. Otherwise it starts again.
 """
 
 import asyncio
@@ -36,34 +36,36 @@ _WHOLE, _PART, _NO_MORE = 200, 206, 416
 @operation(
     "http.download",
     Spec(
-        summary="Write what a path answers to a file, however large it is.",
+        summary="Download a response of any size to a file.",
         fields={
             **HEAD,
-            "to_connection": Field.text("The connection of the connector file that takes it."),
-            "to": Field.template("The file's path below the root of that connection."),
+            "to_connection": Field.text("Name of the `file` connection to write to."),
+            "to": Field.template("Path of the file, relative to the root of `to_connection`."),
             "sha256": Field.template(
-                "The SHA-256 that the content must have, in hex; else nothing is left of it.",
+                "Expected SHA-256 of the content, in hex. A download that does not match "
+                "is deleted.",
                 required=False,
             ),
             "bytes_max": Field.integer(
-                "A larger answer is an error.",
+                "Maximum size of the download.",
                 default=_BYTES_DEFAULT,
                 minimum=1,
                 maximum=_BYTES_MAX,
             ),
-            "follow_redirects": Field.boolean("Go where the answer points to."),
+            "follow_redirects": Field.boolean("Follow HTTP redirects."),
         },
         effect=None,
         connection=True,
         second="file",
         errors=(
-            "As of http.request. A connection that breaks is transient.unknown: the next try asks "
-            "for the rest. data `checksum`: another content. limit: larger than bytes_max. "
-            "permanent: the file is not allowed. transient.definite: the disk."
+            "The same as `http.request`, plus the following. transient.unknown: "
+            "connection lost (the retry requests the rest). data: `checksum` mismatch. "
+            "limit: larger than `bytes_max`. permanent: access to the file denied. "
+            "transient.definite: disk error."
         ),
         across_failover=(
-            "Goes on where it broke off when the new node sees the same folder, else begins anew. "
-            "Readers never see half a file."
+            "The download resumes if the new node sees the same folder, and restarts "
+            "otherwise. Readers never see a partial file."
         ),
         example=Example(
             config="""
@@ -90,7 +92,7 @@ _WHOLE, _PART, _NO_MORE = 200, 206, 416
     ),
 )
 class HttpDownload:
-    """The result is `{path, size_bytes, sha256}`. `timeout` is for one try."""
+    """Downloads to a file and outputs `{path, size_bytes, sha256}`. `timeout` is per attempt."""
 
     effect = Effect.IDEMPOTENT
     default_output = "keep"
@@ -103,7 +105,7 @@ class HttpDownload:
         self._redirects = config.boolean("follow_redirects")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """Path, headers and where the answer goes."""
+        """Build the request from the path, headers, destination and expected checksum."""
         path = self._head.path(document, context.names)
         to = self._to.text(document, context.names)
         check_name(to)
@@ -111,7 +113,9 @@ class HttpDownload:
         if self._sha256 is not None:
             expected = self._sha256.text(document, context.names).strip().lower()
             if not _SHA256.fullmatch(expected):
-                raise data_error(f"sha256: {expected[:80]!r} is none in hex", field="sha256")
+                raise data_error(
+                    f"sha256: {expected[:80]!r} is not a SHA-256 digest in hex", field="sha256"
+                )
         headers = self._head.headers(document, context.names)
         return Request(
             f"GET {path} to {to}",
@@ -121,7 +125,7 @@ class HttpDownload:
     async def perform(
         self, client: tuple[Http, File], request: Request, call: CallContext
     ) -> Reply:
-        """The file is there, whole and synced, under its name."""
+        """Download the file, verify it and rename it into place durably."""
         http, files = client
         name = request.body["to"]
         try:
@@ -134,7 +138,8 @@ class HttpDownload:
         except OSError as error:
             raise as_step_error(error, name) from None
         call.before_send()
-        # Not in a thread: nothing may come between the fence and the effect.
+        # Run on the event loop, so that nothing can intervene between the fencing check and the
+        # rename.
         part.rename()
         await asyncio.to_thread(part.sync_names)
         told = {"path": name, "size_bytes": part.size_bytes, "sha256": part.sha256}
@@ -143,7 +148,7 @@ class HttpDownload:
     async def _fetch(
         self, http: Http, part: PartialFile, request: Request, call: CallContext
     ) -> None:
-        """One request: for all of it, or for what is missing."""
+        """Request the whole content, or the range that is still missing."""
         headers = {"Accept-Encoding": "identity", **request.body["headers"]}
         if part.size_bytes:
             headers |= {"Range": f"bytes={part.size_bytes}-", "If-Range": part.version}
@@ -171,15 +176,17 @@ class HttpDownload:
         found = _RANGE.fullmatch(headers.get("content-range", ""))
         total = int(found[2]) if found and found[2] != "*" else None
         if response.status == _NO_MORE and part.size_bytes and total == part.size_bytes:
-            return  # An earlier try had all of it, and ended before it was renamed.
+            return  # An earlier attempt downloaded everything but did not rename the file.
         if response.status == _PART and part.size_bytes:
             if found is None or found[1] != str(part.size_bytes):
-                raise await _useless(part, "the server gave another part than was asked for")
+                raise await _useless(part, "the server returned a different range than requested")
         elif response.status == _WHOLE:
             await asyncio.to_thread(part.begin, _version(headers))
             total = None
         elif response.status == _NO_MORE and part.size_bytes:
-            raise await _useless(part, "the server has less than it gave before")
+            raise await _useless(
+                part, "the server's content is shorter than the part already downloaded"
+            )
         else:
             beginning = http.hidden(await response.content.read(_TOLD_BYTES))
             raise refused(asked, response.status, headers, beginning)
@@ -187,7 +194,7 @@ class HttpDownload:
             raise await self._too_large(part)
         await self._take(response, part)
         if total is not None and part.size_bytes < total:
-            told = f"{part.size_bytes} of {total} bytes came"
+            told = f"incomplete download: {part.size_bytes} of {total} bytes arrived"
             raise StepError(told, error_class=ErrorClass.TRANSIENT_UNKNOWN, error_code="cut_off")
 
     async def _take(self, response: "ClientResponse", part: PartialFile) -> None:
@@ -203,25 +210,25 @@ class HttpDownload:
                     gathered.clear()
                     await asyncio.to_thread(part.add, whole)
         finally:
-            # What came before the connection broke need not come again.
+            # Save the bytes received before a failure, so that a retry can skip them.
             if gathered:
                 part.add(bytes(gathered))
 
     async def _too_large(self, part: PartialFile) -> StepError:
         await asyncio.to_thread(part.drop)
-        told = f"the answer is larger than bytes_max, {self._bytes_max}"
+        told = f"the response is larger than {self._bytes_max} bytes (bytes_max)"
         return StepError(told, error_class=ErrorClass.LIMIT, error_code="bytes_max")
 
 
 def _version(headers: dict[str, str]) -> str:
-    """What the server calls this content, to the byte; empty when it does not say."""
+    """Return the strong `ETag` of an unencoded response, or "" if there is none."""
     tag = headers.get("etag", "")
     is_plain = headers.get("content-encoding", "identity") == "identity"
     return tag if is_plain and tag.startswith('"') else ""
 
 
 async def _useless(part: PartialFile, told: str) -> StepError:
-    """What is there cannot be gone on with: the next try begins anew."""
+    """Delete a partial download that cannot be resumed, and return a retryable error."""
     await asyncio.to_thread(part.drop)
     return StepError(told, error_class=ErrorClass.TRANSIENT_DEFINITE, error_code="cut_off")
 
@@ -230,7 +237,7 @@ def _check(part: PartialFile, expected: str) -> None:
     if not expected or part.sha256 == expected:
         return
     part.drop()
-    told = f"the content has another checksum than sha256 says: {part.sha256}"
-    # What lay on the disk between two tries may have suffered there: all of it in one go tells.
+    told = f"the content does not match sha256; its checksum is {part.sha256}"
+    # A resumed file may have been corrupted on disk between attempts, so retry from the start.
     error_class = ErrorClass.TRANSIENT_DEFINITE if part.is_joined else ErrorClass.DATA
     raise StepError(told, error_class=error_class, error_code="checksum")

@@ -1,6 +1,6 @@
-"""What can be a header of a request, asked before anything is sent.
+"""Validate request headers before anything is sent.
 
-The library looks only when it writes. Who sends a write then cannot tell whether it has left.
+aiohttp validates them only while writing, which would leave it unknown whether a write was sent.
 """
 
 import re
@@ -12,27 +12,27 @@ from molecule.model.errors import InvalidConfig, StepError
 
 _NAME: Final = re.compile(r"[A-Za-z0-9!#$%&'*+.^_`|~-]+")
 _CONTROL: Final = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
-"""Tabs alone may stand in a header."""
+"""Control characters other than tab, which are not allowed in a header."""
 
 
 def check_headers(headers: Mapping[str, str]) -> None:
-    """Raises `InvalidConfig` for what could not be, or would forge, a header."""
+    """Raise `InvalidConfig` for a header that is invalid or would inject another header."""
     for name, value in headers.items():
         if not _NAME.fullmatch(name) or _CONTROL.search(value):
-            raise InvalidConfig(f"headers: {name!r} is no header")
+            raise InvalidConfig(f"headers: {name!r} has an invalid name or value")
 
 
 def check_all(headers: Mapping[str, str], secret: str) -> None:
-    """Also those that no step writes: the effect key, and the credential, in the header `secret`.
+    """Check all outgoing headers, including the effect key and the credential.
 
-    Raises `StepError`, without a value.
+    Raises `StepError`, whose message never contains a header value.
     """
     for name, value in headers.items():
         if _CONTROL.search(value):
             is_secret = name.lower() == secret.lower()
             raise StepError(
-                f"{'the credential' if is_secret else f'the header {name}'} has a line end in it, "
-                "or another character that no header can have",
+                f"{'the credential' if is_secret else f'the header {name}'} contains a line break "
+                "or another character that is not allowed in a header",
                 error_class=ErrorClass.PERMANENT if is_secret else ErrorClass.DATA,
                 error_code="credential" if is_secret else "",
             )

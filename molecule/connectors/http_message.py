@@ -1,4 +1,4 @@
-"""What requests and answers of `http` are made of: path, query and headers, statuses, bodies."""
+"""Build request paths and headers, classify response statuses and parse bodies."""
 
 import asyncio
 import re
@@ -20,19 +20,23 @@ from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 
 HEAD: Final = {
-    "path": Field.template("Below base_url; replaced values are percent-encoded.", default="/"),
-    "query": Field.template("Names to texts and numbers.", default={}),
-    "headers": Field.template("Names to texts.", default={}),
+    "path": Field.template(
+        "Request path, relative to `base_url`. Substituted values are percent-encoded.", default="/"
+    ),
+    "query": Field.template(
+        "Query parameters, as a map of names to strings or numbers.", default={}
+    ),
+    "headers": Field.template("Request headers, as a map of names to strings.", default={}),
 }
-"""The settings that `Head` reads."""
+"""The fields that `RequestHead` reads."""
 _TOO_MANY: Final = 429
 _UNAVAILABLE: Final = 503
 _TOO_SLOW: Final = 408
-"""Of a request that did not come in time, and of one whose work some services gave up."""
+"""The request arrived too slowly, or, for some services, its processing was abandoned."""
 _NOT_DONE: Final = frozenset({501, 505})
-"""Of the errors of a server those by which it says that it did not even try."""
+"""The 5xx statuses that mean the server did not attempt the request."""
 _RESULT_ELSEWHERE: Final = frozenset({301, 302, 303})
-"""How targets answer a write that they have done, as well as one that they have not."""
+"""Redirects that servers send both after performing a write and instead of performing it."""
 _TOLD_BYTES: Final = 200
 _LARGE_BYTES: Final = 1024 * 1024
 _SECONDS_LENGTH: Final = 9
@@ -41,29 +45,29 @@ _CHARSET: Final = re.compile(r"charset\s*=\s*\"?([a-z0-9._:-]+)")
 
 
 class Head:
-    """Where a request goes, and what it says before its body."""
+    """Renders the path, query string and headers of a request from their templates."""
 
     def __init__(self, config: Config) -> None:
         self._path = config.template("path")
         self._query = config.template("query")
         self._headers = config.template("headers")
         if self._path.fixed and not str(self._path.shape).startswith("/"):
-            raise InvalidConfig("path: must begin with /")
+            raise InvalidConfig("path: must start with /")
 
     def path(self, document: Document, names: Names) -> str:
-        """With the query, percent-encoded."""
+        """Return the percent-encoded path, including the query string."""
         path = checked_path(self._path.text(document, names, _encoded))
         return with_query(path, self._query.texts(document, names))
 
     def headers(self, document: Document, names: Names) -> dict[str, str]:
-        """Raises a data error for what could not be, or would forge, a header."""
+        """Return the headers; raise a data error if one is invalid or would inject another."""
         headers = self._headers.texts(document, names)
         _check_data_headers(headers)
         return headers
 
 
 def with_query(path: str, query: Mapping[str, str]) -> str:
-    """The path with more to ask for."""
+    """Return `path` with the query parameters appended."""
     if not query:
         return path
     more = "&".join(f"{_encoded(name)}={_encoded(value)}" for name, value in query.items())
@@ -78,10 +82,13 @@ def refused(
     *,
     refuses_by_503: bool = False,
 ) -> StepError:
-    """The error that a status means; `refuses_by_503` as the connection says."""
+    """Return the error for an unsuccessful status.
+
+    `refuses_by_503` is the connection setting of that name.
+    """
     is_write = request.body["method"] not in SAFE
-    # Proxies also say 503 when a target hangs up that had the request. Who names a time to come
-    # back speaks of itself.
+    # A proxy also returns 503 if the target received the request and then disconnected. A
+    # `Retry-After` header shows that the responder rejected the request itself.
     is_sure = refuses_by_503 or not is_write or "retry-after" in headers
     if status == _TOO_MANY or (status == _UNAVAILABLE and is_sure):
         error_class = ErrorClass.TRANSIENT_DEFINITE
@@ -104,19 +111,19 @@ def refused(
 
 
 def _after_ms(headers: Mapping[str, str]) -> int:
-    """What `Retry-After` asks for; an instant is compared with the clock of the same server."""
+    """Return the `Retry-After` delay; a date is compared with the server's `Date` header."""
     told = headers.get("retry-after", "").strip()
     if told.isascii() and told.isdecimal():
         return int(told[:_SECONDS_LENGTH]) * 1_000
     try:
         until, now = (parsedate_to_datetime(text) for text in (told, headers.get("date", "")))
         return max(0, round((until - now).total_seconds() * 1_000))
-    except (ValueError, TypeError):  # one of them is missing, or says nothing
+    except (ValueError, TypeError):  # One of the headers is missing or malformed.
         return 0
 
 
 def parsed(content: bytes, headers: Mapping[str, str], *, strict: bool) -> Any:
-    """The body as its type says; when that is wrong, an error only if `strict`."""
+    """Parse a body by its `Content-Type`. If it is malformed, raise only if `strict`."""
     kind, _, parameters = headers.get("content-type", "").lower().partition(";")
     kind = kind.strip()
     if not content:
@@ -126,7 +133,9 @@ def parsed(content: bytes, headers: Mapping[str, str], *, strict: bool) -> Any:
             return parse_json(content)
         except ValueError as error:
             if strict:
-                raise data_error(f"the answer is not the JSON it says: {error}") from None
+                raise data_error(
+                    f"the response is declared as JSON but cannot be parsed: {error}"
+                ) from None
             return content.decode("utf-8", "replace")
     if kind.startswith("text/"):
         return _decoded(content, parameters, strict=strict)
@@ -134,9 +143,9 @@ def parsed(content: bytes, headers: Mapping[str, str], *, strict: bool) -> Any:
 
 
 async def read(content: bytes, headers: Mapping[str, str]) -> Any:
-    """The body of an answer to a read. Raises a data error when it is not what it says.
+    """Parse the response to a read request, raising a data error if it is malformed.
 
-    A large one beside the worker's loop, which has to renew its lease meanwhile.
+    A large body is parsed in a thread, so that the event loop can keep renewing the lease.
     """
     if len(content) < _LARGE_BYTES:
         return parsed(content, headers, strict=True)
@@ -148,20 +157,23 @@ def _decoded(content: bytes, parameters: str, *, strict: bool) -> str:
     charset = named[1] if named else "utf-8"
     try:
         return content.decode(charset)
-    except (UnicodeError, LookupError) as error:  # `charset=undefined` is one of Python's own
+    # Python's own `undefined` codec raises a plain `UnicodeError`.
+    except (UnicodeError, LookupError) as error:
         if strict:
-            raise data_error(f"the answer is not the {charset} text it says: {error}") from None
+            raise data_error(f"the response is not valid {charset} text: {error}") from None
         return content.decode("utf-8", "replace")
 
 
 def checked_path(path: str) -> str:
-    """The path with odd characters encoded; one that climbs is an error of the document."""
+    """Percent-encode unsafe characters; raise a data error for path traversal."""
     if not path.startswith("/"):
-        raise data_error(f"path: must begin with /, is {path[:80]}", field="path")
+        raise data_error(f"path: must start with /, got {path[:80]}", field="path")
     parts = [unquote(part) for part in path.partition("?")[0].split("/")]
-    # Many servers, and what stands before them, decode `..%2F` first and follow it then.
+    # Many servers and proxies decode `..%2F` before they resolve the path.
     if "." in parts or any(".." in _SEPARATOR.split(part) for part in parts):
-        raise data_error(f"path: must not climb, is {path[:80]}", field="path")
+        raise data_error(
+            f"path: must not contain `.` or `..` segments, got {path[:80]}", field="path"
+        )
     return quote(path, safe="/?&=%:@!$'()*+,;~-._")
 
 

@@ -1,7 +1,9 @@
-"""`http.paginate`: a list that a service gives in pages becomes documents, all or none.
+"""The `http.paginate` operation, which fetches all pages of a list as documents.
 
-Where the next page is follows from the answer before, so its expressions see answers, not the
-document. What must stay true: it ends, and never asks outside of its connection.
+Each response determines the next page, so the expressions are evaluated against response bodies and
+not against the document.
+
+Invariant: pagination always terminates, and never requests a URL outside the connection.
 """
 
 import asyncio
@@ -25,7 +27,7 @@ from molecule.model.errors import InvalidConfig, StepError
 _PAGES_MAX: Final = 10_000
 _FIRST_MAX: Final = 1_000_000
 _BYTES_MAX: Final = 64 * 1024 * 1024
-"""Of all pages together."""
+"""The limit on the total size of all pages."""
 _LINK: Final = re.compile(r"<([^>]*)>([^<]*)")
 _REL: Final = re.compile(r";\s*rel\s*=\s*(?:\"([^\"]*)\"|([^\s;,\"]+))", re.IGNORECASE)
 _PORTS: Final = {"http": 80, "https": 443}
@@ -34,30 +36,36 @@ _PORTS: Final = {"http": 80, "https": 443}
 @operation(
     "http.paginate",
     Spec(
-        summary="Get a list that a service gives in pages; hand on its items.",
+        summary="Fetch all pages of a paginated list and output its items.",
         fields={
             **HEAD,
             "by": Field.choice(
-                "How the next page is found. link: by the header Link; next: `next` gives its "
-                "address; cursor: `next` gives what `parameter` must be; page: `parameter` counts "
-                "pages, until one is empty.",
+                "How to find the next page: the `Link` header (`link`), a URL from "
+                "`next` (`next`), a value for `parameter` from `next` (`cursor`), or by "
+                "counting up `parameter` until a page is empty (`page`).",
                 ("link", "next", "cursor", "page"),
                 default="link",
             ),
             "next": Field.expression(
-                "Over a page's body; nothing, null, false or an empty text: it was the last one.",
+                "Expression on the page body that returns the next URL or cursor. No "
+                "value, null, false or an empty string ends the list.",
                 required=False,
                 of_answer=True,
             ),
             "items": Field.expression(
-                "Over a page's body: its list; without it the body is the list.",
+                "Expression on the page body that returns its items. Defaults to the body itself.",
                 required=False,
                 of_answer=True,
             ),
-            "parameter": Field.text("The name in the query.", default="page"),
-            "first": Field.integer("The number of the first page.", default=1, maximum=_FIRST_MAX),
+            "parameter": Field.text(
+                "Query parameter that carries the cursor or page number.", default="page"
+            ),
+            "first": Field.integer("Number of the first page.", default=1, maximum=_FIRST_MAX),
             "pages_max": Field.integer(
-                "More pages are an error.", default=100, minimum=1, maximum=_PAGES_MAX
+                "Fail if the list has more than this many pages.",
+                default=100,
+                minimum=1,
+                maximum=_PAGES_MAX,
             ),
         },
         effect=None,
@@ -65,12 +73,13 @@ _PORTS: Final = {"http": 80, "https": 443}
         reads_outside=True,
         sends_many=True,
         errors=(
-            "As of http.request, for each page. limit: more than pages_max, or more than 64 MB. "
-            "data: no list where it should be. permanent: a next page outside of the connection. "
-            "After transient.definite and transient.unknown it begins with the first page again. "
-            "Refused on a connection with a `rate`, which could not count the pages."
+            "The same as `http.request` for each page, plus the following. limit: more "
+            "than `pages_max` pages or 64 MB. data: the page contains no list. "
+            "permanent: the next page is outside the connection. A retry starts at the "
+            "first page. Not allowed on a connection with a `rate`, which cannot count "
+            "pages."
         ),
-        across_failover="Asked again from the first page on; the answers may then be newer ones.",
+        across_failover="All pages are fetched again, and they may have changed.",
         example=Example(
             config="""
                 type: http.paginate
@@ -101,7 +110,7 @@ _PORTS: Final = {"http": 80, "https": 443}
     ),
 )
 class HttpPaginate:
-    """`timeout` is for all pages together."""
+    """Fetches all pages of a list. `timeout` applies to all pages together."""
 
     effect = Effect.PURE
     default_output = "replace"
@@ -115,14 +124,18 @@ class HttpPaginate:
         self._first = config.integer("first")
         self._pages_max = config.integer("pages_max")
         if (self._next is not None) != (self._by in ("next", "cursor")):
-            raise InvalidConfig("next: goes with by: next and by: cursor, which need it")
+            raise InvalidConfig(
+                "next: is required with `by: next` and `by: cursor`, and not allowed otherwise"
+            )
         for expression in (self._next, self._items):
             if expression is not None and expression.program.names:
                 name = expression.program.names[0]
-                raise InvalidConfig(f"{expression.field}: sees the page alone, not ${name}")
+                raise InvalidConfig(
+                    f"{expression.field}: can refer only to the page body, not to ${name}"
+                )
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """The first page."""
+        """Build the request for the first page."""
         path = self._head.path(document, context.names)
         if self._by == "page":
             path = _asking(path, self._parameter, str(self._first))
@@ -139,7 +152,7 @@ class HttpPaginate:
         )
 
     async def perform(self, client: Http, request: Request, call: CallContext) -> Reply:
-        """The items of all pages, in order."""
+        """Return the items of all pages in order; never return a partial list."""
         names = Names(now_ms=request.body["now_ms"])
         path, size = request.body["path"], 0
         found: list[Any] = []
@@ -148,7 +161,7 @@ class HttpPaginate:
             headers, content = await _page(client, asked, call)
             size += len(content)
             if size > _BYTES_MAX:
-                raise _limit(f"its pages are larger than {_BYTES_MAX} bytes", "response_bytes_max")
+                raise _limit(f"the pages total more than {_BYTES_MAX} bytes", "response_bytes_max")
             body = await read(content, headers)
             items = await self._items_of(body, names)
             found += items
@@ -160,23 +173,27 @@ class HttpPaginate:
             if following is None:
                 return Reply(tuple(found), f"{number} pages, {len(found)} documents")
             path = following
-        raise _limit(f"there are more than pages_max, {self._pages_max} pages", "pages_max")
+        raise _limit(f"the list has more than {self._pages_max} pages (pages_max)", "pages_max")
 
     async def _items_of(self, body: Any, names: Names) -> list[Any]:
         if self._items is None:
             if not isinstance(body, list):
-                raise data_error("items: the page is no list; say where in it the list is")
+                raise data_error(
+                    "items: the page is not a list; set `items` to the expression that selects it"
+                )
             return body
         items = await _value(self._items, body, names)
         if items is NOTHING or items is None:
-            hint = "$list(...) makes nothing an empty list"
-            raise data_error(f"items: {self._items.source} gives nothing; {hint}", field="items")
+            hint = "use $list(...) to treat a missing value as an empty list"
+            raise data_error(
+                f"items: {self._items.source} returned no value; {hint}", field="items"
+            )
         return items if isinstance(items, list) else [items]
 
     async def _following(
         self, client: Http, path: str, headers: Mapping[str, str], *, body: Any, names: Names
     ) -> str | None:
-        """The path of the next page; None behind the last one."""
+        """Return the path of the next page, or None after the last page."""
         if self._next is None:
             address = _linked(headers.get("link", ""))
             return None if address is None else _below(client.base_url, path, address)
@@ -184,7 +201,7 @@ class HttpPaginate:
         if found is NOTHING or found is None or found is False or found == "":
             return None
         if isinstance(found, bool) or not isinstance(found, str | int):
-            raise data_error(f"next: must give a text, gave {told(found)}", field="next")
+            raise data_error(f"next: must return a string, got {told(found)}", field="next")
         if self._by == "next":
             return _below(client.base_url, path, str(found))
         return _asking(path, self._parameter, str(found))
@@ -195,27 +212,29 @@ async def _page(client: Http, asked: Request, call: CallContext) -> tuple[Mappin
     if status not in range(200, 300):
         raise refused(asked, status, headers, content or b"")
     if content is None:
-        told_max = f"response_bytes_max, {client.response_bytes_max}"
+        told_max = f"{client.response_bytes_max} bytes (response_bytes_max)"
         raise _limit(f"{asked.target}: the page is larger than {told_max}", "response_bytes_max")
     return headers, content
 
 
 async def _value(expression: Expression, body: Any, names: Names) -> Any:
-    """In a thread: a page may be large, and the worker's loop must not wait for it."""
+    """Evaluate in a thread, so that a large page does not block the event loop."""
     if not isinstance(body, dict | list):
-        raise data_error(f"{expression.field}: the page is no JSON", field=expression.field)
+        raise data_error(
+            f"{expression.field}: the page is not a JSON object or array", field=expression.field
+        )
     return await asyncio.to_thread(expression.of, body, {}, names)
 
 
 def _asking(path: str, name: str, value: str) -> str:
-    """The path with this parameter instead of the one that it had."""
+    """Return `path` with the query parameter `name` set to `value`."""
     plain, _, query = path.partition("?")
     kept = [part for part in query.split("&") if part and unquote(part.partition("=")[0]) != name]
     return with_query(f"{plain}?{'&'.join(kept)}" if kept else plain, {name: value})
 
 
 def _linked(header: str) -> str | None:
-    """The address that a header `Link` calls the next."""
+    """Return the `rel=next` URL of a `Link` header, or None."""
     for address, more in _LINK.findall(header):
         rel = _REL.search(more)
         if rel is not None and "next" in (rel[1] or rel[2] or "").lower().split():
@@ -224,9 +243,10 @@ def _linked(header: str) -> str | None:
 
 
 def _below(base_url: str, path: str, address: str) -> str:
-    """The path of an address that a page gave. Raises `StepError` for one of another service.
+    """Return a next-page URL as a path under `base_url`.
 
-    Else whoever writes the answers could have the connection's secret sent anywhere.
+    Raises `StepError` for any URL outside it. Otherwise a response could direct the connection's
+    credential to another server.
     """
     base = urlsplit(base_url)
     try:
@@ -236,7 +256,7 @@ def _below(base_url: str, path: str, address: str) -> str:
         is_ours = False
     if not is_ours or not f"{found.path}/".startswith(f"{base.path}/"):
         raise StepError(
-            f"the next page is outside of the connection: {address[:200]}",
+            f"the next page is outside the connection's base_url: {address[:200]}",
             error_class=ErrorClass.PERMANENT,
             error_code="page_elsewhere",
         )

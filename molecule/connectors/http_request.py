@@ -1,6 +1,6 @@
-"""`http.request`: one request per document.
+"""The `http.request` operation, which sends one request per document.
 
-Method, path, headers and bytes are fixed before the send, so that a repeat sends the same.
+The method, path, headers and body are fixed before sending, so that a retry is identical.
 """
 
 from typing import Any, Final
@@ -26,26 +26,30 @@ _EFFECTS: Final = {"PUT": Effect.IDEMPOTENT, "DELETE": Effect.IDEMPOTENT}
 @operation(
     "http.request",
     Spec(
-        summary="Send each document, or what `body` makes of it, to a path; take the answer.",
+        summary="Send an HTTP request for each document.",
         fields={
             "method": Field.choice("HTTP method.", _METHODS, default="GET"),
             **HEAD,
-            "body": Field.template("Sent as JSON instead of the document.", required=False),
-            "follow_redirects": Field.boolean("Go where the answer points to."),
+            "body": Field.template(
+                "Request body to send as JSON instead of the document.", required=False
+            ),
+            "follow_redirects": Field.boolean("Follow HTTP redirects."),
         },
         effect=None,
         connection=True,
         reads_outside=True,
         errors=(
-            "transient.definite: no connection, 429, and 503 with Retry-After, for a read, or from "
-            "a service that `refuses_by_503`. transient.unknown: time-out or reset after sending, "
-            "408, 500 and above but 501 and 505, and for a write 301 to 303 and each failure "
-            "behind such a redirect. permanent: all other statuses. limit: too large."
+            "transient.definite: connection failure, 429, and 503 for a read, with "
+            "`Retry-After` or with `refuses_by_503`. transient.unknown: timeout or reset "
+            "after sending, 408, other 5xx except 501 and 505, and for a write 301 to "
+            "303 or any failure after such a redirect. permanent: all other statuses. "
+            "limit: response too large."
         ),
         across_failover=(
-            "GET and the like are sent again; PUT and DELETE with the same bytes and key; POST and "
-            "PATCH never, unless verify says that it did not happen. A DELETE that is answered by "
-            "404 or 410 is done when an earlier try, or an owner that was lost, may have done it."
+            "Reads are resent, as are PUT and DELETE with the same body and key. POST "
+            "and PATCH are resent only if `verify` shows that they had no effect. A 404 "
+            "or 410 to a DELETE counts as success if an earlier attempt may have "
+            "performed it."
         ),
         example=Example(
             config="""
@@ -71,7 +75,10 @@ _EFFECTS: Final = {"PUT": Effect.IDEMPOTENT, "DELETE": Effect.IDEMPOTENT}
     ),
 )
 class HttpRequest:
-    """Inside `verify` the result is `{status, headers, body}` and no status is an error."""
+    """Sends one HTTP request.
+
+    Inside `verify`, the output is `{status, headers, body}` and no status is an error.
+    """
 
     def __init__(self, config: Config) -> None:
         self._method = config.text("method")
@@ -84,10 +91,10 @@ class HttpRequest:
         )
         self.default_output = "replace" if self._method in SAFE else "keep"
         if self._method in SAFE and self._body is not None:
-            raise InvalidConfig(f"body: {self._method} has none")
+            raise InvalidConfig(f"body: not allowed with {self._method}")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """Method, path with query, headers and bytes."""
+        """Build the request from the method, path, query, headers and body."""
         path = self._head.path(document, context.names)
         headers = self._head.headers(document, context.names)
         content = None
@@ -107,30 +114,31 @@ class HttpRequest:
         )
 
     async def perform(self, client: Http, request: Request, call: CallContext) -> Reply:
-        """The answer's body; everything of the answer inside `verify`."""
+        """Return the response body, or the whole response inside `verify`."""
         status, headers, content = await client.send(request.body, call)
         told = f"{request.target} -> {status}"
         if self._in_verify:
             body = parsed(content or b"", headers, strict=False)
             return Reply(({"status": status, "headers": headers, "body": body},), told)
         if status in _GONE and self._method == "DELETE" and call.may_repeat:
-            # An earlier try may have done it. Behind one that did not, 404 may as well come from a
-            # proxy that has just begun and knows no service yet.
-            return Reply((None,), f"{told}: was gone already")
+            # An earlier attempt may have deleted the resource. Without one, a 404 could also come
+            # from a proxy that has just started and has no routes yet.
+            return Reply((None,), f"{told}: already deleted")
         if status not in range(200, 300):
             sure = client.refuses_by_503
             raise refused(request, status, headers, content or b"", refuses_by_503=sure)
         reads = self._method in SAFE
         if content is None and reads:
             raise StepError(
-                f"the answer is larger than response_bytes_max, {client.response_bytes_max}",
+                f"the response is larger than {client.response_bytes_max} bytes "
+                "(response_bytes_max)",
                 error_class=ErrorClass.LIMIT,
                 error_code="response_bytes_max",
             )
         if reads:
             return Reply((await read(content or b"", headers),), told)
-        # The effect has happened: neither may an answer that cannot be read undo that, nor a
-        # time-out while it is read.
+        # The write has taken effect, so neither a malformed response nor a timeout during parsing
+        # may fail the step.
         return Reply((parsed(content or b"", headers, strict=False),), told)
 
 
@@ -138,7 +146,8 @@ def _bytes(value: Any) -> tuple[bytes, str]:
     if isinstance(value, bytes):
         return value, "application/octet-stream"
     try:
-        # In the order that a checkpoint gives: targets compare bytes of repeats under one key.
+        # Sort keys as a checkpoint does, because targets compare the bodies of requests with the
+        # same idempotency key.
         return orjson.dumps(value, option=orjson.OPT_SORT_KEYS), "application/json"
     except orjson.JSONEncodeError as error:
         raise data_error(f"body: cannot be sent as JSON: {error}", field="body") from None

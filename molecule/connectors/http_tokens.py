@@ -1,7 +1,7 @@
-"""Access tokens of OAuth2 for a connection that asks in its own name (RFC 6749, 4.4).
+"""Obtain OAuth2 access tokens with the client credentials grant (RFC 6749, 4.4).
 
-All calls of a connection and worker share one. It is renewed before it ends, and while that fails
-the old one serves to its end.
+All calls of a connection in one worker share a token. It is renewed before it expires. If renewal
+fails, the old token is used until it expires.
 """
 
 import asyncio
@@ -25,10 +25,10 @@ if TYPE_CHECKING:
 _ANSWER_S: Final = 10
 _ANSWER_BYTES_MAX: Final = 64 * 1024
 _LIFE_S: Final = 300
-"""Of a token that does not say how long it holds."""
+"""The assumed lifetime of a token that has no `expires_in`."""
 _EARLY_S: Final = 60
 _EARLY_PART: Final = 5
-"""A short one is renewed when a fifth of its life is left."""
+"""A short-lived token is renewed when a fifth of its lifetime remains."""
 _AGAIN_S: Final = 5
 _SECRET_LENGTH: Final = 8
 _TOKEN: Final = re.compile(r"[\x21-\x7e]+")
@@ -37,7 +37,7 @@ _CODE: Final = re.compile(r"[a-z_]{1,40}")
 
 @dataclass(frozen=True, slots=True)
 class Token:
-    """One access token; times are those of the loop."""
+    """An access token. Its times are on the event loop's clock."""
 
     text: str
     renew_at: float
@@ -45,7 +45,7 @@ class Token:
 
 
 class Tokens:
-    """The token of one connection: got when it is needed."""
+    """Fetches the access token of one connection on demand and caches it."""
 
     def __init__(self, url: str, auth: Mapping[str, str], secret: str) -> None:
         self._url = url
@@ -63,7 +63,7 @@ class Tokens:
         self._session: ClientSession | None = None
 
     def open(self, trust: ssl.SSLContext | bool) -> None:  # noqa: FBT001 - the library's type
-        """Make the session; nothing is sent."""
+        """Create the session without sending any request."""
         import aiohttp
 
         self._session = aiohttp.ClientSession(
@@ -73,13 +73,16 @@ class Tokens:
         )
 
     async def close(self) -> None:
-        """Give back the connection."""
+        """Close the connection to the token server."""
         if self._session is not None:
             await self._session.close()
             self._session = None
 
     async def get(self) -> str:
-        """One that holds. Raises `StepError`: `transient.definite`, or permanent when refused."""
+        """Return a valid token, renewing it if necessary.
+
+        Raises `StepError`: permanent if the credentials are rejected, else `transient.definite`.
+        """
         async with self._turn:
             token, now = self._token, asyncio.get_running_loop().time()
             if token is not None and now < token.renew_at:
@@ -93,14 +96,14 @@ class Tokens:
             return self._token.text
 
     def refuse(self, text: str) -> None:
-        """The target did not take it; another call may have a new one by now."""
+        """Discard a token that the target rejected, unless another call already replaced it."""
         if self._token is not None and self._token.text == text:
             self._token = None
 
     def hidden(self, content: bytes) -> bytes:
-        """What a target says of a refusal, without the token that it was shown.
+        """Remove the current token from an error response.
 
-        Nobody else knows that one for a secret.
+        No other redactor knows this token.
         """
         text = self._token.text if self._token is not None else ""
         return (
@@ -119,7 +122,7 @@ class Tokens:
             ) as response:
                 said = _json(await _content(response))
                 status = response.status
-        except (aiohttp.ClientError, OSError) as error:  # a time-out, too
+        except (aiohttp.ClientError, OSError) as error:  # Includes timeouts.
             raise unreachable(error, self._host) from None
         text = said.get("access_token")
         if status not in range(200, 300) or not isinstance(text, str) or not _TOKEN.fullmatch(text):
@@ -129,12 +132,12 @@ class Tokens:
         return Token(text, asked_at + life_s - early_s, asked_at + life_s)
 
     def _refused(self, status: int, said: Mapping[str, Any]) -> StepError:
-        """With the code alone: what else was said may repeat what was sent."""
+        """Return an error with only the OAuth2 code, as the rest may echo the credentials."""
         code = str(said.get("error", ""))
         told = code if _CODE.fullmatch(code) else "no token"
         is_passing = status == 429 or status >= 500
         return StepError(
-            f"{self._host} answered {status}: {told}",
+            f"{self._host} responded with {status}: {told}",
             error_class=ErrorClass.TRANSIENT_DEFINITE if is_passing else ErrorClass.PERMANENT,
             error_code="not_ready" if is_passing else "credential",
         )
@@ -158,7 +161,7 @@ def _json(content: bytes) -> Mapping[str, Any]:
 
 
 def _life_s(told: Any) -> float:
-    """Some servers say the number as a text."""
+    """Parse `expires_in`, which some servers send as a string."""
     try:
         return max(0.0, float(told))
     except (TypeError, ValueError):

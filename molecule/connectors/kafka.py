@@ -1,8 +1,8 @@
-"""`kafka`: topics of an Apache Kafka cluster, or of another broker that speaks its protocol.
+"""The `kafka` connector for Apache Kafka and compatible brokers.
 
-The library's own producer keeps what it could not send and delivers it whenever a broker is back,
-long after the fence was asked. So messages are sent by `kafka_sending.py`, and the library keeps
-connections and knows which broker leads what. The operation stands in `kafka_publish.py`.
+The library's producer buffers unsent messages and delivers them whenever a broker returns, long
+after the fencing check. So the `producer` module sends messages itself, and the library only
+manages connections and partition leaders.
 """
 
 import asyncio
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 
 _MECHANISMS: Final = ("scram-sha-512", "scram-sha-256", "plain")
 _REQUEST_MS: Final = 30_000
-"""Of what the library asks for by itself; the time of a call bounds all of it."""
+"""The timeout of the library's own requests. The call's timeout limits the total."""
 _READ_S: Final = 10.0
 _GOODBYE_S: Final = 5.0
 
@@ -46,10 +46,12 @@ _GOODBYE_S: Final = 5.0
     ConnectorSpec(
         summary="An Apache Kafka cluster.",
         fields={
-            "servers": Field.texts("HOST:PORT of one or more brokers."),
-            "user": Field.text("Without one nobody signs in.", required=False),
+            "servers": Field.texts("Bootstrap brokers, each as `HOST:PORT`."),
+            "user": Field.text(
+                "SASL user name. If omitted, the client does not authenticate.", required=False
+            ),
             "mechanism": Field.choice(
-                "How the user signs in.", _MECHANISMS, default=_MECHANISMS[0]
+                "SASL mechanism used to authenticate `user`.", _MECHANISMS, default=_MECHANISMS[0]
             ),
             **brokers.ADDRESS,
             "pool": brokers.pool(20),
@@ -62,7 +64,7 @@ _GOODBYE_S: Final = 5.0
     ),
 )
 class Kafka:
-    """The client of one connection."""
+    """The client of a `kafka` connection."""
 
     def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
         self._servers = brokers.read_servers(settings)
@@ -75,13 +77,13 @@ class Kafka:
         self._options: dict[str, Any] | None = None
 
     async def open(self) -> None:
-        """Read certificates and credential; the cluster is reached by the first call."""
+        """Load the CA certificates and the password. The first call connects."""
         try:
             import aiokafka.client  # noqa: F401 - whether it is there
         except ImportError:
             raise missing_library("kafka", "aiokafka") from None
-        # What it has to tell comes as errors; besides, it would write many lines in each second in
-        # which nobody answers.
+        # The library also raises what it logs, and it logs many lines per second while no broker
+        # responds.
         logging.getLogger("aiokafka").setLevel(logging.CRITICAL)
         trusted = await asyncio.to_thread(self._servers[0].trust)
         self._options = {
@@ -92,7 +94,7 @@ class Kafka:
         }
 
     async def close(self) -> None:
-        """Give back every connection."""
+        """Close all broker connections."""
         self._options = None
         self._identities.clear()
         client, self._client = self._client, None
@@ -102,17 +104,17 @@ class Kafka:
                     await client.close()
 
     async def test(self) -> str:
-        """Asks which brokers there are."""
+        """Connect and report the number of brokers."""
         try:
             async with self._asking() as client:
-                return f"answered; brokers: {len(client.cluster.brokers())}"
+                return f"connected; brokers: {len(client.cluster.brokers())}"
         except StepError as error:
             raise reason(error, self._servers[0].shown) from None
 
     async def publish(self, message: Message, call: CallContext) -> tuple[int, int]:
-        """Partition and offset; -1 when the broker does not tell it of a repeat.
+        """Publish a message and return its partition and offset.
 
-        Raises `StepError` with its class.
+        The offset is -1 if the broker does not report one for a duplicate. Raises `StepError`.
         """
         sending = Sending(message, call)
         try:
@@ -127,14 +129,15 @@ class Kafka:
                 try:
                     return await sending.deliver(client, identity)
                 finally:
-                    # What has no answer yet holds its number for ever.
+                    # An unacknowledged message holds its sequence number forever, so do not reuse
+                    # that identity.
                     if not sending.is_open and not identity.is_forgotten:
                         self._identities.append(identity)
         except Exception as error:
             raise _sorted(error, sent=sending.is_open) from error
 
     async def partitions(self, topics: Sequence[str]) -> set["TopicPartition"]:
-        """All of these topics, as far as known: one that is new is seen within minutes."""
+        """Return the known partitions of the topics. New ones appear within minutes."""
         async with self._asking() as client:
             return {place for topic in topics for place in await partitions(client, topic)}
 
@@ -142,10 +145,10 @@ class Kafka:
     async def reading(
         self, places: Collection["TopicPartition"], group: str
     ) -> AsyncIterator["AIOKafkaConsumer"]:
-        """The library's consumer of these partitions, from where the group left them.
+        """Provide a consumer of these partitions that starts at the group's offsets.
 
-        It is no member of the group, so it waits for no other and commits nothing by itself.
-        Whatever fails inside comes out as a `StepError`.
+        The consumer does not join the group, so it never waits for a rebalance or commits
+        automatically. Kafka errors raised in the block become `StepError`s.
         """
         if self._options is None:
             raise not_open()
@@ -169,12 +172,13 @@ class Kafka:
         finally:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(_GOODBYE_S):
-                    # By itself it raises the end of its own tasks, as if we were cancelled.
+                    # `stop` raises the `CancelledError` of its own tasks, as if this task were
+                    # cancelled.
                     await asyncio.gather(consumer.stop(), return_exceptions=True)
 
     @asynccontextmanager
     async def _asking(self) -> AsyncIterator["AIOKafkaClient"]:
-        """For questions that leave nothing behind."""
+        """Provide the client for read-only metadata requests, with a timeout."""
         try:
             async with asyncio.timeout(_READ_S):
                 yield await self._connected()
@@ -197,7 +201,10 @@ class Kafka:
         return client
 
     async def _explained(self, connecting: Awaitable[None], options: dict[str, Any]) -> None:
-        """The library does not say why it cannot connect: whether anybody is there, or said no."""
+        """Await `connecting`; on failure, probe each server to find the actual cause.
+
+        The library's error does not distinguish an unreachable broker from a rejection.
+        """
         from aiokafka.conn import create_conn
         from aiokafka.errors import KafkaConnectionError
 
@@ -230,20 +237,20 @@ class Kafka:
 
 
 def _sorted(error: Exception, *, sent: bool | None) -> Exception:
-    """The error in our classes; what the fence raised passes through."""
+    """Classify a Kafka error as a `StepError`. Fencing errors pass through."""
     from aiokafka import errors
 
     if isinstance(error, MoleculeError):
         return error
     if isinstance(error, TimeoutError):
-        return no_answer("no answer in time", "timed_out", sent=sent)
+        return no_answer("timed out", "timed_out", sent=sent)
     credential = (
         errors.AuthenticationFailedError,
         errors.SaslAuthenticationFailed,
         errors.UnsupportedSaslMechanismError,
     )
     if isinstance(error, credential):
-        return refused("the cluster refuses the credential or its mechanism", "credential")
+        return refused("the cluster rejected the credentials or the SASL mechanism", "credential")
     if isinstance(error, errors.KafkaError | OSError):
         return broken(error, sent=sent)
     return error

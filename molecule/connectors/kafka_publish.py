@@ -1,4 +1,4 @@
-"""`kafka.publish`: a message that all replicas of its partition have."""
+"""The `kafka.publish` operation, which waits for all in-sync replicas."""
 
 from typing import Any
 
@@ -17,23 +17,30 @@ from molecule.model.effect import Effect
 @operation(
     "kafka.publish",
     Spec(
-        summary="Send each document, or what `content` makes of it, to a topic.",
+        summary="Publish each document to a topic.",
         fields={
-            "topic": Field.template("Its name."),
-            "key": Field.template("Messages of one key keep their order.", required=False),
-            "partition": Field.template("A number, instead of the key's choice.", required=False),
+            "topic": Field.template("Topic to publish to."),
+            "key": Field.template(
+                "Message key. Messages with the same key keep their order.", required=False
+            ),
+            "partition": Field.template(
+                "Partition number. By default the key selects the partition.", required=False
+            ),
             **CONTENT,
-            "headers": Field.template("Names to texts.", default={}),
+            "headers": Field.template("Message headers, as a map of names to strings.", default={}),
         },
         effect=None,
         connection=True,
         errors=(
-            "transient.definite: no leader, too few replicas, no such topic. transient.unknown: no "
-            "answer in time, after it was asked for again. permanent: a refused credential, no "
-            "right. limit: too large. data: a value that the format cannot hold, no such partition."
+            "transient.definite: no leader, too few replicas, or topic not found. "
+            "transient.unknown: no acknowledgement before the timeout, despite "
+            "resending. permanent: credentials rejected, or access denied. limit: "
+            "message too large. data: a value that the format cannot represent, or "
+            "partition not found."
         ),
         across_failover=(
-            "Not sent again. With `effect: idempotent` it is, and readers know it by `message-id`."
+            "The message is not resent, unless `effect: idempotent` is set. Consumers "
+            "can deduplicate by the `message-id` header."
         ),
         example=Example(
             config="""
@@ -60,7 +67,7 @@ from molecule.model.effect import Effect
     ),
 )
 class KafkaPublish:
-    """The answer tells topic, partition and offset."""
+    """Publishes a message and outputs its topic, partition and offset."""
 
     effect = Effect.ONCE
     default_output = "keep"
@@ -73,12 +80,14 @@ class KafkaPublish:
         self._headers = config.template("headers")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """Topic, key, headers and bytes."""
+        """Build the request from the topic, key, partition, headers and body."""
         names = context.names
         topic = self._topic.text(document, names)
         headers = self._headers.texts(document, names)
         if MESSAGE_ID in headers:
-            raise data_error(f"headers.{MESSAGE_ID}: holds the effect key", field="headers")
+            raise data_error(
+                f"headers.{MESSAGE_ID}: is reserved for the effect key", field="headers"
+            )
         body = {
             "topic": topic,
             "key": _key(self._key.value(document, names)) if self._key else None,
@@ -91,7 +100,7 @@ class KafkaPublish:
         return Request(f"publish to {topic}", body)
 
     async def perform(self, client: Kafka, request: Request, call: CallContext) -> Reply:
-        """Done when all replicas that keep pace have stored it."""
+        """Publish the message and wait until all in-sync replicas have stored it."""
         body = request.body
         headers = {**call.trace, **body["headers"], MESSAGE_ID: call.effect_key}
         message = Message(
@@ -110,12 +119,12 @@ def _key(value: Any) -> bytes:
     if isinstance(value, bytes):
         return value
     if isinstance(value, bool) or not isinstance(value, str | int):
-        raise data_error("key: must be a text, a whole number or bytes", field="key")
+        raise data_error("key: must be a string, an integer or bytes", field="key")
     return str(value).encode()
 
 
 def _number(value: Any) -> int:
     text = str(value)
     if isinstance(value, bool) or not text.isascii() or not text.isdigit():
-        raise data_error("partition: must be a number from 0", field="partition")
+        raise data_error("partition: must be a non-negative integer", field="partition")
     return int(text)

@@ -1,9 +1,10 @@
-"""One message on its way to a Kafka cluster: sent, and asked about until there is an answer.
+"""An idempotent Kafka producer that resends one message until its outcome is known.
 
-Brokers know a producer by its identity, and drop a message whose number they have. So when an
-answer is lost, the same bytes are sent again under the same number, as long as the call has time:
-then it is known whether they were stored, and they are stored once. What must stay true: a refusal
-counts as one only when no earlier sending of the message is without an answer.
+Brokers deduplicate by producer ID and sequence number. If an acknowledgement is lost, the same
+bytes are resent with the same sequence number until the call times out, so the message is stored
+only once.
+
+Invariant: a rejection is definite only if no earlier send of the message is unacknowledged.
 """
 
 import asyncio
@@ -25,26 +26,27 @@ _PAUSE_S: Final = 0.1
 _TOPIC_TRIES: Final = 10
 _ALL_REPLICAS: Final = -1
 _FORMAT: Final = 2
-"""Of batches, the one with headers and numbers."""
+"""The record batch version that supports headers and sequence numbers."""
 _BATCH_BYTES: Final = 1024
-"""Where a batch begins to refuse a second message; the first may be of any size."""
+"""The size at which a batch rejects further messages. The first may be of any size."""
 
-# Codes of the protocol.
+# Error codes of the Kafka protocol.
 _STORED: Final = frozenset({0, 46})
-"""Now, or by an earlier sending."""
+"""The message was stored, now or by an earlier send."""
 _FORGOTTEN: Final = frozenset({45, 47, 59})
-"""The broker does not know this identity any more, or another number was due."""
+"""The broker no longer knows this producer ID, or expected another sequence number."""
 _NOT_NOW: Final = frozenset({5, 8, 14, 15, 16, 19, 89}) | _FORGOTTEN
-"""It took nothing; another time it may."""
+"""Nothing was stored, and a retry may succeed."""
 _TOO_LARGE: Final = frozenset({10, 18})
 _UNKNOWN: Final = frozenset({-1, 3, 6, 7, 13, 20, 56})
-"""It may be stored, here or elsewhere. 3 and 6 as well: a broker that stops being the leader says
-them of what it had written already, and its successor may have that."""
+"""The message may have been stored. This includes 3 and 6: a broker that loses leadership returns
+them for messages that it already wrote and that its successor may have.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class Message:
-    """What is sent. Without a partition the key chooses it, without a key chance does."""
+    """A message. Its partition is explicit, else chosen by the key, else random."""
 
     topic: str
     value: bytes
@@ -55,23 +57,23 @@ class Message:
 
 @dataclass(slots=True)
 class Identity:
-    """A producer as brokers know it. Used by one `Sending` at a time, which alone changes it."""
+    """A producer ID and its sequence numbers. Only one `Delivery` uses it at a time."""
 
     id: int
     epoch: int
     numbers: dict["TopicPartition", int] = field(default_factory=dict)
-    """The next one of each partition."""
+    """The next sequence number of each partition."""
     is_forgotten: bool = False
 
 
 async def new_identity(client: "AIOKafkaClient") -> Identity:
-    """From any broker. Raises `StepError`, or an error of the library."""
+    """Request a producer ID from any broker. Raises `StepError` or a library error."""
     from aiokafka.protocol.transaction import InitProducerIdRequest
 
     request = InitProducerIdRequest(transactional_id=None, transaction_timeout_ms=2**31 - 1)
     answer = await client.send(client.get_random_node(), request)
     if answer.error_code:
-        told = f"the cluster gives no identity to a producer: {_told(answer.error_code)}"
+        told = f"the cluster did not assign a producer ID: {_told(answer.error_code)}"
         if answer.error_code in _NOT_NOW | _UNKNOWN:
             raise refused(told, "unavailable", ErrorClass.TRANSIENT_DEFINITE)
         raise refused(told, "not_allowed")
@@ -79,16 +81,19 @@ async def new_identity(client: "AIOKafkaClient") -> Identity:
 
 
 class Sending:
-    """One message and the call that sends it."""
+    """The delivery of one message within one call."""
 
     def __init__(self, message: Message, call: CallContext) -> None:
         self._message = message
         self._call = call
         self.is_open = False
-        """Bytes have left, and nobody knows whether they were stored."""
+        """Whether the message was sent and it is unknown if it was stored."""
 
     async def deliver(self, client: "AIOKafkaClient", identity: Identity) -> tuple[int, int]:
-        """Partition and offset. Goes on until there is an answer; whoever calls bounds the time."""
+        """Send until the outcome is known; return the partition and offset.
+
+        The caller must apply a timeout.
+        """
         place = await self._place(client)
         number = identity.numbers.get(place, 0)
         batch = self._batch(identity, number)
@@ -102,12 +107,12 @@ class Sending:
                 identity.is_forgotten = code in _FORGOTTEN
                 raise _refusal(place, code)
             client.force_metadata_update()
-            await asyncio.sleep(_PAUSE_S)  # a cluster that changes its leader has no event for us
+            await asyncio.sleep(_PAUSE_S)  # Poll, because leader changes raise no event.
 
     async def _sent(
         self, client: "AIOKafkaClient", place: "TopicPartition", batch: bytes
     ) -> tuple[int, int]:
-        """The code of the answer, and the offset; -1 for no answer."""
+        """Send the batch once; return the error code and offset, or -1 without a response."""
         from aiokafka.errors import KafkaError
         from aiokafka.protocol.produce import ProduceRequest
 
@@ -116,7 +121,7 @@ class Sending:
             if self.is_open:
                 return -1, -1
             client.force_metadata_update()
-            told = f"no leader of {place.topic}/{place.partition} can be reached"
+            told = f"the leader of {place.topic}/{place.partition} is unreachable"
             raise no_answer(told, "unreachable", sent=False)
         request = ProduceRequest(
             transactional_id=None,
@@ -146,7 +151,7 @@ class Sending:
             ready = list(client.cluster.available_partitions_for_topic(message.topic) or ())
             chosen = DefaultPartitioner()(message.key, there, ready)
         elif chosen not in there:
-            told = f"partition: {message.topic} has none with the number {chosen}"
+            told = f"partition: {message.topic} has no partition {chosen}"
             raise data_error(told, field="partition")
         return TopicPartition(message.topic, chosen)
 
@@ -170,7 +175,10 @@ class Sending:
 
 
 async def partitions(client: "AIOKafkaClient", topic: str) -> list["TopicPartition"]:
-    """Of a topic that may be made by the very question. Raises `StepError` when it is not."""
+    """Return the partitions of a topic, waiting briefly in case it is auto-created.
+
+    Raises `StepError` if the topic does not exist or access is denied.
+    """
     from aiokafka.structs import TopicPartition
 
     for _ in range(_TOPIC_TRIES):
@@ -178,11 +186,11 @@ async def partitions(client: "AIOKafkaClient", topic: str) -> list["TopicPartiti
         if found:
             return [TopicPartition(topic, number) for number in sorted(found)]
         if topic in client.cluster.unauthorized_topics:
-            raise refused(f"{topic}: no right to see this topic", "not_allowed")
+            raise refused(f"{topic}: access to this topic is denied", "not_allowed")
         client.add_topic(topic)
         await client.force_metadata_update()
         await asyncio.sleep(_PAUSE_S)
-    raise refused(f"{topic}: there is no such topic", "no_topic", ErrorClass.TRANSIENT_DEFINITE)
+    raise refused(f"{topic}: no such topic", "no_topic", ErrorClass.TRANSIENT_DEFINITE)
 
 
 def _refusal(place: "TopicPartition", code: int) -> StepError:
@@ -195,7 +203,7 @@ def _refusal(place: "TopicPartition", code: int) -> StepError:
 
 
 def _told(code: int) -> str:
-    """How the protocol calls it."""
+    """Return the protocol's name for an error code."""
     from aiokafka.errors import for_code
 
     return f"{for_code(code).message} ({code})"

@@ -1,8 +1,7 @@
-"""`mail`: an account that sends by SMTP and receives by IMAP.
+"""The `mail` connector: an account that sends over SMTP and receives over IMAP.
 
-Each mail has a connection of its own. The server is asked about every recipient before it gets the
-text, so a mail goes to all of them or to nobody. Whether it may have left is known by the command
-`DATA`: what fails before is definite.
+Each email uses its own connection. The server must accept every recipient before it gets the
+content, so an email goes to all recipients or none. Any failure before `DATA` is definite.
 """
 
 import asyncio
@@ -26,19 +25,19 @@ if TYPE_CHECKING:
 
 _SMTP: Final = {"smtp": 587, "smtps": 465}
 _IMAP: Final = {"imap": 143, "imaps": 993}
-"""The first scheme begins in the clear and changes to TLS, as the ports are meant."""
+"""In both maps, the first scheme starts in plain text and upgrades with STARTTLS."""
 _POOL_MAX: Final = 100
 _LOGIN_S: Final = 20.0
 _NO: Final = 400
-"""The first code by which a server refuses."""
+"""The lowest SMTP code that indicates a failure."""
 _HANGS_UP: Final = 421
 _NEVER: Final = 500
-"""The first one that means more than `not now`."""
+"""The lowest SMTP code that indicates a permanent failure."""
 
 
 @dataclass(frozen=True, slots=True)
 class Envelope:
-    """Who sends to whom, as the servers on the way see it: bare addresses."""
+    """The SMTP envelope: the bare addresses of the sender and the recipients."""
 
     sender: str
     recipients: Sequence[str]
@@ -47,17 +46,22 @@ class Envelope:
 @connector(
     "mail",
     ConnectorSpec(
-        summary="An account for mail: SMTP to send, IMAP to receive.",
+        summary="An email account that sends over SMTP and receives over IMAP.",
         fields={
             "smtp": Field.text(
-                "smtps://USER@HOST:465, or smtp://USER@HOST:587, which changes to TLS before "
-                "anything is said. An @ inside of USER is written %40.",
+                "`smtps://USER@HOST:465`, or `smtp://USER@HOST:587` for STARTTLS. Write "
+                "an `@` in the user name as `%40`.",
                 required=False,
             ),
-            "imap": Field.text("imaps://USER@HOST:993, or imap://USER@HOST:143.", required=False),
+            "imap": Field.text(
+                "`imaps://USER@HOST:993`, or `imap://USER@HOST:143` for STARTTLS.", required=False
+            ),
             **brokers.ADDRESS,
             "pool": Field.integer(
-                "Mails on their way at once, per worker.", default=5, minimum=1, maximum=_POOL_MAX
+                "Maximum emails being sent at once per worker.",
+                default=5,
+                minimum=1,
+                maximum=_POOL_MAX,
             ),
         },
         libraries=("aiosmtplib", "imapclient"),
@@ -72,19 +76,19 @@ class Envelope:
     ),
 )
 class Mail:
-    """The client of one connection."""
+    """The client of a `mail` connection."""
 
     def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
         self._smtp = _read(settings, "smtp", _SMTP)
         self._imap = _read(settings, "imap", _IMAP)
         if self._smtp is None and self._imap is None:
-            raise InvalidConfig("needs smtp, imap or both in the environment's connection")
+            raise InvalidConfig("set smtp, imap or both on the connection in the environment")
         self._reference = settings.optional_text("password")
         self._credential = credential
         self._room = asyncio.Semaphore(settings.integer("pool"))
 
     async def open(self) -> None:
-        """Nothing is sent yet. `StepError` when a library is missing."""
+        """Load the libraries without connecting; raise `StepError` if one is missing."""
         try:
             import aiosmtplib  # noqa: F401 - only whether it is there
             import imapclient  # noqa: F401 - the same
@@ -92,10 +96,10 @@ class Mail:
             raise target_errors.missing_library("mail", "aiosmtplib or imapclient") from None
 
     async def close(self) -> None:
-        """No connection outlives its call."""
+        """Do nothing, because each call closes its own connection."""
 
     async def test(self) -> str:
-        """Log in at both, and leave."""
+        """Check that the login succeeds on each configured server."""
         reached = []
         if self._smtp is not None:
             try:
@@ -113,21 +117,25 @@ class Mail:
                     reached.append(self._imap.at.shown)
             except StepError as found:
                 raise target_errors.reason(found, self._imap.at.shown) from None
-        return f"logged in at {' and '.join(reached)}"
+        return f"logged in to {' and '.join(reached)}"
 
     def mailbox(self) -> Mailbox:
-        """What reads mails; to be entered. Raises `StepError`."""
+        """Return a `Mailbox` context manager; raise `StepError` if `imap` is not set."""
         if self._imap is None:
             raise StepError(
-                "the connection has no imap", error_class=ErrorClass.PERMANENT, error_code="no_imap"
+                "the connection cannot receive email because `imap` is not set",
+                error_class=ErrorClass.PERMANENT,
+                error_code="no_imap",
             )
         return Mailbox(self._imap, self._secret())
 
     async def post(self, envelope: Envelope, content: bytes, call: CallContext) -> str:
-        """What the server said when it had taken the mail for all. Raises `StepError`."""
+        """Send an email to all recipients and return the server's reply. Raises `StepError`."""
         if self._smtp is None:
             raise StepError(
-                "the connection has no smtp", error_class=ErrorClass.PERMANENT, error_code="no_smtp"
+                "the connection cannot send email because `smtp` is not set",
+                error_class=ErrorClass.PERMANENT,
+                error_code="no_smtp",
             )
         sent = False
         smtp: SMTP | None = None
@@ -148,7 +156,7 @@ class Mail:
             raise _sorted(found, sent=sent) from None
         finally:
             if smtp is not None:
-                # It has answered, or nobody knows; a goodbye would change neither.
+                # Skip QUIT, which would not change the outcome.
                 smtp.close()
         return " ".join(answer.message.split())
 
@@ -178,7 +186,10 @@ class Mail:
 
 
 async def _log_in(smtp: "SMTP", user: str, password: str) -> None:
-    """By one of the ways that both know. Who has refused one may hang up before the next."""
+    """Try each shared authentication method in turn, and raise the best error if all fail.
+
+    A server may disconnect after rejecting one method.
+    """
     from aiosmtplib import SMTPAuthenticationError, SMTPServerDisconnected
 
     if smtp.is_ehlo_or_helo_needed:
@@ -189,7 +200,7 @@ async def _log_in(smtp: "SMTP", user: str, password: str) -> None:
         try:
             await smtp.login(user, password)
         except SMTPAuthenticationError as found:
-            # The last word counts, but for a goodbye, and `not now` more than `never`.
+            # Keep the latest rejection, but ignore a 421 and never replace a temporary failure.
             if refusal is None or (found.code != _HANGS_UP and refusal.code >= _NEVER):
                 refusal = found
         except SMTPServerDisconnected as found:
@@ -198,29 +209,29 @@ async def _log_in(smtp: "SMTP", user: str, password: str) -> None:
             return
     if refusal is not None:
         raise refusal
-    await smtp.login(user, password)  # which tells that there is no way
+    await smtp.login(user, password)  # Raises the error for "no supported method".
 
 
 def _read(settings: Config, field: str, ports: dict[str, int]) -> Server | None:
-    """The server of a URL; None without one. Raises `InvalidConfig`."""
+    """Parse the server URL in `field`; return None if unset. Raises `InvalidConfig`."""
     told = settings.optional_text(field)
     if told is None:
         return None
     try:
         parts = urlsplit(told)
         port = parts.port
-    except ValueError:  # which repeats a part of it
+    except ValueError:  # The error quotes part of the URL, which may be a password.
         raise InvalidConfig(f"{field}: {trust.UNREADABLE}") from None
     clear, encrypted = ports
     if parts.scheme not in ports or not parts.hostname or parts.path.strip("/"):
         raise InvalidConfig(f"{field}: must be {encrypted}://USER@HOST:PORT")
     if parts.password is not None:
-        raise InvalidConfig(f"{field}: must not hold a password; put it into `password`")
+        raise InvalidConfig(f"{field}: must not contain a password; use the `password` field")
     if parts.query or parts.fragment:
-        raise InvalidConfig(f"{field}: takes no options behind `?`")
+        raise InvalidConfig(f"{field}: must not contain a query string or fragment")
     is_encrypted = settings.text("tls") != "off"
     if parts.scheme == encrypted and not is_encrypted:
-        raise InvalidConfig(f"tls: off does not go with {encrypted}://")
+        raise InvalidConfig(f"tls: off cannot be combined with {encrypted}://")
     address = Address(
         host=parts.hostname,
         port=port or ports[parts.scheme],
@@ -233,30 +244,39 @@ def _read(settings: Config, field: str, ports: dict[str, int]) -> Server | None:
 
 
 def _sorted(found: Exception, *, sent: bool | None) -> Exception:
-    """By what the server said; a fault of ours passes through while nothing was sent."""
+    """Classify an SMTP error. Unexpected errors pass through if nothing was sent."""
     import aiosmtplib as of
 
     match found:
         case of.SMTPAuthenticationError():
-            # Without its words: they may hold what the server was told.
+            # Omit the server's message, which may echo the credentials.
             if found.code >= _NEVER:
-                told = f"the server refused the credential: {found.code}"
+                told = f"the server rejected the credentials: {found.code}"
                 return target_errors.refused(told, "credential")
-            told, code = f"the server takes no login now: {found.code}", f"smtp_{found.code}"
+            told, code = (
+                f"the server is temporarily not accepting logins: {found.code}",
+                f"smtp_{found.code}",
+            )
             return target_errors.refused(told, code, ErrorClass.TRANSIENT_DEFINITE)
         case of.SMTPResponseException():
             told = " ".join(f"{found.code} {found.message}".split())
             if found.code < _NO:
-                # No refusal: what the library could not read, or another answer than was due.
-                return target_errors.no_answer(f"no clear answer: {told}", "unclear", sent=sent)
+                # Not a rejection, but a malformed or unexpected reply.
+                return target_errors.no_answer(f"unexpected reply: {told}", "unclear", sent=sent)
             if found.code >= _NEVER:
-                return target_errors.refused(f"the server refused it: {told}", f"smtp_{found.code}")
+                return target_errors.refused(
+                    f"the server rejected the email: {told}", f"smtp_{found.code}"
+                )
             error_class = ErrorClass.TRANSIENT_DEFINITE
-            return target_errors.refused(f"not now: {told}", f"smtp_{found.code}", error_class)
+            return target_errors.refused(
+                f"temporary failure: {told}", f"smtp_{found.code}", error_class
+            )
         case of.SMTPNotSupported():
-            return target_errors.refused(f"the server cannot: {found.message}", "not_supported")
+            return target_errors.refused(
+                f"not supported by the server: {found.message}", "not_supported"
+            )
         case TimeoutError():
-            return target_errors.no_answer("no answer in time", "timed_out", sent=sent)
+            return target_errors.no_answer("timed out", "timed_out", sent=sent)
         case of.SMTPException() | OSError():
             return target_errors.broken(found, sent=sent)
         case _:

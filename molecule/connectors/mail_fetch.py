@@ -1,4 +1,4 @@
-"""`mail.fetch`: mails of a folder as documents. Reading them changes nothing there."""
+"""The `mail.fetch` operation, which reads emails without changing the mailbox."""
 
 import asyncio
 from typing import Any, Final
@@ -19,28 +19,35 @@ from molecule.model.errors import StepError
 _COUNT_MAX: Final = 1_000
 _BYTES_MAX: Final = 64 * 1024 * 1024
 _FIELDS: Final = {"FROM": "sender", "SUBJECT": "subject"}
-"""What servers look for, and the settings that say it."""
+"""Maps each IMAP search key to the field that supplies its value."""
 
 
 @operation(
     "mail.fetch",
     Spec(
-        summary="Read mails of a folder, the oldest first; each becomes a document.",
+        summary="Read emails from a folder, oldest first, and output one document each.",
         fields={
-            "folder": Field.text("The folder, as the server calls it.", default="INBOX"),
-            "unread": Field.boolean("Only those that nobody has read.", default=True),
-            "sender": Field.template("Only those whose sender holds this text.", default=""),
-            "subject": Field.template("Only those whose subject holds this text.", default=""),
-            "max": Field.integer("So many at most.", default=100, minimum=1, maximum=_COUNT_MAX),
+            "folder": Field.text("Name of the IMAP folder.", default="INBOX"),
+            "unread": Field.boolean("Fetch only unread emails.", default=True),
+            "sender": Field.template(
+                "Fetch only emails whose sender contains this text.", default=""
+            ),
+            "subject": Field.template(
+                "Fetch only emails whose subject contains this text.", default=""
+            ),
+            "max": Field.integer(
+                "Maximum number of emails to fetch.", default=100, minimum=1, maximum=_COUNT_MAX
+            ),
         },
         effect=None,
         connection=True,
         reads_outside=True,
         errors=(
-            "transient.definite: no connection, no answer. permanent: a refused credential, no "
-            "such folder. limit: together more than 64 MiB. data: one that cannot be read."
+            "transient.definite: connection failure or timeout. permanent: credentials "
+            "rejected, or folder not found. limit: more than 64 MiB in total. data: an "
+            "email that cannot be parsed."
         ),
-        across_failover="Read again; the mails may be others by then.",
+        across_failover="The folder is read again, and its emails may have changed.",
         example=Example(
             config="{type: mail.fetch, connection: post, sender: '${partner}', max: 10}",
             given=({"partner": "ann@example.com"},),
@@ -54,7 +61,7 @@ _FIELDS: Final = {"FROM": "sender", "SUBJECT": "subject"}
     ),
 )
 class MailFetch:
-    """Each as the trigger `mail` gives them."""
+    """Fetches emails, in the same shape as the `mail` trigger outputs them."""
 
     effect = Effect.PURE
     default_output = "replace"
@@ -66,19 +73,20 @@ class MailFetch:
         self._max = config.integer("max")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """The folder, and what is looked for."""
+        """Build the request from the folder and the search criteria."""
         criteria = ["UNSEEN" if self._unread else "ALL"]
         for name, template in self._texts.items():
             text = template.text(document, context.names)
-            if not mail_message.is_one_line(text):  # the library would send the next as a command
+            # A second line would be sent as an IMAP command.
+            if not mail_message.is_one_line(text):
                 field = _FIELDS[name]
-                raise data_error(f"{field}: must be one line of text", field=field)
+                raise data_error(f"{field}: must be a single line of text", field=field)
             criteria += [name, text] if text else []
         body: dict[str, Any] = {"folder": self._folder, "criteria": criteria}
         return Request(f"mails of {self._folder}", body)
 
     async def perform(self, client: Mail, request: Request, call: CallContext) -> Reply:
-        """All that fit, read."""
+        """Fetch and parse the matching emails."""
         call.before_send()
         try:
             async with (
@@ -90,14 +98,14 @@ class MailFetch:
                 uids = (await mailbox.search(*request.body["criteria"]))[: self._max]
                 found = await mailbox.fetch(uids, each_bytes_max=_BYTES_MAX, bytes_max=_BYTES_MAX)
                 missing = set(uids) - {one.uid for one in found}
-                if missing:  # also those that somebody took away since they were found
+                if missing:  # Ignore emails that were removed since the search.
                     missing &= set(await mailbox.search(*request.body["criteria"]))
         except TimeoutError:
-            raise target_errors.no_answer("no answer in time", "timed_out", sent=None) from None
+            raise target_errors.no_answer("timed out", "timed_out", sent=None) from None
         if missing or any(one.is_cut for one in found):
-            told = f"the mails have together more than {_BYTES_MAX} bytes: ask for fewer (max)"
+            told = f"the emails total more than {_BYTES_MAX} bytes; lower `max`"
             raise StepError(told, error_class=ErrorClass.LIMIT, error_code="mail_bytes")
-        # Beside the worker's loop, which has to renew its lease meanwhile.
+        # Parse in a thread, so that the event loop can keep renewing the lease.
         values = await asyncio.to_thread(lambda: tuple(_value(one) for one in found))
         return Reply(values, f"{len(found)} {request.target}")
 

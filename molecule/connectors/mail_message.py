@@ -1,7 +1,8 @@
-"""Mails as bytes: written from what a step says, read into a value that steps can work with.
+"""Compose emails as MIME bytes and parse them into documents, without any I/O.
 
-Pure. What must stay true: the same words give the same bytes, so a repeat is the same mail; and
-nothing that comes from a document can add a header or a recipient.
+Invariant: the same input produces the same bytes, so a retry sends an identical email.
+
+Invariant: no value from a document can inject a header or a recipient.
 """
 
 import hashlib
@@ -26,12 +27,12 @@ from typing import Any, Final
 from molecule.component.formats.records import Unreadable
 from molecule.expression.expression import data_error
 
-# 7 bits: so it passes every server as it is.
+# 7-bit content passes through every server unchanged.
 _POLICY: Final = policy.SMTP.clone(cte_type="7bit")
 _PARTS_MAX: Final = 1_000
-"""In a mail that is read: a small one may hold very many."""
+"""The limit when parsing, because a small email can contain very many parts."""
 _STEERING: Final = frozenset({"Cc", "Cs", "Zl", "Zp"})
-"""As Unicode calls controls, halves of characters, and ends of lines and paragraphs."""
+"""The Unicode categories of controls, surrogates, and line and paragraph separators."""
 
 _ERRORS: Final = (
     MessageError,
@@ -43,30 +44,31 @@ _ERRORS: Final = (
     ArithmeticError,
     AssertionError,
 )
-"""The library has no one error for what strangers write."""
+"""The `email` package raises many different exceptions for malformed input."""
 _HEADER_LENGTH_MAX: Final = 32 * 1024
-"""Hundreds of recipients."""
+"""Enough for hundreds of recipients."""
 _PEOPLE_LENGTH_MAX: Final = 96 * 1024
-"""More than a thousand: those are read by what is quicker, and forgives less."""
+"""Enough for over a thousand addresses, which use a faster but less lenient parser."""
 _CONTENT_HEADER_LENGTH_MAX: Final = 4 * 1024
 _TEXT_HEADER_LENGTH_MAX: Final = 100_000
-"""As a subject: words in charsets of their own take time, too."""
+"""The limit for headers such as the subject, whose encoded words are also slow to decode."""
 
 
 class _Headers(HeaderRegistry):
-    """Of mails that are read: the library takes hours for a long header that is made for it."""
+    """Limits header length, because the parser can take hours on a crafted long header."""
 
     def __call__(self, name: str, value: Any) -> Any:
-        """Raises `ValueError` for one that is too long."""
+        """Parse a header; raise `ValueError` if it is too long."""
         is_content = name.lower().startswith("content-")
         length_max = _CONTENT_HEADER_LENGTH_MAX if is_content else _HEADER_LENGTH_MAX
         if issubclass(self[name], UnstructuredHeader):
             length_max = _TEXT_HEADER_LENGTH_MAX
         if issubclass(self[name], AddressHeader) and length_max < len(value) < _PEOPLE_LENGTH_MAX:
-            # See `_people`. The library has bytes that are no ASCII as halves of characters.
+            # `_parse_addresses` parses this string. The library holds non-ASCII bytes as
+            # surrogates.
             return value.encode("utf-8", "surrogateescape").decode("utf-8", "replace")
         if len(value) > length_max:
-            raise ValueError(f"its header {name[:40]} has more than {length_max} letters")
+            raise ValueError(f"the header {name[:40]} is longer than {length_max} characters")
         return super().__call__(name, value)
 
 
@@ -75,7 +77,7 @@ _READING: Final = policy.default.clone(header_factory=_Headers())
 
 @dataclass(frozen=True, slots=True)
 class Attachment:
-    """A file that goes along."""
+    """A file attached to an email."""
 
     name: str
     content: bytes
@@ -84,7 +86,7 @@ class Attachment:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Letter:
-    """What a mail says; addresses like `Ann <ann@example.com>`, checked by `addresses`."""
+    """The content of an email to send. Addresses are validated by `check_addresses`."""
 
     sender: Address
     to: Sequence[Address]
@@ -95,17 +97,17 @@ class Letter:
     text: str | None = None
     html: str | None = None
     answers: str = ""
-    """Message id of the mail that this one answers."""
+    """The message ID of the email that this one replies to."""
     attachments: Sequence[Attachment] = field(default=())
 
 
 def addresses(told: Any, name: str) -> tuple[Address, ...]:
-    """Of a text with commas or a list of texts. Raises a data error for what is no address."""
+    """Parse a comma-separated string or a list of addresses, or raise a data error."""
     texts = [told] if isinstance(told, str) else told
     if not isinstance(texts, list) or not all(isinstance(text, str) for text in texts):
         raise data_error(f"{name}: must be an address or a list of addresses", field=name)
     if not all(is_one_line(text) for text in texts):
-        raise data_error(f"{name}: must be one line of text", field=name)
+        raise data_error(f"{name}: must be a single line of text", field=name)
     found = []
     for shown, address in getaddresses([text for text in texts if text.strip()]):
         try:
@@ -113,21 +115,26 @@ def addresses(told: Any, name: str) -> tuple[Address, ...]:
         except (MessageError, ValueError, IndexError):
             made = Address()
         if not (made.username and made.domain) or not address.isascii():
-            raise data_error(f"{name}: {(shown or address)!r} is no address of a mail", field=name)
+            raise data_error(
+                f"{name}: {(shown or address)!r} is not a valid email address", field=name
+            )
         found.append(made)
     return tuple(found)
 
 
 def is_one_line(text: str) -> bool:
-    """False for a text with line ends or other characters that steer whoever reads it.
+    """Return whether `text` is free of line breaks and control characters.
 
-    Spaces of any language and the joints of emojis are none of them.
+    All Unicode spaces and emoji joiners are allowed.
     """
     return _STEERING.isdisjoint(map(unicodedata.category, text))
 
 
 def written(letter: Letter) -> bytes:
-    """The mail without its message id. Raises a data error for what no header can hold."""
+    """Return the email as bytes, without a message ID.
+
+    Raises a data error for a value that is not allowed in a header.
+    """
     mail = EmailMessage(policy=_POLICY)
     headers = {
         "From": letter.sender,
@@ -140,7 +147,7 @@ def written(letter: Letter) -> bytes:
     }
     for name, value in headers.items():
         if isinstance(value, str) and not is_one_line(value):
-            raise data_error(f"{name}: must be one line of text", field=name.lower())
+            raise data_error(f"{name}: must be a single line of text", field=name.lower())
         if value:
             mail[name] = value
     mail["Date"] = format_datetime(datetime.fromtimestamp(letter.at_ms / 1000, UTC))
@@ -154,7 +161,9 @@ def written(letter: Letter) -> bytes:
         kind, _, subtype = one.media_type.partition("/")
         if not (kind and subtype) or not is_one_line(one.name + one.media_type):
             told = f"{one.name!r} of type {one.media_type!r}"
-            raise data_error(f"attachments: cannot name {told}", field="attachments")
+            raise data_error(
+                f"attachments: invalid name or media type: {told}", field="attachments"
+            )
         mail.add_attachment(one.content, maintype=kind, subtype=subtype, filename=one.name)
     _name_parts(mail, letter)
     _check_headers(mail)
@@ -162,20 +171,20 @@ def written(letter: Letter) -> bytes:
 
 
 def _check_headers(mail: EmailMessage) -> None:
-    """Words like `=?utf-8?q?a=0Ab?=` hold a line end, which the library would write as one."""
+    """Reject line breaks hidden in encoded words such as `=?utf-8?q?a=0Ab?=`."""
     for part in mail.walk():
         for name, value in part.items():
             try:
-                # Names of people are looked into a second time when they are written.
+                # Display names are decoded a second time during serialization.
                 again = str(_POLICY.header_factory(name, str(value)))
-            except ValueError:  # so it says that there is a line end in one
+            except ValueError:  # Raised for a line break in an address.
                 again = "\n"
             if not is_one_line(f"{value}{again}"):
-                raise data_error(f"{name}: must be one line of text", field=name.lower())
+                raise data_error(f"{name}: must be a single line of text", field=name.lower())
 
 
 def _name_parts(mail: EmailMessage, letter: Letter) -> None:
-    """Boundaries from the content: the library would take random ones."""
+    """Derive the MIME boundaries from the content, instead of using random ones."""
     digest = hashlib.sha256(repr((letter.text, letter.html, letter.at_ms)).encode())
     for one in letter.attachments:
         digest.update(hashlib.sha256(one.content).digest())
@@ -185,9 +194,9 @@ def _name_parts(mail: EmailMessage, letter: Letter) -> None:
 
 
 def read(content: bytes) -> dict[str, Any]:
-    """What a mail says, for people and steps. Raises `Unreadable`.
+    """Parse an email into a document value. Raises `Unreadable`.
 
-    `text` and `html` are null when there is none; attachments have `name media_type content`.
+    `text` and `html` are null if absent. Each attachment has `name`, `media_type` and `content`.
     """
     try:
         mail = BytesParser(policy=_READING).parsebytes(content)
@@ -206,7 +215,7 @@ def read(content: bytes) -> dict[str, Any]:
             "attachments": list(_attachments(mail)),
         }
     except _ERRORS as error:
-        raise Unreadable(f"no mail that can be read: {error}") from None
+        raise Unreadable(f"the email cannot be parsed: {error}") from None
 
 
 def _header(mail: EmailMessage, name: str) -> str:
@@ -246,12 +255,12 @@ def _text(part: MIMEPart) -> str:
         text = held.decode(part.get_content_charset("utf-8"), "replace")
     except LookupError:
         text = held.decode("utf-8", "replace")
-    # Some charsets, as UTF-7, give halves of a character, which no document can hold.
+    # Charsets such as UTF-7 can yield lone surrogates, which documents cannot hold.
     return text.encode("utf-8", "replace").decode().replace("\r\n", "\n")
 
 
 def _attachments(mail: EmailMessage) -> Iterable[dict[str, Any]]:
-    """Files, and whole mails that were sent along."""
+    """Yield the attached files and attached emails."""
     bodies = [mail.get_body((kind,)) for kind in ("plain", "html")]
     line: list[EmailMessage] = [mail]
     count = 0
@@ -259,14 +268,16 @@ def _attachments(mail: EmailMessage) -> Iterable[dict[str, Any]]:
         part = line.pop(0)
         count += 1
         if count > _PARTS_MAX:
-            raise ValueError(f"it has more than {_PARTS_MAX} parts")
+            raise ValueError(f"more than {_PARTS_MAX} MIME parts")
         if any(part is body for body in bodies):
             continue
         media_type = part.get_content_type()
         if media_type == "message/rfc822":
-            content: Any = part.get_payload(0).as_bytes()  # type: ignore[union-attr]  # a mail
+            # The payload is a message.
+            content: Any = part.get_payload(0).as_bytes()  # type: ignore[union-attr]
         elif part.is_multipart():
-            line = [*part.iter_parts(), *line]  # type: ignore[list-item]  # of the same policy
+            # Parts share the policy.
+            line = [*part.iter_parts(), *line]  # type: ignore[list-item]
             continue
         else:
             content = part.get_payload(decode=True) or b""

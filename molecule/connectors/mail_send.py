@@ -1,7 +1,7 @@
-"""`mail.send`: one mail per document.
+"""The `mail.send` operation, which sends one email per document.
 
-Everything but the message id is fixed before the send, and that is made of the effect key: whoever
-gets a mail twice can tell.
+The content is fixed before sending. The message ID is derived from the effect key, so recipients
+can recognize a duplicate.
 """
 
 import hashlib
@@ -20,7 +20,7 @@ from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 
 _RECIPIENTS_MAX: Final = 100
-"""What RFC 5321 asks of every server."""
+"""The number of recipients that RFC 5321 requires every server to accept."""
 _BYTES_MAX: Final = 64 * 1024 * 1024
 _PEOPLE: Final = ("to", "cc", "bcc", "reply_to")
 
@@ -28,29 +28,37 @@ _PEOPLE: Final = ("to", "cc", "bcc", "reply_to")
 @operation(
     "mail.send",
     Spec(
-        summary="Send a mail for each document.",
+        summary="Send an email for each document.",
         fields={
-            "from": Field.template("Who sends: `shop@example.com` or `Shop <shop@example.com>`."),
-            "to": Field.template("A text with commas, or a list.", default=[]),
-            "cc": Field.template("Who gets a copy, as `to`.", default=[]),
-            "bcc": Field.template("The same, seen by nobody else.", default=[]),
-            "reply_to": Field.template("Who gets answers, as `to`.", default=[]),
-            "subject": Field.template("One line."),
-            "text": Field.template("What it says as plain text.", required=False),
+            "from": Field.template("Sender, as `shop@example.com` or `Shop <shop@example.com>`."),
+            "to": Field.template("Recipients, as a list or a comma-separated string.", default=[]),
+            "cc": Field.template(
+                "Copy recipients, as a list or a comma-separated string.", default=[]
+            ),
+            "bcc": Field.template(
+                "Blind copy recipients, as a list or a comma-separated string.", default=[]
+            ),
+            "reply_to": Field.template(
+                "Reply addresses, as a list or a comma-separated string.", default=[]
+            ),
+            "subject": Field.template("Subject line."),
+            "text": Field.template("Plain text body.", required=False),
             "html": Field.template(
-                "The same as HTML. With `text` readers choose what they can show. What is replaced "
-                "is not escaped: see data.encode.",
+                "HTML body, sent alone or as an alternative to `text`. Substituted "
+                "values are not escaped; see `data.encode`.",
                 required=False,
             ),
             "attachments": Field.template(
-                "A list of `{from: FIELD, name: ..., media_type: ...}`: the field of the document "
-                "that holds a text or bytes; without `from` the whole document. A field with a "
-                "list of attachments, as a mail that was read has it, needs no name.",
+                "List of `{from: FIELD, name: ..., media_type: ...}`. `FIELD` (default: "
+                "the whole document) holds a string, bytes, or the attachments of a "
+                "fetched email, which need no `name`.",
                 default=[],
             ),
-            "answers": Field.template("The `id` of the mail that it answers.", default=""),
+            "answers": Field.template(
+                "Message `id` of the email that this one replies to.", default=""
+            ),
             "recipients_max": Field.integer(
-                "A document that gives more of them is refused.",
+                "Fail if an email has more than this many recipients.",
                 default=20,
                 minimum=1,
                 maximum=_RECIPIENTS_MAX,
@@ -59,14 +67,16 @@ _PEOPLE: Final = ("to", "cc", "bcc", "reply_to")
         effect=None,
         connection=True,
         errors=(
-            "transient.definite: no connection, or the server says `not now` (4xx). "
-            "transient.unknown: no answer after the text was sent. permanent: a refused "
-            "credential, recipient or text (5xx); one refused recipient is enough that nobody gets "
-            "it. data: no address, too many recipients."
+            "transient.definite: connection failure, or a temporary rejection (4xx). "
+            "transient.unknown: no reply after the content was sent. permanent: "
+            "credentials, recipient or content rejected (5xx). If one recipient is "
+            "rejected, none gets the email. data: invalid address. limit: too many "
+            "recipients."
         ),
         across_failover=(
-            "Never sent again on a guess: mail has no way to ask. Its message id is made of the "
-            "effect key, so a second copy can be told."
+            "An email that may have been sent is not resent, because SMTP offers no way "
+            "to check. Its message ID is derived from the effect key, so duplicates can "
+            "be recognized."
         ),
         example=Example(
             config="""
@@ -98,7 +108,7 @@ _PEOPLE: Final = ("to", "cc", "bcc", "reply_to")
     ),
 )
 class MailSend:
-    """Gives `{id}`, the message id, to whom `output` asks for it."""
+    """Sends an email. Its result is `{id}`, the message ID, if `output` requests it."""
 
     effect = Effect.ONCE
     default_output = "keep"
@@ -113,10 +123,10 @@ class MailSend:
         self._answers = config.template("answers")
         self._recipients_max = config.integer("recipients_max")
         if all(self._people[name].shape == [] for name in ("to", "cc", "bcc")):
-            raise InvalidConfig("to is missing: somebody must get it")
+            raise InvalidConfig("to is missing: set at least one of to, cc and bcc")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """Sender, recipients and bytes."""
+        """Build the request from the sender, the recipients and the composed email."""
         names = context.names
         people = {
             name: addresses(each.value(document, names), name)
@@ -124,7 +134,7 @@ class MailSend:
         }
         sender = addresses(self._sender.text(document, names), "from")
         if len(sender) != 1:
-            raise data_error("from: must be one address", field="from")
+            raise data_error("from: must be exactly one address", field="from")
         letter = Letter(
             sender=sender[0],
             to=people["to"],
@@ -139,19 +149,21 @@ class MailSend:
         )
         who = dict.fromkeys(one.addr_spec for name in _PEOPLE[:3] for one in people[name])
         if not who:
-            raise data_error("to: nobody would get it", field="to")
+            raise data_error("to: the email has no recipients", field="to")
         if len(who) > self._recipients_max:
-            told = f"{len(who)} recipients, at most {self._recipients_max} (recipients_max)"
+            told = (
+                f"{len(who)} recipients exceed the limit of {self._recipients_max} (recipients_max)"
+            )
             raise _too_many(told, "recipients_max")
         content = mail_message.written(letter)
         if len(content) > _BYTES_MAX:
-            raise _too_many(f"the mail has more than {_BYTES_MAX} bytes", "mail_bytes")
+            raise _too_many(f"the email is larger than {_BYTES_MAX} bytes", "mail_bytes")
         first, others = next(iter(who)), len(who) - 1
         body = {"sender": sender[0].addr_spec, "recipients": list(who), "content": content}
         return Request(f"mail to {first}" + (f" and {others} more" if others else ""), body)
 
     async def perform(self, client: Mail, request: Request, call: CallContext) -> Reply:
-        """Done when the server has taken it for everybody."""
+        """Send the email and wait until the server has accepted it for all recipients."""
         body = request.body
         domain = body["sender"].rpartition("@")[2]
         id_ = f"<{hashlib.sha256(call.effect_key.encode()).hexdigest()[:40]}@{domain}>"
@@ -166,7 +178,7 @@ def _too_many(told: str, code: str) -> StepError:
 
 
 def _attached(asked: Any, document: Document) -> list[Attachment]:
-    """The files of a document, each bytes or a text in UTF-8."""
+    """Collect the attachments from the document. Strings are encoded as UTF-8."""
     if not isinstance(asked, list) or not all(isinstance(one, dict) for one in asked):
         raise data_error("attachments: must be a list of {from, name}", field="attachments")
     found: list[Attachment] = []
@@ -185,7 +197,7 @@ def _file(told: dict[str, Any], content: Any) -> Attachment:
     if isinstance(content, str):
         content = content.encode("utf-8", "replace")
     if not isinstance(content, bytes):
-        what = f"{told.get('from') or told.get('name')}: is neither a text nor bytes"
+        what = f"{told.get('from') or told.get('name')}: must be a string or bytes"
         raise data_error(f"attachments: {what}", field="attachments")
     media_type = str(told.get("media_type") or "application/octet-stream")
     return Attachment(str(told.get("name") or "attachment"), content, media_type)

@@ -1,6 +1,7 @@
-"""The folders of an account of `mail`, over IMAP. The library blocks, so it works in threads.
+"""Read the folders of a `mail` account over IMAP.
 
-One call at a time; each ends within a bound. Nothing is marked as read by reading it.
+The library blocks, so calls run in threads, one at a time and each with a timeout. Fetching an
+email does not mark it as read.
 """
 
 import asyncio
@@ -22,7 +23,7 @@ if TYPE_CHECKING:
 
 _ANSWER_S: Final = 30.0
 _NOT_NOW: Final = ("[UNAVAILABLE]", "[LIMIT]", "[INUSE]")
-"""How servers say that not the credential is wrong (RFC 5530)."""
+"""The response codes for a temporary login failure, not a wrong password (RFC 5530)."""
 _WHOLE: Final = b"BODY[]"
 _HEAD: Final = b"BODY[HEADER]"
 _Given = TypeVar("_Given")
@@ -30,7 +31,7 @@ _Given = TypeVar("_Given")
 
 @dataclass(frozen=True, slots=True)
 class Server:
-    """Where a server is; `begins_clear`: it changes to TLS before anything is said."""
+    """The address of a mail server, and whether the connection upgrades with STARTTLS."""
 
     at: Address
     begins_clear: bool
@@ -38,7 +39,7 @@ class Server:
 
 @dataclass(frozen=True, slots=True)
 class Mailed:
-    """A mail in its folder. `content` is its head alone when it `is_cut`."""
+    """A fetched email. If `is_truncated`, `content` holds only its headers."""
 
     uid: int
     size_bytes: int
@@ -47,7 +48,7 @@ class Mailed:
 
 
 class Mailbox:
-    """Logged in while it is entered. Every method raises `StepError`."""
+    """An IMAP session, logged in inside `async with`. All methods raise `StepError`."""
 
     def __init__(self, server: Server, password: str) -> None:
         self._server = server
@@ -75,7 +76,7 @@ class Mailbox:
     def _enter(self) -> None:
         client = self._login()
         with self._one:
-            # Whoever was cancelled meanwhile is not there to hang up.
+            # If the caller was cancelled during the login, it cannot close the connection.
             if self._is_left:
                 _hang_up(client)
             else:
@@ -86,16 +87,16 @@ class Mailbox:
             self._is_left = True
             client, self._client = self._client, None
         if client is not None:
-            # Without a goodbye: it would wait for the server, and changes nothing.
+            # Skip LOGOUT, which would wait for the server and change nothing.
             _hang_up(client)
 
     async def select(self, folder: str) -> int:
-        """Go into a folder; its UIDVALIDITY: while it is the same, a uid names the same mail."""
+        """Select a folder and return its UIDVALIDITY. UIDs are stable while it is unchanged."""
         told: dict[bytes, Any] = await self._ask(lambda client: client.select_folder(folder))
         return int(told.get(b"UIDVALIDITY", 0))
 
     async def search(self, *criteria: str) -> list[int]:
-        """Uids of the mails of the folder that fit and are not deleted, the oldest first."""
+        """Return the UIDs of the matching, undeleted emails in the folder, oldest first."""
         charset = None if all(map(str.isascii, criteria)) else "UTF-8"
         asked = ["UNDELETED", *criteria]
         return sorted(await self._ask(lambda client: client.search(asked, charset)))
@@ -103,20 +104,21 @@ class Mailbox:
     async def fetch(
         self, uids: Sequence[int], *, each_bytes_max: int, bytes_max: int
     ) -> list[Mailed]:
-        """The first of these mails, so many that they stay below `bytes_max` but for the first."""
+        """Fetch emails in order, up to `bytes_max` in total but always at least one."""
         return await self._ask(
             lambda client: _fetched(client, uids, each_bytes_max, bytes_max),
         )
 
     async def settle(self, uids: Sequence[int], *, move_to: str) -> None:
-        """Mark them as read, and move them when `move_to` names a folder."""
+        """Mark emails as read, and move them if `move_to` names a folder."""
 
         def done(client: "IMAPClient") -> None:
             client.add_flags(uids, [rb"\Seen"], silent=True)
             if move_to and client.has_capability("MOVE"):
                 client.move(uids, move_to)
             elif move_to:
-                # As deleted: without UIDPLUS nobody could remove these alone.
+                # Only flag them as deleted. Without UIDPLUS, an expunge would remove other emails
+                # too.
                 client.copy(uids, move_to)
                 client.delete_messages(uids, silent=True)
 
@@ -145,13 +147,15 @@ class Mailbox:
         except LoginError as error:
             _hang_up(client)
             if isinstance(error.__context__, IMAP4.abort):
-                raise error.__context__ from None  # of the connection: nothing was refused
+                raise error.__context__ from None  # A connection failure, not a rejection.
             if any(word in str(error).upper() for word in _NOT_NOW):
-                told = "the server takes no login now"
+                told = "the server is temporarily not accepting logins"
                 passing = ErrorClass.TRANSIENT_DEFINITE
                 raise target_errors.refused(told, "unavailable", passing) from None
-            # What the server says may hold what it was told.
-            raise target_errors.refused("the server refused the credential", "credential") from None
+            # Omit the server's message, which may echo the credentials.
+            raise target_errors.refused(
+                "the server rejected the credentials", "credential"
+            ) from None
         except BaseException:
             _hang_up(client)
             raise
@@ -168,16 +172,16 @@ async def _asked(work: Callable[[], _Given]) -> _Given:
 
 
 def _sorted(error: Exception) -> Exception:
-    """Reading changes nothing, so nothing is ever unknown."""
+    """Classify an IMAP error. Failures are always definite, as reading changes nothing."""
     import imaplib
 
     match error:
         case TimeoutError():
-            return target_errors.no_answer("no answer in time", "timed_out", sent=None)
+            return target_errors.no_answer("timed out", "timed_out", sent=None)
         case imaplib.IMAP4.abort() | OSError():
             return target_errors.broken(error, sent=None)
         case imaplib.IMAP4.error():
-            return target_errors.refused(f"the server refused it: {error}", "refused")
+            return target_errors.refused(f"the server rejected the command: {error}", "refused")
         case _:
             return error
 
@@ -193,7 +197,7 @@ def _fetched(
         if found and bytes_max < 0:
             break
         part = _WHOLE if size_bytes <= each_bytes_max else _HEAD
-        # PEEK: else it would count as read.
+        # PEEK keeps the email unread.
         answer = client.fetch([uid], [part.replace(b"BODY", b"BODY.PEEK")])
         if uid in answer:
             found.append(Mailed(uid, size_bytes, answer[uid][part], is_cut=part == _HEAD))
@@ -201,9 +205,10 @@ def _fetched(
 
 
 def _hang_up(client: "IMAPClient") -> None:
-    with suppress(OSError):  # the server may have hung up before
-        # First, for a thread may be reading: the library would wait for it, and with it the loop of
-        # the worker. As of a plain socket: that thread still needs what decrypts.
+    with suppress(OSError):  # The server may have disconnected already.
+        # Shut down the socket first. Otherwise the library would wait for a reading thread and
+        # block the event loop. Use the plain socket method, because that thread still needs the TLS
+        # state.
         socket.socket.shutdown(client.socket(), socket.SHUT_RDWR)
     with suppress(OSError):
         client.shutdown()

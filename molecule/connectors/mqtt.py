@@ -1,7 +1,7 @@
-"""`mqtt`: brokers that speak MQTT 5 or 3.1.1.
+"""The `mqtt` connector for MQTT 5 and 3.1.1 brokers.
 
-A message counts as published when the broker has answered for it. What a connection had under way
-when it was lost is sent on no other one: whether to repeat it is for the engine to say.
+A message counts as published when the broker acknowledges it. Messages in flight on a lost
+connection are never resent on a new one, because the engine decides whether to retry.
 """
 
 import asyncio
@@ -27,15 +27,15 @@ if TYPE_CHECKING:
 
 _PORTS: Final = {"mqtt": 1883, "mqtts": 8883}
 _CREDENTIAL: Final = frozenset({4, 5, 0x86, 0x87, 0x8C})
-"""How a broker refuses who wants to connect: of MQTT 3.1.1, then of 5."""
+"""The CONNACK codes for rejected credentials in MQTT 3.1.1 and MQTT 5."""
 _NOT_ALLOWED: Final = 0x87
 _BUSY: Final = frozenset({0x80, 0x83, 0x89, 0x97})
-"""No word about the message: an error of its own, too much to do, a quota."""
+"""Codes unrelated to the message itself: internal error, server busy, quota exceeded."""
 
 
 @dataclass(frozen=True, slots=True)
 class Outgoing:
-    """One message. `properties` are those of MQTT 5, by their names in the library."""
+    """A message to publish. `properties` are MQTT 5 properties, by their library names."""
 
     topic: str
     content: bytes
@@ -47,12 +47,13 @@ class Outgoing:
 @connector(
     "mqtt",
     ConnectorSpec(
-        summary="A broker that speaks MQTT, such as Mosquitto.",
+        summary="An MQTT broker, such as Mosquitto.",
         fields={
             "url": Field.text("mqtts://USER@HOST:PORT."),
             **brokers.ADDRESS,
             "version": Field.choice(
-                "Of the protocol. A broker of 3.1.1 cannot refuse a message: it drops it.",
+                "MQTT protocol version. A 3.1.1 broker silently drops the messages that "
+                "it does not accept.",
                 ("5", "3.1.1"),
                 default="5",
             ),
@@ -64,7 +65,7 @@ class Outgoing:
     ),
 )
 class Mqtt:
-    """The client of one connection."""
+    """The client of an `mqtt` connection."""
 
     def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
         self._address = brokers.read_address(settings, _PORTS)
@@ -78,31 +79,32 @@ class Mqtt:
         self._room = asyncio.Semaphore(self._pool)
 
     async def open(self) -> None:
-        """Nothing is sent yet. `StepError` when the library is missing."""
+        """Load the library without connecting; raise `StepError` if it is missing."""
         try:
             import aiomqtt  # noqa: F401 - only whether it is there
         except ImportError:
             raise missing_library("mqtt", "aiomqtt") from None
 
     async def close(self) -> None:
-        """Give back the connection."""
+        """Close the publishing connection."""
         self._session = None
         await self._held.aclose()
 
     async def test(self) -> str:
-        """Log in, and leave."""
+        """Check that the login succeeds."""
         try:
             async with self.connected():
-                return f"logged in at {self._address.shown}"
+                return f"logged in to {self._address.shown}"
         except StepError as error:
             raise reason(error, self._address.shown) from None
 
     @asynccontextmanager
     async def connected(self, *, keeps: str = "", count_max: int = 1) -> AsyncIterator["Session"]:
-        """A connection of its own. Raises `StepError` when there is none.
+        """Open a dedicated session. Raises `StepError` if that fails.
 
-        `keeps`: a name under which the broker keeps what comes while nobody is connected;
-        `count_max`: how many messages it may send before one is acknowledged.
+        `client_id`, if set, names a persistent session, in which the broker queues messages while
+        the client is offline. `count_max` limits the unacknowledged messages that the broker may
+        send.
         """
         from molecule.connectors.opened import mqtt_session
 
@@ -124,13 +126,13 @@ class Mqtt:
             yield session
 
     async def publish(self, message: Outgoing, call: CallContext) -> None:
-        """Done when the broker has answered for it. Raises `StepError`."""
+        """Publish a message and wait for the broker's acknowledgement. Raises `StepError`."""
         sent = False
         try:
             async with asyncio.timeout(call.timeout_s), asyncio.timeout_at(call.deadline):
                 session = await self._connected()
                 if not session.takes(message.topic, message.content, message.properties):
-                    told = f"the broker takes {session.bytes_max} bytes at most"
+                    told = f"the message exceeds the broker's limit of {session.bytes_max} bytes"
                     raise refused(told, "too_large", ErrorClass.LIMIT)
                 async with self._room:
                     call.before_send()
@@ -143,9 +145,9 @@ class Mqtt:
                         properties=message.properties,
                     )
         except TimeoutError:
-            raise no_answer("no answer in time", "timed_out", sent=sent) from None
+            raise no_answer("timed out", "timed_out", sent=sent) from None
         if answer is None:
-            raise no_answer("the connection ended", "unreachable", sent=True)
+            raise no_answer("connection lost", "unreachable", sent=True)
         if answer.is_failure:
             raise _refused(answer)
 
@@ -166,7 +168,7 @@ def _no_connection(found: Exception) -> Exception:
     if isinstance(found, MoleculeError):
         return found
     if isinstance(found, MqttConnectError) and _value(found.rc) in _CREDENTIAL:
-        return refused(f"the broker refused the credential: {told}", "credential")
+        return refused(f"the broker rejected the credentials: {told}", "credential")
     if isinstance(found, ssl.SSLCertVerificationError) or "CERTIFICATE_VERIFY_FAILED" in told:
         return refused(f"TLS: {told}", "certificate")
     if isinstance(found, MqttError | OSError):
@@ -179,7 +181,7 @@ def _value(code: Any) -> int:
 
 
 def _refused(answer: "ReasonCode") -> StepError:
-    told = f"the broker refused the message: {answer}"
+    told = f"the broker rejected the message: {answer}"
     if answer.value in _BUSY:
         return refused(told, "not_taken", ErrorClass.TRANSIENT_DEFINITE)
     return refused(told, "not_allowed" if answer.value == _NOT_ALLOWED else "not_taken")

@@ -1,4 +1,4 @@
-"""`mqtt.publish`: one message per document, answered for by the broker."""
+"""The `mqtt.publish` operation, which sends one acknowledged message per document."""
 
 import math
 from typing import Any, Final
@@ -19,30 +19,33 @@ _TOPIC_BYTES_MAX: Final = 65_535
 @operation(
     "mqtt.publish",
     Spec(
-        summary="Publish each document, or what `content` makes of it, and wait until it is taken.",
+        summary="Publish each document and wait for the broker's acknowledgement.",
         fields={
-            "topic": Field.template("Without wildcards."),
+            "topic": Field.template("Topic to publish to, without wildcards."),
             **brokers.CONTENT,
             "qos": Field.choice(
-                "How the broker hands it on: 1: at least once; 2: once, to those who ask for that. "
-                "A second `publish` is a second message with both.",
+                "Quality of service: 1 is at least once; 2 is exactly once for QoS 2 "
+                "subscribers. Neither deduplicates a retried step.",
                 ("1", "2"),
                 default="1",
             ),
-            "retain": Field.boolean("The broker keeps it for those who subscribe later."),
-            "expires": Field.duration("The broker drops it when nobody took it by then (MQTT 5)."),
+            "retain": Field.boolean("Have the broker retain the message for future subscribers."),
+            "expires": Field.duration(
+                "How long the broker keeps the message if it is not delivered (MQTT 5 only)."
+            ),
         },
         effect=None,
         connection=True,
         errors=(
-            "transient.definite: no connection, a broker over its quota. transient.unknown: no "
-            "answer. permanent: no right, a topic that it does not take. limit: larger than the "
-            "broker takes. A broker of MQTT 3.1.1 says nothing of a message that it drops."
+            "transient.definite: connection failure, or quota exceeded. "
+            "transient.unknown: no acknowledgement. permanent: access denied, or topic "
+            "rejected. limit: larger than the broker allows. An MQTT 3.1.1 broker drops "
+            "messages without reporting it."
         ),
         across_failover=(
-            "Never published again on a guess. Its user property `message-id` is the effect key: "
-            "with receivers that know it again, `effect_key` and `target_honours_key` let it be "
-            "repeated."
+            "A message that may have been published is not resent. Its `message-id` user "
+            "property is the effect key, so if subscribers deduplicate by it, set "
+            "`effect_key` and `target_honours_key` to allow a retry."
         ),
         example=Example(
             config="{type: mqtt.publish, connection: broker, topic: 'gates/${gate}/open'}",
@@ -61,7 +64,7 @@ _TOPIC_BYTES_MAX: Final = 65_535
     ),
 )
 class MqttPublish:
-    """The broker keeps no ids, so a repeat would be a second message."""
+    """Publishes a message. Its effect is `once`, because the broker does not deduplicate."""
 
     effect = Effect.ONCE
     default_output = "keep"
@@ -76,17 +79,17 @@ class MqttPublish:
         )
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """Topic and bytes."""
+        """Build the request from the topic and body."""
         topic = self._topic.text(document, context.names)
         is_name = topic and not set(topic) & {"+", "#", "\0"}
         if not is_name or len(topic.encode()) > _TOPIC_BYTES_MAX:
-            raise data_error(f"topic: {topic[:100]!r} is no name of a topic", field="topic")
+            raise data_error(f"topic: {topic[:100]!r} is not a valid topic name", field="topic")
         content = self._content.write(document, context.names)
         body = {"topic": topic, "content": content, "content_type": self._content.media_type}
         return Request(f"publish to {topic}", body)
 
     async def perform(self, client: Mqtt, request: Request, call: CallContext) -> Reply:
-        """The broker has it."""
+        """Publish the message and wait for the broker's acknowledgement."""
         body = request.body
         key = brokers.short_id(call.effect_key, bytes_max=_TOPIC_BYTES_MAX)
         properties: dict[str, Any] = {

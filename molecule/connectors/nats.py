@@ -1,8 +1,7 @@
-"""`nats`: streams of a NATS server with JetStream.
+"""The `nats` connector for NATS JetStream.
 
-All calls of a worker share one connection, made by the first of them. The library never connects
-again by itself: what waited in its buffer would leave then, long after the fence was asked. The
-operation stands in `nats_publish.py`.
+All calls of a worker share one connection, which the first call opens. Automatic reconnection is
+disabled, because it would flush buffered messages long after the fencing check.
 """
 
 import asyncio
@@ -36,21 +35,21 @@ if TYPE_CHECKING:
     from nats.js.api import PubAck
 
 _CONNECT_S: Final = 5
-"""For each server in turn; the time of the call bounds all of it."""
+"""The timeout per server. The call's timeout limits the total."""
 _GOODBYE_S: Final = 2.0
 _READ_S: Final = 10.0
 _PING_S: Final = 20
 _TOO_LARGE: Final = 10054
-"""How JetStream calls a message that its stream never takes."""
+"""The JetStream error code for a message that exceeds the stream's size limit."""
 _STATUS: Final = "Status"
 _SENT: Final = "sent_headers"
 _MADE_AS: Final = "msg_class"
-"""Where the library's client keeps the class of its messages."""
+"""The attribute in which the library's client stores its message class."""
 
 
 @dataclass(eq=False, slots=True)
 class _Waiting:
-    """A call that waits for its answer; ended early when something else tells that none comes."""
+    """A publish awaiting its acknowledgement. It ends early if none can arrive."""
 
     client: "Client"
     subject: str
@@ -65,10 +64,12 @@ class _Waiting:
 @connector(
     "nats",
     ConnectorSpec(
-        summary="A NATS server, or a cluster of them, with JetStream.",
+        summary="A NATS server or cluster with JetStream.",
         fields={
-            "servers": Field.texts("HOST:PORT of one or more."),
-            "user": Field.text("Without one the password is a token.", required=False),
+            "servers": Field.texts("Servers to connect to, each as `HOST:PORT`."),
+            "user": Field.text(
+                "User name. If omitted, `password` is sent as a token.", required=False
+            ),
             **brokers.ADDRESS,
             "pool": brokers.pool(20),
         },
@@ -78,7 +79,7 @@ class _Waiting:
     ),
 )
 class Nats:
-    """The client of one connection."""
+    """The client of a `nats` connection."""
 
     def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
         self._servers = brokers.read_servers(settings)
@@ -93,7 +94,7 @@ class Nats:
         self._is_open = False
 
     async def open(self) -> None:
-        """Read certificates and credential; the server is reached by the first call."""
+        """Load the CA certificates and the password. The first call connects."""
         try:
             import nats.aio.client  # noqa: F401 - whether it is there
         except ImportError:
@@ -111,25 +112,25 @@ class Nats:
         self._is_open = True
 
     async def close(self) -> None:
-        """Give back the connection; a server that does not listen is not waited for."""
+        """Close the connection, waiting only briefly for an unresponsive server."""
         self._is_open = False
         client, self._client = self._client, None
         if client is not None:
             await _close(client)
 
     async def test(self) -> str:
-        """Whether a server takes the user; what that may do is not asked."""
+        """Check that the login succeeds. Permissions are not checked."""
         try:
             async with self.reading() as client:
                 version = client.connected_server_version
-                return f"NATS {version.major}.{version.minor}.{version.patch} takes the user"
+                return f"logged in to NATS {version.major}.{version.minor}.{version.patch}"
         except StepError as error:
             raise reason(error, self._servers[0].shown) from None
 
     async def publish(
         self, subject: str, content: bytes, headers: Mapping[str, str], call: CallContext
     ) -> "PubAck":
-        """What the stream that took the message answers. Raises `StepError` with its class."""
+        """Publish a message and return the stream's acknowledgement. Raises `StepError`."""
         waiting: _Waiting | None = None
         try:
             async with (
@@ -147,14 +148,14 @@ class Nats:
             if waiting is not None and waiting.refusal:
                 raise refused(waiting.refusal, "not_allowed") from error
             if waiting is not None and waiting.lost:
-                raise no_answer("the connection broke", "unreachable", sent=True) from error
+                raise no_answer("connection lost", "unreachable", sent=True) from error
             raise _sorted(error, subject, sent=waiting is not None) from error
 
     @asynccontextmanager
     async def reading(self) -> AsyncIterator["Client"]:
-        """The library's client, connected now, for who waits for what comes.
+        """Provide the connected library client to a consumer.
 
-        Whatever fails inside comes out as a `StepError`.
+        NATS errors raised in the block become `StepError`s.
         """
         try:
             async with asyncio.timeout(_READ_S):
@@ -203,21 +204,23 @@ class Nats:
                 **self._login,
             )
         except BaseException as error:
-            reasons = tuple(failures)  # closing may add that the connection broke
+            reasons = tuple(failures)  # Copy, because closing may add a connection error.
             await _close(client)
             if reasons and not isinstance(error, asyncio.CancelledError):
-                raise reasons[-1] from None  # the library itself says only that no server is left
+                # The library reports only "no servers available".
+                raise reasons[-1] from None
             raise
         return client
 
     def _refuse(self, client: "Client", told: str) -> None:
-        """End the calls that a server refuses for want of a right: it gives them no answer."""
+        """Fail the publishes that the server denied, as it never acknowledges them."""
         meant = [
             each
             for each in self._waiting
             if each.client is client and f'publish to "{each.subject.lower()}"' in told
         ]
-        # The library tells it in small letters. When that could mean two subjects, time tells.
+        # The library lower-cases the error. If it could refer to two subjects, let the calls time
+        # out.
         if len({each.subject for each in meant}) == 1:
             for each in meant:
                 each.refusal = told
@@ -235,20 +238,20 @@ class Nats:
 
 
 def headers_of(message: "Msg") -> Mapping[str, str]:
-    """All that a message of a stream was sent with."""
+    """Return all headers that a stream message was published with."""
     return getattr(message, _SENT, None) or message.headers or {}
 
 
 @cache
 def _message_class() -> type["Msg"]:
-    """Of the messages that a client is given.
+    """Return a message class that hides a publisher's `Status` header from the library.
 
-    The library takes each one that has a header `Status` for a word of the server, and drops it or
-    fails. A word of the server has nobody to answer to, so it is told apart by that.
+    The library treats any message with that header as a server control message, and drops it or
+    fails. Real control messages have no reply subject, which distinguishes them.
     """
     from nats.aio.msg import Msg
 
-    class Told(Msg):
+    class StreamMessage(Msg):
         def __init__(self, *args: Any, **more: Any) -> None:
             super().__init__(*args, **more)
             if self.reply and self.headers and _STATUS in self.headers:
@@ -257,7 +260,7 @@ def _message_class() -> type["Msg"]:
                     name: value for name, value in self.headers.items() if name != _STATUS
                 }
 
-    return Told
+    return StreamMessage
 
 
 async def _close(client: "Client") -> None:
@@ -267,7 +270,7 @@ async def _close(client: "Client") -> None:
 
 
 def _sorted(error: Exception, subject: str, *, sent: bool | None) -> Exception:
-    """The error in our classes; what the fence raised passes through."""
+    """Classify a NATS error as a `StepError`. Fencing errors pass through."""
     from nats import errors
     from nats.js import errors as of_streams
 
@@ -281,14 +284,14 @@ def _sorted(error: Exception, subject: str, *, sent: bool | None) -> Exception:
             return refused(told, "rejected")
         return refused(told, "unavailable", ErrorClass.TRANSIENT_DEFINITE)
     if isinstance(error, of_streams.NoStreamResponseError):
-        told = f"{subject}: no stream takes it, or it has no leader"
+        told = f"{subject}: no stream matches this subject, or the stream has no leader"
         return refused(told, "no_stream", ErrorClass.TRANSIENT_DEFINITE)
     if isinstance(error, errors.MaxPayloadError):
         return refused(f"{subject}: {error}", "too_large", ErrorClass.LIMIT)
     if isinstance(error, TimeoutError):
-        return no_answer("no answer in time", "timed_out", sent=sent)
+        return no_answer("timed out", "timed_out", sent=sent)
     if isinstance(error, errors.Error) and "authorization" in str(error).lower():
-        return refused("the server refuses the credential", "credential")
+        return refused("the server rejected the credentials", "credential")
     if isinstance(error, errors.Error | OSError):
         return broken(error, sent=sent)
     return error

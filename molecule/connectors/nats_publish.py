@@ -1,7 +1,6 @@
-"""`nats.publish`: a message that a stream of JetStream has taken.
+"""The `nats.publish` operation, which publishes to a JetStream stream.
 
-The effect key travels as `Nats-Msg-Id`, by which the stream drops what it has already, as long as
-its duplicate window reaches back.
+The effect key is sent as `Nats-Msg-Id`, so the stream drops repeats within its duplicate window.
 """
 
 import re
@@ -25,22 +24,23 @@ _ID: Final = "Nats-Msg-Id"
 @operation(
     "nats.publish",
     Spec(
-        summary="Send each document, or what `content` makes of it, to a subject of a stream.",
+        summary="Publish each document to a JetStream subject.",
         fields={
-            "subject": Field.template("Which a stream must take."),
+            "subject": Field.template("Subject to publish to. It must belong to a stream."),
             **CONTENT,
-            "headers": Field.template("Names to texts.", default={}),
+            "headers": Field.template("Message headers, as a map of names to strings.", default={}),
         },
         effect=None,
         connection=True,
         errors=(
-            "transient.definite: no connection, no stream for the subject, a full stream. "
-            "transient.unknown: time-out or reset after sending. permanent: a refused credential, "
-            "no right. limit: too large. data: a value that the format cannot hold."
+            "transient.definite: connection failure, no stream for the subject, or a "
+            "full stream. transient.unknown: timeout or reset after sending. permanent: "
+            "credentials rejected, or access denied. limit: message too large. data: a "
+            "value that the format cannot represent."
         ),
         across_failover=(
-            "Not sent again. With `effect: idempotent` it is, and the stream drops what it has "
-            "already: write that where its duplicate window is longer than an outage may be."
+            "The message is not resent, unless `effect: idempotent` is set. Set that if "
+            "the stream's duplicate window is longer than any outage."
         ),
         example=Example(
             config="""
@@ -64,7 +64,7 @@ _ID: Final = "Nats-Msg-Id"
     ),
 )
 class NatsPublish:
-    """The answer tells the stream and the number of the message in it."""
+    """Publishes a message and outputs its stream and sequence number."""
 
     effect = Effect.ONCE
     default_output = "keep"
@@ -75,25 +75,28 @@ class NatsPublish:
         self._headers = config.template("headers")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """Subject, headers and bytes."""
+        """Build the request from the subject, headers and body."""
         subject = self._subject.text(document, context.names)
         if not _SUBJECT.fullmatch(subject):
-            told = f"subject: must be words with dots between them, is {subject[:80]!r}"
+            told = (
+                "subject: must be dot-separated tokens without spaces or wildcards, got "
+                f"{subject[:80]!r}"
+            )
             raise data_error(told, field="subject")
         headers = self._headers.texts(document, context.names)
         for name, value in headers.items():
             if not _HEADER.fullmatch(name) or "\r" in value or "\n" in value:
-                raise data_error(f"headers: {name!r} is no header", field="headers")
+                raise data_error(f"headers: {name!r} has an invalid name or value", field="headers")
             if name.lower() == _ID.lower():
-                raise data_error(f"headers.{name}: holds the effect key", field="headers")
+                raise data_error(f"headers.{name}: is reserved for the effect key", field="headers")
         content = self._content.write(document, context.names)
         body = {"subject": subject, "headers": headers, "content": content}
         return Request(f"publish to {subject}", body)
 
     async def perform(self, client: Nats, request: Request, call: CallContext) -> Reply:
-        """Done when the stream has stored it."""
+        """Publish the message and wait until the stream has stored it."""
         body = request.body
         headers = {**call.trace, **body["headers"], _ID: call.effect_key}
         taken = await client.publish(body["subject"], body["content"], headers, call)
-        told = f"{taken.stream}: {taken.seq}{' was there already' if taken.duplicate else ''}"
+        told = f"{taken.stream}: {taken.seq}{' (duplicate)' if taken.duplicate else ''}"
         return Reply(({"stream": taken.stream, "sequence": taken.seq},), told)

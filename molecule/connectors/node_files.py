@@ -1,9 +1,11 @@
-"""Files of this machine that belong to its node: connections never get at them.
+"""Prevent connections from accessing the node's own keys, tokens and data.
 
-Whoever may apply names folders, databases and PEM files, and the node opens them as its own user.
-So each such path goes through `NODE.checked` directly before it is opened, written, moved or
-deleted. What must stay true: the node's own files are refused under every name, by links and below
-any root; what lies beside them, even in the data folder, is not.
+Any user who may apply configuration can name folders, databases and PEM files, and the node opens
+them as its own OS user. Every such path must therefore pass `NODE.checked` immediately before it is
+opened, written, moved or deleted.
+
+Invariant: the node's files are rejected under any name, through any link and under any root. Other
+files next to them are allowed, even in the data directory.
 """
 
 import errno
@@ -15,7 +17,7 @@ from typing import Final
 from molecule.config import NodeConfig
 from molecule.model.members_file import FILE as MEMBERS
 
-REFUSED: Final = "belongs to the node itself, which keeps its keys, tokens and data to itself"
+REFUSED: Final = "belongs to the node; connections cannot access its keys, tokens or data"
 IN_DATA: Final = (
     "CURRENT",
     "documents",
@@ -25,7 +27,7 @@ IN_DATA: Final = (
     MEMBERS,
     "reserve",
 )
-"""What a node has in its data folder. People may have folders of their own there."""
+"""The node's own entries in its data directory. Users may keep other folders there."""
 _FILE: Final = "file:"
 _DIGEST: Final = ".sha256"
 _PROCESSES: Final = Path("/proc")
@@ -33,14 +35,14 @@ _OURSELVES: Final = frozenset({"self", "thread-self"})
 
 
 class NodeFiles:
-    """What belongs to a node; nothing before `keep`, as where no node runs."""
+    """The set of paths that belong to a node. Empty until `keep` is called."""
 
     def __init__(self) -> None:
         self._own: tuple[Path, ...] = ()
         self._places: frozenset[Path] = frozenset()
 
     def keep(self, config: NodeConfig) -> None:
-        """From now on refuse what belongs to this node, and to voters that lie beside it."""
+        """Protect the files of this node and of the peers in the same local cluster."""
         data = Path(config.data)
         backup = config.backup.credential if config.backup else None
         own = [*keys_of(config), *_named(backup), *(data / name for name in IN_DATA)]
@@ -51,16 +53,16 @@ class NodeFiles:
         )
 
     def checked(self, path: Path) -> Path:
-        """The path as it was given. Raises `PermissionError` when it leads into the node's own.
+        """Return `path` unchanged, or raise `PermissionError` if it leads to a protected file.
 
-        Looks at the disk.
+        Blocks on file system calls.
         """
         if self._own and (_is_of_process(path) or self._has(Path(_real(path)))):
             raise PermissionError(errno.EACCES, REFUSED, str(path))
         return path
 
     def names_in(self, folder: Path) -> frozenset[str]:
-        """What a listing of this folder leaves out."""
+        """Return the protected names in `folder`, which a listing must omit."""
         if not self._own:
             return frozenset()
         real = Path(_real(folder))
@@ -70,17 +72,17 @@ class NodeFiles:
         above = (real, *real.parents)
         if not self._places.isdisjoint(above) or _is_of_process(real):
             return True
-        # By another name of the same file, or where a key was renewed behind a link.
+        # Compare inodes to catch hard links, and symlinks whose target changed on key renewal.
         own = {found for path in self._own if (found := _identity(path))}
         return any(_identity(path) in own for path in above)
 
 
 NODE: Final = NodeFiles()
-"""Of the node that this process works for."""
+"""The protected files of the node that this process belongs to."""
 
 
 def keys_of(config: NodeConfig) -> Iterator[Path]:
-    """Files with keys and tokens that a configuration names."""
+    """Yield the paths of the key and token files that a node configuration refers to."""
     yield Path(config.tls.key)
     if config.http_tls is not None:
         yield Path(config.http_tls.key)
@@ -91,7 +93,7 @@ def keys_of(config: NodeConfig) -> Iterator[Path]:
     digest = Path(config.admin_token_file)
     yield digest
     if digest.suffix == _DIGEST:
-        # Where a local cluster was made, the token itself lies beside it.
+        # A local cluster stores the token itself next to its digest.
         yield digest.with_suffix("")
 
 
@@ -101,7 +103,10 @@ def _named(reference: str | None) -> Iterator[Path]:
 
 
 def _twins(path: Path, node: str, nodes: set[str]) -> Iterator[Path]:
-    """The same file of each node, where their folders have their names, as in a local cluster."""
+    """Yield `path` and its equivalent for each other node of a local cluster.
+
+    In a local cluster, each node's directory is named after the node.
+    """
     yield path
     if node in path.parts:
         for other in nodes - {node}:
@@ -121,7 +126,10 @@ def _identity(path: Path) -> tuple[int, int] | None:
 
 
 def _is_of_process(path: Path) -> bool:
-    """Variables, memory and open files; the machine's own figures beside them are no secret."""
+    """Return whether `path` is under `/proc/<pid>`, which exposes process secrets.
+
+    System-wide entries of `/proc` are not secret.
+    """
     if _PROCESSES not in path.parents:
         return False
     name = path.relative_to(_PROCESSES).parts[0]

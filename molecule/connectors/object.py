@@ -1,7 +1,7 @@
-"""`object`: objects below a prefix of a bucket at S3, Google or Azure.
+"""The `object` connector: objects under a prefix in S3, Google Cloud Storage or Azure.
 
-One client of `obstore` per connection and worker. Names are like paths below the root of `file`,
-with `/` between folders, which exist only as parts of names.
+Each worker has one `obstore` client per connection. Object names work like the paths of the `file`
+connector, but folders exist only as `/`-separated parts of names.
 """
 
 import asyncio
@@ -30,22 +30,22 @@ if TYPE_CHECKING:
 _POOL_MAX: Final = 1_000
 _COPY_BYTES_DEFAULT: Final = 1024 * 1024 * 1024
 _COPY_BYTES_MAX: Final = 5 * 1024 * 1024 * 1024
-"""What S3 copies in one request, which a move needs."""
+"""The largest object that S3 copies in a single request, which a move requires."""
 _TEST_S: Final = 10
 _NS: Final = 1_000_000_000
 
 
 @dataclass(slots=True)
 class Calling:
-    """One `perform`: its fence, and whether a request that counts may have left."""
+    """Tracks one `perform` call: its fencing check and whether its request may have been sent."""
 
     call: CallContext
     has_room: bool = False
-    """The pool had room for it."""
+    """Whether the call obtained a slot in the pool."""
     sent: bool = False
 
     def before_send(self) -> None:
-        """Directly before a request that counts."""
+        """Run the fencing check. Call this immediately before the operation's main request."""
         self.call.before_send()
         self.sent = True
 
@@ -53,33 +53,37 @@ class Calling:
 @connector(
     "object",
     ConnectorSpec(
-        summary="A bucket of an object store: S3 and what is compatible, Google, Azure.",
+        summary="A bucket in S3 or a compatible store, Google Cloud Storage or Azure.",
         fields={
             "url": Field.text(
-                "s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://ACCOUNT/CONTAINER/PREFIX; the "
-                "prefix may be missing."
+                "`s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX` or "
+                "`az://ACCOUNT/CONTAINER/PREFIX`. The prefix is optional."
             ),
             "endpoint": Field.text(
-                "Of a store that is not the provider's own: https://HOST[:PORT].", required=False
+                "Custom endpoint of a compatible store: `https://HOST[:PORT]`.", required=False
             ),
-            "region": Field.text("Of the bucket (S3).", required=False),
-            "access_key": Field.text("Id of the access key (S3).", required=False),
+            "region": Field.text("Region of the bucket (S3 only).", required=False),
+            "access_key": Field.text("Access key ID (S3 only).", required=False),
             "credential": Field.credential(
-                "S3: the secret of the access key. Google: the key of a service account, in JSON. "
-                "Azure: the key of the account. Without it the identity of the machine counts."
+                "Secret access key (S3), service account key in JSON (Google) or account "
+                "key (Azure). Defaults to the machine's identity."
             ),
-            "anonymous": Field.boolean("Without any identity, for a public bucket."),
+            "anonymous": Field.boolean("Access a public bucket without credentials."),
             "tls": Field.choice(
-                "off: the endpoint may be http://.", ("verify", "off"), default="verify"
+                "`off` allows an unencrypted `http://` endpoint.",
+                ("verify", "off"),
+                default="verify",
             ),
-            "ca": Field.text("PEM file to trust besides the machine's own.", required=False),
+            "ca": Field.text(
+                "Path of a PEM file with CAs to trust in addition to the system's.", required=False
+            ),
             "pool": Field.integer(
-                "Calls at once, per worker.", default=20, minimum=1, maximum=_POOL_MAX
+                "Maximum concurrent calls per worker.", default=20, minimum=1, maximum=_POOL_MAX
             ),
             **BOUNDS,
             "copy_bytes_max": Field.integer(
-                "Larger objects are not taken by `watch`, which copies each to the disk of its "
-                "node first.",
+                "Maximum size of an object that `watch` accepts. It first copies each "
+                "object to the node's disk.",
                 default=_COPY_BYTES_DEFAULT,
                 minimum=1,
                 maximum=_COPY_BYTES_MAX,
@@ -91,7 +95,7 @@ class Calling:
     ),
 )
 class Objects:
-    """The client of one connection."""
+    """The client of an `object` connection."""
 
     def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
         self.address = Address.read(settings.text("url"))
@@ -113,7 +117,7 @@ class Objects:
         self._store: ObjectStore | None = None
 
     async def open(self) -> None:
-        """Make the client; nothing is sent."""
+        """Create the client without sending any request."""
         secret = self._credential(self._reference) if self._reference else None
         ca = await asyncio.to_thread(self._authorities)
         try:
@@ -128,11 +132,11 @@ class Objects:
             raise InvalidConfig(f"ca: {self._ca} cannot be read: {error}") from None
 
     async def close(self) -> None:
-        """Let go of the client; its connections end with it."""
+        """Release the client, which closes its connections."""
         self._store = None
 
     async def test(self) -> str:
-        """A list of what lies at the beginning of the prefix: one page of it."""
+        """Check access by listing the first page of objects under the prefix."""
         now = asyncio.get_running_loop().time()
         call = CallContext(EffectKey("test"), _TEST_S, now + _TEST_S, lambda: None)
         told = "no objects"
@@ -140,11 +144,14 @@ class Objects:
             async for _ in self.store.list(chunk_size=1):
                 told = "objects"
                 break
-        return f"{self.address.bucket} answered; there are {told} below {self.address.prefix}/"
+        return f"{self.address.bucket} responded; there are {told} under {self.address.prefix}/"
 
     @asynccontextmanager
     async def calling(self, name: str, call: CallContext) -> AsyncIterator[Calling]:
-        """Room for one call, within its time; errors come out in our classes."""
+        """Acquire a pool slot for one call, applying its timeout and deadline.
+
+        Store errors raised in the block become `StepError`s.
+        """
         calling = Calling(call)
         try:
             async with (
@@ -156,7 +163,7 @@ class Objects:
                 yield calling
         except Exception as error:
             if isinstance(error, TimeoutError) and not calling.has_room:
-                told = f"{name}: all calls of the pool were in use"
+                told = f"{name}: timed out waiting for a free slot in the pool"
                 raise no_answer(told, "pool_exhausted", sent=None) from None
             found = as_step_error(error, name or self.address.bucket, sent=calling.sent)
             if found is None:
@@ -165,7 +172,7 @@ class Objects:
 
     @property
     def store(self) -> "ObjectStore":
-        """The open client."""
+        """The underlying `obstore` client. Raises `StepError` if the connection is not open."""
         if self._store is None:
             raise not_open()
         return self._store
@@ -173,19 +180,22 @@ class Objects:
 
 @dataclass(frozen=True, slots=True)
 class ObjectFacts(FileFacts):
-    """What a store tells of one object."""
+    """The metadata of one object."""
 
     tag: str = ""
-    """Its ETag: of equal content it is mostly the same."""
+    """The object's ETag, which is usually the same for equal content."""
 
     @property
     def stamp(self) -> str:
-        """What tells an object from a later one of the same name."""
+        """A version marker that distinguishes objects of the same name."""
         return f"{self.size}-{self.modified_ns // _NS}-{self.tag}"
 
 
 def facts_of(meta: "ObjectMeta") -> ObjectFacts:
-    """In whole seconds: a list may tell the time more exactly than the object itself."""
+    """Convert `obstore` metadata, truncating the modification time to whole seconds.
+
+    A listing may report the time more precisely than a request for the object does.
+    """
     seconds = int(meta["last_modified"].timestamp())
     name = meta["path"].rpartition("/")[2]
     tag = (meta["e_tag"] or "").strip('"')
@@ -193,16 +203,16 @@ def facts_of(meta: "ObjectMeta") -> ObjectFacts:
 
 
 def lying_in(folder: str, listed: Iterable["ObjectMeta"]) -> list[ObjectFacts]:
-    """The objects of a list that lie directly in this folder.
+    """Return the listed objects that are directly in `folder`.
 
-    The folder itself is none of them: consoles make an empty object for it.
+    The empty placeholder object that web consoles create for the folder itself is omitted.
     """
     parts = ((meta, meta["path"].rpartition("/")) for meta in listed)
     return [facts_of(meta) for meta, (above, _, name) in parts if name and above == folder]
 
 
 async def facts_at(store: "ObjectStore", name: str) -> ObjectFacts | None:
-    """What the store knows of an object; None when there is none."""
+    """Return the metadata of an object, or None if it does not exist."""
     try:
         return facts_of(await store.head_async(name))
     except FileNotFoundError:

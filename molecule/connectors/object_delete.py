@@ -1,4 +1,4 @@
-"""`object.delete`: an object is gone."""
+"""The `object.delete` operation."""
 
 from molecule.component.contract import CallContext, Reply, Request
 from molecule.component.registry import operation
@@ -10,18 +10,19 @@ from molecule.connectors.object import Objects, facts_at
 @operation(
     "object.delete",
     Spec(
-        summary="Delete the object that each document names.",
+        summary="Delete an object for each document.",
         fields=FIELDS,
         effect=None,
         connection=True,
         errors=(
-            "permanent: not allowed. data: a path outside. transient.definite: no connection, 429, "
-            "503. transient.unknown: time-out or reset after sending, other statuses of 500 and "
-            "above. That no such object is there is none."
+            "permanent: access denied. data: path outside the prefix. "
+            "transient.definite: connection failure, 429, 503. transient.unknown: "
+            "timeout or reset after sending, other 5xx statuses. A missing object is not "
+            "an error."
         ),
         across_failover=(
-            "Deleted again. An object of the same name that came meanwhile goes too, unless "
-            "`stamp` is given."
+            "The deletion is repeated. A newer object with the same name is also "
+            "deleted, unless `stamp` is set."
         ),
         example=Example(
             config="{type: object.delete, connection: lake, path: '${path}', stamp: '${stamp}'}",
@@ -36,10 +37,10 @@ from molecule.connectors.object import Objects, facts_at
     ),
 )
 class ObjectDelete(DeleteFile):
-    """Looked at directly before: no store deletes on a condition by this library."""
+    """Deletes an object. It checks the stamp first, as `obstore` has no conditional delete."""
 
     async def perform(self, client: Objects, request: Request, call: CallContext) -> Reply:
-        """Whether there was one to delete."""
+        """Delete the object and report whether there was one to delete."""
         name, stamp = request.body["path"], request.body["stamp"]
         async with client.calling(name, call) as calling:
             reply = deleted(name, await facts_at(client.store, name), stamp)

@@ -1,4 +1,4 @@
-"""`object.get`: the records of an object become documents."""
+"""The `object.get` operation."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -27,18 +27,19 @@ _CHUNK_BYTES: Final = 256 * 1024
 @operation(
     "object.get",
     Spec(
-        summary="Read an object; hand on its records.",
+        summary="Read an object and output its records.",
         fields=FIELDS,
         effect=None,
         connection=True,
         reads_outside=True,
         errors=(
-            "permanent: no such object, not allowed. data: a bad record, named by its line. "
-            "limit: larger than file_bytes_max, with `large` than 8 GB. transient.definite: no "
-            "connection, 429, 503; a large object changed while it was read. transient.unknown: "
-            "time-out, other statuses of 500 and above."
+            "permanent: object not found, or access denied. data: invalid record, "
+            "reported with its line. limit: larger than `file_bytes_max` (8 GB with "
+            "`large`). transient.definite: connection failure, 429, 503, or a large "
+            "object changed during the read. transient.unknown: timeout, other 5xx "
+            "statuses."
         ),
-        across_failover="Read again; the object may then be a newer one.",
+        across_failover="The object is read again, and it may have changed.",
         example=Example(
             config="{type: object.get, connection: lake, path: 'orders/${number}.json'}",
             given=({"number": 7},),
@@ -47,10 +48,10 @@ _CHUNK_BYTES: Final = 256 * 1024
     ),
 )
 class ObjectGet(ReadFile):
-    """All of it is taken before it is read: a slow reader would hold up the store."""
+    """Downloads the whole object before parsing, so slow parsing does not stall the store."""
 
     async def perform(self, client: Objects, request: Request, call: CallContext) -> Reply:
-        """The records, all or none."""
+        """Return all records of the object; never return a partial result."""
         name = request.body["path"]
         async with client.calling(name, call) as calling:
             calling.before_send()
@@ -66,7 +67,7 @@ class ObjectGet(ReadFile):
 
 
 async def _parts(store: "ObjectStore", name: str, meta: "ObjectMeta") -> AsyncIterator[bytes]:
-    """Each by a request of its own, for this object alone; they end early when it was changed."""
+    """Yield the object in parts, one range request each; stop early if it changes."""
     from obstore.exceptions import PreconditionError
 
     for begin in range(0, meta["size"], PART_BYTES):

@@ -1,4 +1,4 @@
-"""`object.list`: which objects lie in a folder."""
+"""The `object.list` operation."""
 
 from molecule.component.contract import CallContext, Reply, Request
 from molecule.component.registry import operation
@@ -11,18 +11,18 @@ from molecule.connectors.object import Objects, lying_in
 @operation(
     "object.list",
     Spec(
-        summary="List the objects of a folder; hand on their names, sizes and times.",
+        summary="List the objects in a folder, with their names, sizes and modification times.",
         fields=FIELDS,
         effect=None,
         connection=True,
         reads_outside=True,
         errors=(
-            "permanent: not allowed, no such bucket. data: a path outside. limit: more than "
-            "files_max. transient.definite: no connection, 429, 503. transient.unknown: time-out, "
-            "other statuses of 500 and above. A folder without objects is none: stores have no "
-            "folders."
+            "permanent: access denied, or bucket not found. data: path outside the "
+            "prefix. limit: more than `files_max` objects. transient.definite: "
+            "connection failure, 429, 503. transient.unknown: timeout, other 5xx "
+            "statuses. A missing folder is listed as empty."
         ),
-        across_failover="Listed again; other objects may be there by then.",
+        across_failover="The folder is listed again, and its contents may have changed.",
         example=Example(
             config="{type: object.list, connection: lake, path: '${airline}', pattern: '*.csv'}",
             given=({"airline": "UA"},),
@@ -31,10 +31,10 @@ from molecule.connectors.object import Objects, lying_in
     ),
 )
 class ObjectList(ListFiles):
-    """What lies directly in it, as files do."""
+    """Lists the objects directly in a folder, without descending into subfolders."""
 
     async def perform(self, client: Objects, request: Request, call: CallContext) -> Reply:
-        """All objects that match, or an error."""
+        """Return all matching objects; never return a partial list."""
         folder, pattern = request.body["path"], request.body["pattern"]
         async with client.calling(folder, call) as calling:
             calling.before_send()

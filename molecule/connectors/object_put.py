@@ -1,7 +1,7 @@
-"""`object.put`: a document becomes an object, whole or not at all.
+"""The `object.put` operation, which writes an object atomically.
 
-Where another object must not be replaced, the store itself refuses it, and the object carries the
-key of its effect. So a repeat knows what it finds for what it had written.
+Unless `if_exists` is `replace`, the write is conditional and stores a hash of the effect key in the
+object's metadata. A retry uses the hash to recognize the object that it already wrote.
 """
 
 import hashlib
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from obstore.store import ObjectStore
 
 _MARK: Final = "moleculekey"
-"""Letters alone: of the three, Azure takes the fewest."""
+"""The metadata key. It has only letters, because Azure allows the fewest characters."""
 _PART_BYTES: Final = 8 * 1024 * 1024
 _PARTS_AT_ONCE: Final = 4
 
@@ -30,11 +30,12 @@ _PARTS_AT_ONCE: Final = 4
 @operation(
     "object.put",
     Spec(
-        summary="Write each document, or what `content` makes of it, to an object of its own.",
+        summary="Write each document to its own object.",
         fields={
             **FIELDS,
             "if_exists": Field.choice(
-                "When another object has that path; skip: it stays, and the document goes on.",
+                "What to do if the object already exists. `skip` keeps it and passes the "
+                "document on.",
                 ("fail", "replace", "skip"),
                 default="replace",
             ),
@@ -42,14 +43,14 @@ _PARTS_AT_ONCE: Final = 4
         effect=None,
         connection=True,
         errors=(
-            "permanent: not allowed, no such bucket, with `if_exists: fail` another object. data: "
-            "a value that the format cannot hold, a path outside. transient.definite: no "
-            "connection, 429, 503. transient.unknown: time-out or reset after sending, other "
-            "statuses of 500 and above."
+            "permanent: access denied, bucket not found, or the object exists with "
+            "`if_exists: fail`. data: a value that the format cannot represent, or path "
+            "outside the prefix. transient.definite: connection failure, 429, 503. "
+            "transient.unknown: timeout or reset after sending, other 5xx statuses."
         ),
         across_failover=(
-            "Written again, the same bytes. With `if_exists` fail or skip the object says who "
-            "wrote it: what was written counts as done."
+            "The same bytes are written again. If `if_exists` is `fail` or `skip`, an "
+            "object from an earlier attempt is recognized and counts as done."
         ),
         example=Example(
             config="{type: object.put, connection: lake, path: 'late/${flight}.json'}",
@@ -64,7 +65,7 @@ _PARTS_AT_ONCE: Final = 4
     ),
 )
 class ObjectPut(WriteFile):
-    """Large ones go in parts, which the store puts together at the end."""
+    """Writes an object. Large objects that may be replaced use a multipart upload."""
 
     def __init__(self, config: Config) -> None:
         super().__init__(config)
@@ -72,13 +73,13 @@ class ObjectPut(WriteFile):
         self._if_exists = config.text("if_exists")
 
     async def perform(self, client: Objects, request: Request, call: CallContext) -> Reply:
-        """The object is there under its name."""
+        """Write the object, applying `if_exists`."""
         name, content = request.body["path"], request.body["content"]
         kind = {"Content-Type": self._type}
         async with client.calling(name, call) as calling:
             if self._if_exists != "replace":
                 mark = _mark(call.effect_key)
-                # Asked first: what is there need not be sent.
+                # Check first, to avoid uploading an object that already exists.
                 if (found := await _mark_of(client.store, name)) is not None:
                     return self._there(name, is_own=found == mark)
                 calling.before_send()
@@ -100,11 +101,11 @@ class ObjectPut(WriteFile):
 
     def _there(self, name: str, *, is_own: bool) -> Reply:
         if is_own:
-            return Reply(({"written": True},), f"{name}: was written already")
+            return Reply(({"written": True},), f"{name}: already written")
         if self._if_exists == "skip":
-            return Reply(({"written": False},), f"{name}: another object is there")
+            return Reply(({"written": False},), f"{name}: skipped, the object already exists")
         raise StepError(
-            f"{name}: another object is there",
+            f"{name}: the object already exists",
             error_class=ErrorClass.PERMANENT,
             error_code="exists",
         )
@@ -113,7 +114,7 @@ class ObjectPut(WriteFile):
 async def _has_created(
     store: "ObjectStore", name: str, content: bytes, attributes: dict[str, str]
 ) -> bool:
-    """False when an object had the name by then."""
+    """Create the object; return False if it already exists."""
     from obstore.exceptions import AlreadyExistsError
 
     try:
@@ -125,7 +126,7 @@ async def _has_created(
 
 def _busy(name: str) -> StepError:
     return StepError(
-        f"{name}: another object is being written or deleted there",
+        f"{name}: a concurrent write or delete is in progress",
         error_class=ErrorClass.TRANSIENT_DEFINITE,
         error_code="conflict",
     )
@@ -136,7 +137,7 @@ def _mark(key: EffectKey) -> str:
 
 
 async def _mark_of(store: "ObjectStore", name: str) -> str | None:
-    """By whom it was written, empty when it does not say; None when there is no object."""
+    """Return the object's effect marker: "" if it has none, None if it is missing."""
     try:
         found = await store.get_async(name, options={"head": True})
     except FileNotFoundError:

@@ -1,6 +1,7 @@
-"""What `object` makes of an address: the store of a provider, with its identity and trust.
+"""Build the `obstore` client for S3, Google or Azure from a connection's settings.
 
-Nothing is sent here. The library tries nothing again by itself: whether to is for the engine.
+Nothing here sends a request. The library's retries are disabled, because the engine decides whether
+to retry.
 """
 
 import re
@@ -31,14 +32,14 @@ _URLS: Final = {
 _SERVER: Final = re.compile(r"https?://[^/\s@?#]+(/[^\s?#]*)?")
 _CONNECT_S: Final = 5
 _FOR_EVER: Final = "365d"
-"""Each call has its own time; the library's would cut large objects off."""
+"""Each call has its own timeout. The library's default would abort large transfers."""
 
 Kind = Literal["s3", "gs", "az"]
 
 
 @dataclass(frozen=True, slots=True)
 class Address:
-    """Where the objects of a connection lie."""
+    """The provider, bucket and prefix of a connection."""
 
     kind: Kind
     bucket: str
@@ -47,13 +48,13 @@ class Address:
 
     @classmethod
     def read(cls, url: str) -> "Address":
-        """Raises `InvalidConfig` for what is no address of a store."""
+        """Parse an `s3://`, `gs://` or `az://` URL. Raises `InvalidConfig`."""
         kinds: tuple[Kind, ...] = ("s3", "gs", "az")
         for kind in kinds:
             if found := _URLS[kind].fullmatch(url):
                 prefix = (found["prefix"] or "").strip("/")
                 if {"", ".", ".."} & set(prefix.split("/")) and prefix:
-                    raise InvalidConfig(f"url: {prefix} is no prefix of names")
+                    raise InvalidConfig(f"url: {prefix} is not a valid prefix")
                 account = found["account"] if kind == "az" else ""
                 return cls(kind, found["bucket"], prefix, account)
         raise InvalidConfig(
@@ -63,26 +64,26 @@ class Address:
 
 @dataclass(frozen=True, slots=True)
 class Access:
-    """How a store is reached, and as whom."""
+    """The endpoint and identity used to access a store."""
 
     server: str | None = None
-    """Of a store that is not the provider's own."""
+    """The custom endpoint, or None for the provider's default."""
     region: str | None = None
     access_key: str | None = None
     is_anonymous: bool = False
     is_plain: bool = False
-    """Without TLS."""
+    """Whether unencrypted HTTP is allowed."""
 
     def check(self, kind: Kind, *, has_credential: bool) -> None:
-        """Raises `InvalidConfig` for settings that contradict each other."""
+        """Raise `InvalidConfig` if the settings are malformed or contradict each other."""
         if self.server is not None and not _SERVER.fullmatch(self.server):
-            raise InvalidConfig("endpoint: must be https://HOST[:PORT], without secrets")
+            raise InvalidConfig("endpoint: must be https://HOST[:PORT], without credentials")
         if (self.server or "").startswith("http:") and not self.is_plain:
-            raise InvalidConfig("endpoint: http:// encrypts nothing; say `tls: off` to allow it")
+            raise InvalidConfig("endpoint: http:// is not encrypted; set `tls: off` to allow it")
         if kind != "s3" and (self.access_key or self.region):
-            raise InvalidConfig("access_key, region: only of S3")
+            raise InvalidConfig("access_key, region: apply only to S3")
         if self.is_anonymous and has_credential:
-            raise InvalidConfig("anonymous: needs no credential")
+            raise InvalidConfig("anonymous: cannot be combined with a credential")
         if kind == "s3" and has_credential != bool(self.access_key):
             raise InvalidConfig("access_key, credential: S3 needs both or neither")
 
@@ -90,7 +91,10 @@ class Access:
 def store_of(
     address: Address, access: Access, secret: str | None, ca: bytes | None
 ) -> "ObjectStore":
-    """Raises `InvalidConfig` for a secret that cannot be one; it is never repeated."""
+    """Create the client of a store.
+
+    Raises `InvalidConfig` for a malformed secret. The message never contains the secret.
+    """
     from obstore.exceptions import BaseError
 
     client: ClientConfig = {
@@ -111,13 +115,13 @@ def store_of(
     except ValueError as error:
         raise InvalidConfig(f"ca: {error}") from None
     except BaseError:
-        # What the library says may hold a part of the secret.
+        # The library's message may contain part of the secret.
         raise InvalidConfig(f"credential: {_SECRETS[address.kind]}") from None
 
 
 _SECRETS: Final = {
-    "s3": "neither is one given, nor has this machine an identity",
-    "gs": "must be the key of a service account, the JSON text as Google gives it",
+    "s3": "none is set, and this machine has no identity",
+    "gs": "must be a service account key, as the JSON file that Google provides",
     "az": "must be the key of the storage account, in base64",
 }
 
@@ -129,7 +133,7 @@ def _s3(
 
     config: S3Config = {
         "skip_signature": access.is_anonymous,
-        "disable_bulk_delete": True,  # not every compatible store has it
+        "disable_bulk_delete": True,  # Not all compatible stores support it.
     }
     if access.region:
         config["region"] = access.region
@@ -144,7 +148,7 @@ def _s3(
             "expires_at": None,
         }
 
-    # As a function: then nothing of it is mixed with variables of the process.
+    # A provider function keeps the library from mixing in environment variables.
     provider = credential if secret is not None else None
     return S3Store(address.bucket, config=config, credential_provider=provider, **common)
 

@@ -1,9 +1,10 @@
-"""A file that arrives bit by bit, perhaps over several tries, until it gets its name.
+"""Store a download in a temporary file, so that a later attempt can resume it.
 
-What is there so far waits beside its target under a hidden name, made of the effect key and of what
-the server calls this version of the content (its `ETag`). So a later try finds it and asks for the
-rest, and never joins parts of two versions. What must stay true: a thread of an earlier try that
-wakes up late writes what is there already, or finds its file gone.
+The partial file is hidden next to its target. Its name is derived from the effect key and the
+content's `ETag`, so a retry finds it, requests only the rest, and never mixes two versions.
+
+Invariant: if a thread of an earlier attempt resumes late, it either writes bytes that are already
+there or finds its file deleted.
 """
 
 import base64
@@ -24,30 +25,33 @@ _VERSION_LENGTH_MAX: Final = 100
 _READ_BYTES: Final = 1024 * 1024
 _END: Final = ".part"
 _NOTHING: Final = "~"
-"""Begins names without a version; no letter of base64."""
+"""The prefix of names that have no version. It is not a base64 character."""
 _CHANCE_BYTES: Final = 8
 _MODE: Final = 0o666
 
 
 @dataclass(slots=True)
 class PartialFile:
-    """What is there so far. Its methods block, and raise `StepError`; one thread at a time."""
+    """An incomplete download. Its methods block, raise `StepError` and are not thread-safe."""
 
     target: Path
     root: Path
     stem: str
-    """How the hidden names of this effect begin."""
+    """The common prefix of this effect's temporary file names."""
     path: Path
     version: str = ""
-    """The `ETag` of the content; empty: no later try can go on with it."""
+    """The `ETag` of the content. If empty, the download cannot be resumed."""
     size_bytes: int = 0
     is_joined: bool = False
-    """An earlier try had begun it."""
+    """Whether the file contains bytes from an earlier attempt."""
     _digest: Any = field(default_factory=hashlib.sha256)
 
     @classmethod
     def of(cls, client: File, name: str, key: str) -> "PartialFile":
-        """What an earlier try of this effect left, if any. Raises `OSError`."""
+        """Return the download that an earlier attempt left, or an empty one.
+
+        Raises `OSError`.
+        """
         make_root(client.real_root)
         target = client.below(name)
         target.parent.mkdir(parents=True, exist_ok=True)
@@ -65,11 +69,11 @@ class PartialFile:
 
     @property
     def sha256(self) -> str:
-        """Of all that is there, in hex."""
+        """The hex SHA-256 digest of the bytes written so far."""
         return str(self._digest.hexdigest())
 
     def begin(self, version: str) -> None:
-        """Take this version from its first byte on; what was there of another one is dropped."""
+        """Start downloading `version` from its first byte, and delete other versions."""
         with self._on_disk():
             name = _name_of(version) if version else ""
             self.version = version if name else ""
@@ -80,11 +84,11 @@ class PartialFile:
                     other.unlink(missing_ok=True)
             self.path, self.size_bytes, self._digest = path, 0, hashlib.sha256()
             self.is_joined = False
-            # Never cut to nothing first: an earlier try may still write the same bytes into it.
+            # Do not truncate, because an earlier attempt may still be writing the same bytes.
             os.close(os.open(path, os.O_WRONLY | os.O_CREAT, _MODE))
 
     def add(self, content: bytes) -> None:
-        """More of it."""
+        """Append `content` to the file."""
         with self._on_disk():
             with self.path.open("r+b") as file:
                 file.seek(self.size_bytes)
@@ -93,30 +97,30 @@ class PartialFile:
             self.size_bytes += len(content)
 
     def drop(self) -> None:
-        """Nothing of it is of use."""
+        """Delete all temporary files of this download."""
         with self._on_disk():
             for path in self._left():
                 path.unlink(missing_ok=True)
 
     def sync(self) -> None:
-        """All of it is there, and outlives a loss of power."""
+        """Truncate the completed file to its size and flush it to disk."""
         with self._on_disk(), self.path.open("r+b") as file:
             file.truncate(self.size_bytes)
             os.fsync(file.fileno())
 
     def rename(self) -> None:
-        """It gets its name. Quick: to be called directly after the fence was asked."""
+        """Rename the file to its target. Call this immediately after the fencing check."""
         with self._on_disk():
             self.path.replace(self.target)
 
     def sync_names(self) -> None:
-        """The name outlives a loss of power, too."""
+        """Make the rename durable."""
         with self._on_disk():
             sync_names(self.target, self.root)
 
     @contextmanager
     def _on_disk(self) -> Iterator[None]:
-        """What fails is the disk, whoever waits for an answer meanwhile."""
+        """Classify any `OSError` as a disk error, so it is not mistaken for a network error."""
         try:
             yield
         except OSError as error:
@@ -137,7 +141,7 @@ class PartialFile:
 
 
 def _name_of(version: str) -> str:
-    """As a part of a file's name; empty when it is too long for one."""
+    """Encode `version` for use in a file name, or return "" if it is too long."""
     if len(version) > _VERSION_LENGTH_MAX:
         return ""
     return base64.urlsafe_b64encode(version.encode()).decode()

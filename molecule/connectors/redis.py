@@ -1,8 +1,7 @@
-"""`redis`: streams and channels of a Redis server.
+"""The `redis` connector for Redis streams and pub/sub channels.
 
-A call has a connection of the pool to itself: the fence is asked when that is ready, directly
-before the command is written, and what failed in the middle is never used again. The operation
-stands in `redis_publish.py`.
+Each call has exclusive use of a pooled connection. The fencing check runs once that connection is
+ready, immediately before the command is written. A connection that fails midway is not reused.
 """
 
 import asyncio
@@ -35,7 +34,7 @@ _POOL_MAX: Final = 100
 _PORTS: Final = {"redis": 6379, "rediss": 6379}
 _DATABASE: Final = re.compile(r"[0-9]{0,4}")
 _PROTOCOL: Final = 2
-"""Its answers are plain lists, and nothing is pushed between them."""
+"""RESP2, whose replies are plain lists with no push messages in between."""
 _READ_S: Final = 10.0
 _GOODBYE_S: Final = 2.0
 _CREDENTIAL: Final = frozenset({"WRONGPASS", "NOAUTH"})
@@ -45,26 +44,29 @@ _DEFINITE: Final = frozenset(
         "TRYAGAIN",
     }
 )  # fmt: skip
-"""With these words a server refuses a command that it would take at another time."""
+"""The error prefixes of commands that were rejected but may succeed later."""
 
 
 class Reader(Protocol):
-    """Gives the server's answer to a command."""
+    """A function that sends a command on a dedicated connection."""
 
     async def __call__(self, *command: str | bytes | int, within_s: float = _READ_S) -> Any:
-        """Within so many seconds."""
+        """Send a command and return its reply within `within_s` seconds."""
         ...
 
 
 @connector(
     "redis",
     ConnectorSpec(
-        summary="A Redis server: its streams and channels.",
+        summary="A Redis server, for streams and pub/sub channels.",
         fields={
-            "url": Field.text("rediss://USER@HOST:PORT/DATABASE; without them user default and 0."),
+            "url": Field.text(
+                "`rediss://USER@HOST:PORT/DATABASE`. The user defaults to `default` and the "
+                "database to 0."
+            ),
             **brokers.ADDRESS,
             "pool": Field.integer(
-                "Connections, per worker.", default=4, minimum=1, maximum=_POOL_MAX
+                "Maximum Redis connections per worker.", default=4, minimum=1, maximum=_POOL_MAX
             ),
         },
         libraries=("redis.asyncio",),
@@ -73,18 +75,18 @@ class Reader(Protocol):
     ),
 )
 class Redis:
-    """The client of one connection."""
+    """The client of a `redis` connection."""
 
     def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
         self._address = brokers.read_address(settings, _PORTS)
         if not _DATABASE.fullmatch(self._address.path):
-            raise InvalidConfig("url: the database is a number")
+            raise InvalidConfig("url: the database must be a number")
         self._settings = settings
         self._credential = credential
         self._pool: BlockingConnectionPool | None = None
 
     async def open(self) -> None:
-        """Make the pool; the server is reached by the first call."""
+        """Create the connection pool. The first call connects."""
         try:
             from redis.asyncio import BlockingConnectionPool, Connection, SSLConnection
         except ImportError:
@@ -103,14 +105,14 @@ class Redis:
             password=self._credential(reference) if reference else None,
             protocol=_PROTOCOL,
             client_name="molecule",
-            # The time of a call bounds all of it.
+            # The call's timeout covers these.
             socket_timeout=None,
             socket_connect_timeout=None,
             **(trusted if address.is_encrypted else {}),
         )
 
     async def close(self) -> None:
-        """Give back every connection."""
+        """Close all pooled connections."""
         pool, self._pool = self._pool, None
         if pool is not None:
             with contextlib.suppress(TimeoutError):
@@ -118,16 +120,16 @@ class Redis:
                     await pool.disconnect()
 
     async def test(self) -> str:
-        """`PING`, as the user of the connection."""
+        """Log in and send `PING`."""
         try:
             async with self.reading() as ask:
                 await ask("PING")
         except StepError as error:
             raise reason(error, self._address.shown) from None
-        return "answered PING"
+        return "PING succeeded"
 
     async def ask(self, command: Sequence[str | bytes | int], call: CallContext) -> Any:
-        """What the server answers to a command. Raises `StepError` with its class."""
+        """Send a command and return its reply. Raises `StepError`."""
         sent = False
 
         def before_send() -> None:
@@ -143,10 +145,9 @@ class Redis:
 
     @asynccontextmanager
     async def reading(self) -> AsyncIterator[Reader]:
-        """A connection beside the pool, for who waits on it for what comes.
+        """Provide a `Reader` on a dedicated connection outside the pool, for blocking reads.
 
-        Calls give the answer to a command, within so many seconds. Whatever fails inside comes out
-        as a `StepError`.
+        Redis errors raised in the block become `StepError`s.
         """
         if self._pool is None:
             raise not_open()
@@ -183,17 +184,17 @@ class Redis:
 
 
 def _sorted(error: Exception, *, sent: bool | None) -> Exception:
-    """The error in our classes; what the fence raised passes through."""
+    """Classify a Redis error as a `StepError`. Fencing errors pass through."""
     from redis import exceptions
 
     if isinstance(error, MoleculeError):
         return error
     if isinstance(error, TimeoutError | exceptions.TimeoutError):
-        return no_answer("no answer in time", "timed_out", sent=sent)
+        return no_answer("timed out", "timed_out", sent=sent)
     if isinstance(error, exceptions.RedisError):
         word = getattr(error, "status_code", None) or ""
         if word in _CREDENTIAL or isinstance(error, exceptions.AuthenticationError):
-            return refused(f"the server refuses the credential: {error}", "credential")
+            return refused(f"the server rejected the credentials: {error}", "credential")
         if word in _DEFINITE:
             told = f"{word} {str(error).removeprefix(word).strip()}"
             return refused(told, "unavailable", ErrorClass.TRANSIENT_DEFINITE)

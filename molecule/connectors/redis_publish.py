@@ -1,7 +1,7 @@
-"""`redis.publish`: an entry of a stream, or a message to whoever listens to a channel.
+"""The `redis.publish` operation, which adds a stream entry or publishes to a channel.
 
-With `exactly_once` the server keeps the effect key together with the entry, by one script that it
-carries out as a whole: a repeat finds the key and adds nothing.
+With `exactly_once`, one atomic script stores the effect key together with the entry. A retry finds
+the key and adds nothing.
 """
 
 from typing import Any, Final
@@ -30,35 +30,46 @@ _ADD_ONCE: Final = """
 @operation(
     "redis.publish",
     Spec(
-        summary="Add each document, or what `content` makes of it, to a stream, or tell a channel.",
+        summary="Add each document to a stream, or publish it to a channel.",
         fields={
-            "stream": Field.template("The key of the stream.", required=False),
+            "stream": Field.template(
+                "Key of the stream. Set either this or `channel`.", required=False
+            ),
             "channel": Field.template(
-                "Instead of a stream: only who listens at that moment gets it.", required=False
+                "Pub/sub channel, which reaches only current subscribers. Set either "
+                "this or `stream`.",
+                required=False,
             ),
             **CONTENT,
-            "field": Field.text("The field of the entry that holds it.", default="content"),
-            "headers": Field.template("Further fields of the entry: names to texts.", default={}),
+            "field": Field.text(
+                "Field of the stream entry that holds the content.", default="content"
+            ),
+            "headers": Field.template(
+                "Additional fields of the stream entry, as a map of names to strings.", default={}
+            ),
             "length_max": Field.integer(
-                "The oldest entries beyond about so many are removed; 0: none.",
+                "Trim the stream to about this many entries, oldest first. 0 disables trimming.",
                 default=0,
                 maximum=_LENGTH_MAX,
             ),
             "exactly_once": Field.boolean(
-                "The server remembers the effect key, so a repeat adds nothing."
+                "Store the effect key in Redis, so that a retry adds no second entry."
             ),
-            "remember": Field.duration("How long it does.", default="7d"),
+            "remember": Field.duration(
+                "How long Redis keeps the effect key when `exactly_once` is set.", default="7d"
+            ),
         },
         effect=None,
         connection=True,
         errors=(
-            "transient.definite: no connection, no memory, loading, a replica. transient.unknown: "
-            "time-out or reset after sending. permanent: a refused credential, no right, a key "
-            "that is no stream. data: a value that the format cannot hold."
+            "transient.definite: connection failure, or the server is out of memory, "
+            "loading or a replica. transient.unknown: timeout or reset after sending. "
+            "permanent: credentials rejected, access denied, or a key that is not a "
+            "stream. data: a value that the format cannot represent."
         ),
         across_failover=(
-            "Not added again unless `exactly_once` is set; then the repeat finds its key. A server "
-            "that loses its newest writes loses entry and key together."
+            "The entry is resent only with `exactly_once`, which prevents a duplicate. "
+            "If Redis loses recent writes, it loses the entry and its key together."
         ),
         example=Example(
             config="""
@@ -84,7 +95,7 @@ _ADD_ONCE: Final = """
     ),
 )
 class RedisPublish:
-    """The answer tells the stream and the id of the entry, or how many had listened."""
+    """Publishes a message and outputs the stream and entry ID, or the subscriber count."""
 
     default_output = "keep"
 
@@ -98,17 +109,17 @@ class RedisPublish:
         self._is_exactly_once = config.boolean("exactly_once")
         self._remember_ms = config.duration_ms("remember")
         if (self._stream is None) == (self._channel is None):
-            raise InvalidConfig("stream: write either stream or channel")
+            raise InvalidConfig("stream: set exactly one of stream and channel")
         if self._channel is not None and self._is_exactly_once:
-            raise InvalidConfig("exactly_once: a channel remembers nothing; write a stream")
+            raise InvalidConfig("exactly_once: requires a stream, because a channel stores nothing")
         if self._channel is not None and (self._length_max or self._headers.shape != {}):
-            raise InvalidConfig("channel: its messages have no headers and no length_max")
+            raise InvalidConfig("channel: cannot be combined with headers or length_max")
         if self._remember_ms <= 0:
-            raise InvalidConfig("remember: must be longer than nothing")
+            raise InvalidConfig("remember: must be greater than 0")
         self.effect = Effect.IDEMPOTENT if self._is_exactly_once else Effect.ONCE
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """Where to, and the bytes of each field."""
+        """Build the request from the destination and the entry's fields."""
         content = self._content.write(document, context.names)
         if self._channel is not None:
             channel = self._channel.text(document, context.names)
@@ -119,20 +130,23 @@ class RedisPublish:
         taken = {self._field, MESSAGE_ID} & headers.keys()
         if taken:
             name = min(taken)
-            raise data_error(f"headers.{name}: this field has its own content", field="headers")
+            raise data_error(
+                f"headers.{name}: this field is reserved for the content or the effect key",
+                field="headers",
+            )
         stream = "" if self._stream is None else self._stream.text(document, context.names)
         if not stream:
-            raise data_error("stream: is empty", field="stream")
+            raise data_error("stream: must not be empty", field="stream")
         return Request(
             f"publish to {stream}", {"stream": stream, "fields": {self._field: content, **headers}}
         )
 
     async def perform(self, client: Redis, request: Request, call: CallContext) -> Reply:
-        """Done when the server has answered with the id, or the number."""
+        """Send the message and return the entry ID or the subscriber count."""
         if "channel" in request.body:
             channel = request.body["channel"]
             heard = await client.ask(("PUBLISH", channel, request.body["content"]), call)
-            told = f"{channel}: {heard} listened"
+            told = f"{channel}: {heard} subscribers"
             return Reply(({"channel": channel, "listeners": heard},), told)
         stream = request.body["stream"]
         entry = self._entry(request.body["fields"], call)
@@ -143,11 +157,11 @@ class RedisPublish:
         else:
             id_, was_there = await client.ask(("XADD", stream, *entry), call), 0
         answer = {"stream": stream, "id": id_.decode()}
-        told = f"{stream}: {answer['id']}{' was there already' if was_there else ''}"
+        told = f"{stream}: {answer['id']}{' (duplicate)' if was_there else ''}"
         return Reply((answer,), told)
 
     def _entry(self, fields: dict[str, Any], call: CallContext) -> list[str | bytes | int]:
-        """What follows the key in XADD."""
+        """Return the XADD arguments that follow the stream key."""
         bound = ("MAXLEN", "~", self._length_max) if self._length_max else ()
         written = {**call.trace, **fields, MESSAGE_ID: call.effect_key}
         return [*bound, "*", *(part for pair in written.items() for part in pair)]

@@ -1,4 +1,4 @@
-"""`sftp.delete` and `ftp.delete`: a file on a server is gone."""
+"""The `sftp.delete` and `ftp.delete` operations."""
 
 from contextlib import suppress
 
@@ -11,18 +11,18 @@ from molecule.connectors.remote_files import RemoteFiles
 
 def _spec(connector: str) -> Spec:
     return Spec(
-        summary="Delete the file on the server that each document names.",
+        summary="Delete a file on the server for each document.",
         fields=FIELDS,
         effect=None,
         connection=True,
         errors=(
-            "permanent: not allowed, a folder or link, the credential. data: a path outside. "
-            "transient.definite: the server. transient.unknown: no answer to the deletion. "
-            "That no such file is there is none."
+            "permanent: access denied, credentials rejected, or a folder or link. data: "
+            "path outside the root. transient.definite: server error. transient.unknown: "
+            "no response to the deletion. A missing file is not an error."
         ),
         across_failover=(
-            "Deleted again. A file of the same name that came meanwhile goes too, unless `stamp` "
-            "is given."
+            "The deletion is repeated. A newer file with the same name is also deleted, "
+            "unless `stamp` is set."
         ),
         example=Example(
             config=(
@@ -43,10 +43,10 @@ def _spec(connector: str) -> Spec:
 @operation("sftp.delete", _spec("sftp"))
 @operation("ftp.delete", _spec("ftp"))
 class RemoteDelete(DeleteFile):
-    """On a server."""
+    """Deletes a file on an FTP or SFTP server."""
 
     async def perform(self, client: RemoteFiles, request: Request, call: CallContext) -> Reply:
-        """Whether there was one to delete."""
+        """Delete the file and report whether there was one to delete."""
         name, stamp = request.body["path"], request.body["stamp"]
         async with client.at_work(call, name) as (login, fence):
             found = await login.look(name)

@@ -1,7 +1,7 @@
-"""Files on a server: what `sftp` and `ftp` have in common.
+"""The base class of the `sftp` and `ftp` connectors, with their session pool.
 
-A connection keeps a few logins; one does one thing at a time. Names are those of `file`: below the
-root, whose links to folders are followed only as far as they stay there.
+Each session runs one operation at a time. As in the `file` connector, paths are relative to the
+root, and links to folders are followed only if they stay under it.
 """
 
 import asyncio
@@ -28,89 +28,97 @@ _COPY_BYTES_DEFAULT: Final = 4 * 1024**3
 _LOGIN_S: Final = 60
 _CLIMBS: Final = re.compile(r"\.[. ]*")
 _IDLE_S: Final = 10
-"""Servers count the logins of a user: one that nobody needs must not keep others out."""
+"""Servers limit logins per user, so idle sessions are closed quickly."""
 
 FIELDS: Final[Mapping[str, Field]] = {
     "root": Field.text(
-        "The folder; without / at its beginning it is below the one where the login begins.",
+        "Root folder on the server. A relative path starts at the login folder.",
         default=".",
     ),
     **BOUNDS,
     "copy_bytes_max": Field.integer(
-        "Larger files are not taken by `watch`, which copies each to the disk of its node first.",
+        "Maximum size of a file that `watch` accepts. It first copies each file to the "
+        "node's disk.",
         default=_COPY_BYTES_DEFAULT,
         minimum=1,
         maximum=_COPY_BYTES_MAX,
     ),
-    "pool": Field.integer("Logins at once, per worker.", default=4, minimum=1, maximum=_LOGINS_MAX),
+    "pool": Field.integer(
+        "Maximum concurrent logins per worker.", default=4, minimum=1, maximum=_LOGINS_MAX
+    ),
 }
 
 
 class Session(Protocol):
-    """One login to a server; does one thing at a time, and is given up after any error.
+    """A logged-in session that runs one operation at a time and is discarded after any error.
 
-    Paths are the server's own, absolute but for the first one that `real` is asked for. Raises
-    `OSError`: `FileNotFoundError`, `PermissionError` and `FileExistsError` for what the server
-    refused, `ConnectionError` when nobody knows whether it did what was asked.
+    Paths are absolute server paths, except that `real_path` accepts a relative root.
+
+    Methods raise `OSError`. `FileNotFoundError`, `PermissionError` and `FileExistsError` mean that
+    the server rejected the request. `ConnectionError` means that the outcome is unknown.
     """
 
     @property
     def is_open(self) -> bool:
-        """False when the server has ended it, as far as it was heard."""
+        """False once the server is known to have closed the session."""
         ...
 
     async def real(self, folder: str) -> str:
-        """The absolute path of a folder, its links followed. `FileNotFoundError` without it."""
+        """Return the absolute path of a folder with links resolved.
+
+        Raises `FileNotFoundError` if the folder does not exist.
+        """
         ...
 
     def files(self, folder: str, matches: Callable[[str], bool]) -> AsyncIterator[FileFacts]:
-        """What lies directly in a folder, as far as its name matches."""
+        """Yield the entries directly in `folder` whose name satisfies `matches`."""
         ...
 
     async def look(self, path: str) -> FileFacts | None:
-        """What is there, a link not followed; None when nothing is."""
+        """Return the metadata of `path` without following links, or None if it is missing."""
         ...
 
     def read(self, path: str) -> AsyncIterator[bytes]:
-        """The content of a file in chunks."""
+        """Yield the content of a file in chunks."""
         ...
 
     async def write(self, path: str, content: bytes) -> None:
-        """A file with this content; safe on the server's disk where it can say so."""
+        """Write a file, and flush it to disk if the server supports that."""
         ...
 
     async def rename(
         self, path: str, to: str, *, replaces: bool, before_send: Callable[[], None]
     ) -> None:
-        """Another name; `before_send` is asked directly before."""
+        """Rename a file, calling `before_send` immediately before the request."""
         ...
 
     async def delete(self, path: str, *, before_send: Callable[[], None]) -> None:
-        """`before_send` is asked directly before."""
+        """Delete a file, calling `before_send` immediately before the request."""
         ...
 
     async def make_folder(self, path: str) -> None:
-        """One folder; nothing when it is there."""
+        """Create one folder, unless it already exists."""
         ...
 
     def close(self) -> None:
-        """At once, whatever is under way."""
+        """Close the session immediately, aborting any operation in progress."""
         ...
 
 
 @dataclass(slots=True, eq=False)
 class Login:
-    """A session, and the root of the connection as the server knows it."""
+    """A session together with the real path of the connection root on the server."""
 
     session: Session
     root: str
     folders: dict[str, str] = field(default_factory=dict)
-    """Real paths of folders by name, while one call goes on."""
+    """A cache of resolved folder paths, cleared after each call."""
 
     async def folder(self, name: str, *, makes: bool = False) -> str:
-        """The real path of a folder below the root; empty: the root.
+        """Return the real path of a folder under the root; an empty name means the root.
 
-        Raises `StepError` (data) when it leaves the root, `FileNotFoundError` without it.
+        Raises a data error if the path escapes the root. Raises `FileNotFoundError` if the folder
+        is missing and `create` is false.
         """
         if not name:
             return self.root
@@ -127,18 +135,21 @@ class Login:
             found = _joined(await self.folder(above, makes=True), last)
             await self.session.make_folder(found)
         if not found.startswith(_joined(self.root, "")):
-            raise data_error(f"path: {name} leaves the root", field="path")
+            raise data_error(f"path: {name} is outside the connection root", field="path")
         self.folders[name] = found
         return found
 
     async def place(self, name: str, *, makes: bool = False) -> str:
-        """The path of a file below the root; `makes` the folders that are missing."""
+        """Return the server path of a file, creating missing folders if `create` is true."""
         _check(name)
         folder, _, last = name.rpartition("/")
         return _joined(await self.folder(folder, makes=makes), last)
 
     async def look(self, name: str) -> FileFacts | None:
-        """The file of this name; None when nothing is there. Raises `StepError` for no file."""
+        """Return the metadata of a file, or None if it does not exist.
+
+        Raises `StepError` if the path is not a regular file.
+        """
         try:
             found = await self.session.look(await self.place(name))
         except FileNotFoundError:
@@ -150,19 +161,19 @@ class Login:
 
 @dataclass(slots=True)
 class Fence:
-    """Of one call; remembers whether it was asked, for after that nobody knows what happened."""
+    """The fencing check of one call. A failure after it has passed has an unknown outcome."""
 
     ask: Callable[[], None]
     was_asked: bool = False
 
     def __call__(self) -> None:
-        """Raises when nothing may leave any more."""
+        """Run the fencing check, which raises if the call may no longer send anything."""
         self.ask()
         self.was_asked = True
 
 
 class RemoteFiles(ABC):
-    """The client of one connection."""
+    """Base class of the FTP and SFTP clients, which keeps a pool of sessions."""
 
     def __init__(self, settings: Config) -> None:
         self.file_bytes_max = settings.integer("file_bytes_max")
@@ -178,19 +189,23 @@ class RemoteFiles(ABC):
 
     @abstractmethod
     async def open(self) -> None:
-        """Read credentials; the server is reached by the first call."""
+        """Load the credentials. The first call connects."""
 
     @abstractmethod
     async def log_in(self) -> Session:
-        """A new session. Raises `StepError` when the server or the user is refused, `OSError`."""
+        """Open a new session.
+
+        Raises `StepError` if the server's identity or the credentials are rejected, and `OSError`
+        for other failures.
+        """
 
     async def close(self) -> None:
-        """End the logins that nobody uses."""
+        """Close the idle sessions."""
         for login in list(self._idle):
             self._end(login)
 
     async def test(self) -> str:
-        """Whether one may log in, and the root is there."""
+        """Check that the login succeeds and the root exists."""
         try:
             async with self.login() as login:
                 return f"logged in; the root is {login.root}"
@@ -199,7 +214,7 @@ class RemoteFiles(ABC):
 
     @asynccontextmanager
     async def login(self) -> AsyncIterator[Login]:
-        """One that nobody else uses meanwhile. Raises as `log_in`."""
+        """Borrow a session for exclusive use. Raises the same errors as `log_in`."""
         async with self._turns:
             login = self._taken() or await self._new()
             try:
@@ -213,7 +228,10 @@ class RemoteFiles(ABC):
 
     @asynccontextmanager
     async def at_work(self, call: CallContext, name: str) -> AsyncIterator[tuple[Login, Fence]]:
-        """A login for one call, within its time. All that is raised inside becomes `StepError`."""
+        """Borrow a session for one call, applying its timeout and deadline.
+
+        Any `OSError` raised in the block becomes a `StepError`.
+        """
         fence = Fence(call.before_send)
         try:
             async with (
@@ -245,7 +263,7 @@ class RemoteFiles(ABC):
         except BaseException as error:
             session.close()
             if isinstance(error, FileNotFoundError):
-                told = f"the server has no folder {self.root}, the root of the connection"
+                told = f"the connection root {self.root} does not exist on the server"
                 raise refused(told, "not_found") from None
             raise
         return Login(session, root)
@@ -256,8 +274,8 @@ class RemoteFiles(ABC):
 
 
 def can_be_asked_for(name: str) -> bool:
-    """False for names that mean something else to some servers."""
-    # Lines are commands to some; to those on Windows `\\` is `/`, and `.. ` is `..`.
+    """Return False for names that some servers would misinterpret."""
+    # A line break starts a new FTP command. Windows servers treat `\\` as `/` and `.. ` as `..`.
     climbs = any(_CLIMBS.fullmatch(part) for part in name.replace("\\", "/").split("/"))
     return not climbs and not {"\r", "\n"} & set(name)
 
@@ -265,7 +283,7 @@ def can_be_asked_for(name: str) -> bool:
 def _check(name: str) -> None:
     check_name(name)
     if not can_be_asked_for(name):
-        raise data_error(f"path: {name[:120]!r} is no name on a server", field="path")
+        raise data_error(f"path: {name[:120]!r} is not a valid path on a server", field="path")
 
 
 def _joined(folder: str, name: str) -> str:
@@ -273,10 +291,10 @@ def _joined(folder: str, name: str) -> str:
 
 
 def _sorted(error: OSError, name: str, *, is_sent: bool) -> StepError:
-    # What a dying server writes past its own encryption is no word about the file.
+    # A TLS error, such as plain text from a crashing server, says nothing about the file.
     if not isinstance(error, ConnectionError | TimeoutError | ssl.SSLError):
         return as_step_error(error, name)
     is_late = isinstance(error, TimeoutError)
-    plain = "no answer in time" if is_late else "the connection broke"
+    plain = "timed out" if is_late else "connection lost"
     told = f"{name}: {error.strerror or error or plain}"
     return no_answer(told, "timed_out" if is_late else "unreachable", sent=is_sent)

@@ -1,4 +1,4 @@
-"""`sftp.list` and `ftp.list`: which files a folder on a server holds."""
+"""The `sftp.list` and `ftp.list` operations."""
 
 from molecule.component.contract import CallContext, Reply, Request
 from molecule.component.registry import operation
@@ -10,16 +10,19 @@ from molecule.connectors.remote_files import RemoteFiles
 
 def _spec(connector: str) -> Spec:
     return Spec(
-        summary="List the files of a folder on the server; hand on their names, sizes and times.",
+        summary=(
+            "List the files in a server folder, with their names, sizes and modification times."
+        ),
         fields=FIELDS,
         effect=None,
         connection=True,
         reads_outside=True,
         errors=(
-            "permanent: no such folder, not allowed, the credential. data: a path outside. "
-            "limit: more than files_max. transient.definite: the server."
+            "permanent: folder not found, access denied, or credentials rejected. data: "
+            "path outside the root. limit: more than `files_max` files. "
+            "transient.definite: server error."
         ),
-        across_failover="Listed again; other files may be there by then.",
+        across_failover="The folder is listed again, and its contents may have changed.",
         example=Example(
             config=(
                 f"{{type: {connector}.list, connection: inbox, path: '${{airline}}', "
@@ -34,10 +37,10 @@ def _spec(connector: str) -> Spec:
 @operation("sftp.list", _spec("sftp"))
 @operation("ftp.list", _spec("ftp"))
 class RemoteList(ListFiles):
-    """On a server."""
+    """Lists a folder on an FTP or SFTP server."""
 
     async def perform(self, client: RemoteFiles, request: Request, call: CallContext) -> Reply:
-        """All files that match, or an error."""
+        """Return all matching files; never return a partial list."""
         folder, pattern = request.body["path"], request.body["pattern"]
         found: list[FileFacts] = []
         async with client.at_work(call, folder or client.root) as (login, fence):

@@ -1,7 +1,7 @@
-"""`sftp.move` and `ftp.move`: a file on a server gets another name below the same root.
+"""The `sftp.move` and `ftp.move` operations.
 
-Servers keep no mark with a file, as `file.move` does. So a repeat that finds the old name free and
-the new one taken has to take the file there for the one that it had moved.
+Unlike `file.move`, these cannot mark the file that they move. If a retry finds the source missing
+and the destination present, it must assume that its earlier attempt moved the file.
 """
 
 from molecule.component.contract import CallContext, Reply, Request
@@ -13,19 +13,20 @@ from molecule.connectors.remote_files import RemoteFiles
 
 def _spec(connector: str) -> Spec:
     return Spec(
-        summary="Move the file on the server that each document names; never half of it.",
+        summary="Move a file on the server for each document, using a rename.",
         fields=FIELDS,
         effect=None,
         connection=True,
         errors=(
-            "permanent: no such file, another one at the target, not allowed, a folder or link, "
-            "the credential. data: a path outside. transient.definite: the server. "
-            "transient.unknown: no answer to the renaming."
+            "permanent: file not found, destination exists, access denied, credentials "
+            "rejected, or a folder or link. data: path outside the root. "
+            "transient.definite: server error. transient.unknown: no response to the "
+            "rename."
         ),
         across_failover=(
-            "When the old name is free and a file has the new one, it counts as moved: servers "
-            "cannot tell whose file that is. A new file that came under the old name meanwhile is "
-            "moved with `if_exists: replace`, and an error without."
+            "The move counts as done if the source is missing and the destination "
+            "exists. If a new file has the old name, it is moved with `if_exists: "
+            "replace`; otherwise the step fails."
         ),
         example=Example(
             config=f"{{type: {connector}.move, connection: inbox, path: '${{path}}', to: done/}}",
@@ -43,17 +44,17 @@ def _spec(connector: str) -> Spec:
 @operation("sftp.move", _spec("sftp"))
 @operation("ftp.move", _spec("ftp"))
 class RemoteMove(MoveFile):
-    """On a server."""
+    """Moves a file on an FTP or SFTP server."""
 
     async def perform(self, client: RemoteFiles, request: Request, call: CallContext) -> Reply:
-        """The file has its new name."""
+        """Rename the file, unless an earlier attempt already did."""
         name, to = request.body["path"], request.body["to"]
         async with client.at_work(call, name) as (login, fence):
             here, there = await login.look(name), await login.look(to)
             if here is None:
                 if there is None:
                     raise gone(name)
-                return Reply(({"path": to},), f"{name}: was moved already")
+                return Reply(({"path": to},), f"{name}: already moved")
             if there is not None and not self.replaces:
                 raise taken(to)
             source, target = await login.place(name), await login.place(to, makes=True)
@@ -64,7 +65,7 @@ class RemoteMove(MoveFile):
             except ConnectionError:
                 raise
             except OSError:
-                # Many servers refuse it without a reason.
+                # Many servers do not report that the destination exists, so check.
                 if not self.replaces and await login.look(to) is not None:
                     raise taken(to) from None
                 raise

@@ -1,4 +1,4 @@
-"""`sftp.read` and `ftp.read`: the records of a file on a server become documents."""
+"""The `sftp.read` and `ftp.read` operations."""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -21,17 +21,18 @@ from molecule.model.document import DocumentRef
 
 def _spec(connector: str) -> Spec:
     return Spec(
-        summary="Read a file on the server; hand on its records.",
+        summary="Read a file on the server and output its records.",
         fields=FIELDS,
         effect=None,
         connection=True,
         reads_outside=True,
         errors=(
-            "permanent: no such file, a link, not allowed, the credential. data: a bad record, "
-            "named by its line. limit: larger than file_bytes_max, with `large` than 8 GB. "
-            "transient.definite: the server; a large file changed while it was read."
+            "permanent: file not found, a link, access denied, or credentials rejected. "
+            "data: invalid record, reported with its line. limit: larger than "
+            "`file_bytes_max` (8 GB with `large`). transient.definite: server error, or "
+            "a large file changed during the read."
         ),
-        across_failover="Read again; the file may then be a newer one.",
+        across_failover="The file is read again, and it may have changed.",
         example=Example(
             config=(
                 f"{{type: {connector}.read, connection: inbox, path: 'orders/${{number}}.json'}}"
@@ -45,10 +46,10 @@ def _spec(connector: str) -> Spec:
 @operation("sftp.read", _spec("sftp"))
 @operation("ftp.read", _spec("ftp"))
 class RemoteRead(ReadFile):
-    """On a server."""
+    """Reads a file on an FTP or SFTP server."""
 
     async def perform(self, client: RemoteFiles, request: Request, call: CallContext) -> Reply:
-        """The records, all or none."""
+        """Return all records of the file; never return a partial result."""
         name = request.body["path"]
         chunks: list[bytes] = []
         async with client.at_work(call, name) as (login, fence):
@@ -76,7 +77,7 @@ async def _stored(
 
 
 async def _parts(chunks: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
-    """The same bytes in pieces that are worth a document each."""
+    """Regroup `chunks` into parts of `PART_BYTES`, each to be stored as one document."""
     waiting = bytearray()
     async for chunk in chunks:
         waiting += chunk

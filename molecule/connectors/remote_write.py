@@ -1,4 +1,4 @@
-"""`sftp.write` and `ftp.write`: a document becomes a file on a server, whole or not at all."""
+"""The `sftp.write` and `ftp.write` operations."""
 
 from molecule.component.contract import CallContext, Reply, Request
 from molecule.component.registry import operation
@@ -9,16 +9,16 @@ from molecule.connectors.remote_files import RemoteFiles
 
 def _spec(connector: str) -> Spec:
     return Spec(
-        summary="Write each document, or what `content` makes of it, to a file on the server.",
+        summary="Write each document to its own file on the server.",
         fields=FIELDS,
         effect=None,
         connection=True,
         errors=(
-            "permanent: not allowed, the credential. data: a value that the format cannot hold, a "
-            "path outside. transient.definite: the server, its disk. transient.unknown: no answer "
-            "to the renaming."
+            "permanent: access denied, or credentials rejected. data: a value that the "
+            "format cannot represent, or path outside the root. transient.definite: "
+            "server or disk error. transient.unknown: no response to the rename."
         ),
-        across_failover="Written again under the same temporary name, then renamed: no change.",
+        across_failover="The file is written again and renamed into place, with the same result.",
         example=Example(
             config=(
                 f"{{type: {connector}.write, connection: outbox, path: 'late/${{flight}}.json'}}"
@@ -37,10 +37,10 @@ def _spec(connector: str) -> Spec:
 @operation("sftp.write", _spec("sftp"))
 @operation("ftp.write", _spec("ftp"))
 class RemoteWrite(WriteFile):
-    """Temporary name under the effect key, then rename: readers never see half a file."""
+    """Uploads a temporary file and renames it, so readers never see a partial file."""
 
     async def perform(self, client: RemoteFiles, request: Request, call: CallContext) -> Reply:
-        """The file is there under its name."""
+        """Upload the file and rename it into place."""
         name, content = request.body["path"], request.body["content"]
         async with client.at_work(call, name) as (login, fence):
             path = await login.place(name, makes=True)

@@ -1,7 +1,6 @@
-"""`sftp`: a folder on an SSH server. Its operations are those of `ftp`, too: see `remote_*.py`.
+"""The `sftp` connector: a folder on an SSH server. It shares its operations with `ftp`.
 
-The key of the server is always checked against those that the environment names: there is no way to
-trust whoever answers.
+The server's host key is always verified against `known_hosts`. This check cannot be disabled.
 """
 
 import asyncio
@@ -29,7 +28,7 @@ _PORT_MAX: Final = 65_535
 _PORT: Final = 22
 _ALIVE_S: Final = 15
 _HUNG_UP: Final = "authentication fail"
-"""In the last word of servers that allow fewer tries than they offer ways to log in."""
+"""Part of the disconnect message of servers that allow fewer attempts than login methods."""
 
 
 @connector(
@@ -37,16 +36,18 @@ _HUNG_UP: Final = "authentication fail"
     ConnectorSpec(
         summary="A folder on an SFTP server.",
         fields={
-            "host": Field.text("Name or address of the server."),
-            "port": Field.integer("Its port.", default=_PORT, minimum=1, maximum=_PORT_MAX),
-            "user": Field.text("Who logs in."),
-            "password": Field.credential("Of the user."),
+            "host": Field.text("Host name or IP address of the server."),
+            "port": Field.integer(
+                "Port of the server.", default=_PORT, minimum=1, maximum=_PORT_MAX
+            ),
+            "user": Field.text("User name to log in with."),
+            "password": Field.credential("Password to log in with. Set either this or `key`."),
             "key": Field.credential(
-                "Private key of the user, instead of a password; itself without one."
+                "Private key without a passphrase. Set either this or `password`."
             ),
             "known_hosts": Field.text(
-                "Keys of the server: lines as `ssh-keyscan` gives them, or the absolute path of a "
-                "file with them. Another key is refused."
+                "Trusted host keys: the output of `ssh-keyscan`, or the absolute path of "
+                "a file that contains it."
             ),
             **FIELDS,
         },
@@ -72,7 +73,7 @@ _HUNG_UP: Final = "authentication fail"
     ),
 )
 class Sftp(RemoteFiles):
-    """The client of one connection."""
+    """The client of an `sftp` connection."""
 
     def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
         super().__init__(settings)
@@ -85,12 +86,16 @@ class Sftp(RemoteFiles):
         self._credential = credential
         self._options: dict[str, Any] = {}
         if ("password" in self._references) == ("key" in self._references):
-            raise InvalidConfig("needs either password or key in the environment's connection")
+            raise InvalidConfig(
+                "set exactly one of password and key on the connection in the environment"
+            )
         if not self._known_hosts.strip():
-            raise InvalidConfig("known_hosts: is empty; write what `ssh-keyscan HOST` gives")
+            raise InvalidConfig(
+                "known_hosts: must not be empty; use the output of `ssh-keyscan HOST`"
+            )
 
     async def open(self) -> None:
-        """Read keys and credentials; the server is reached by the first call."""
+        """Load the host keys and credentials. The first call connects."""
         try:
             import asyncssh
         except ImportError:
@@ -108,13 +113,13 @@ class Sftp(RemoteFiles):
             try:
                 keys = [asyncssh.import_private_key(secrets["key"])]
             except (asyncssh.KeyImportError, asyncssh.KeyEncryptionError):
-                raise InvalidConfig("key: is no private key, or has a passphrase") from None
+                raise InvalidConfig("key: must be a private key without a passphrase") from None
         self._options = {
             "username": self.user,
             "password": secrets.get("password"),
             "client_keys": keys,
             "known_hosts": known_hosts,
-            # Nothing of the account that the node happens to run as.
+            # Ignore the SSH configuration and agent of the node's OS user.
             "config": None,
             "agent_path": None,
             "gss_host": None,
@@ -122,7 +127,7 @@ class Sftp(RemoteFiles):
         }
 
     async def log_in(self) -> Session:
-        """Connect, check the server's key, log in."""
+        """Connect, verify the host key and log in."""
         import asyncssh
 
         if not self._options:
@@ -131,17 +136,17 @@ class Sftp(RemoteFiles):
         try:
             connection = await asyncssh.connect(self.host, self.port, **self._options)
         except asyncssh.HostKeyNotVerifiable:
-            told = f"{where} shows a key that known_hosts does not have for it"
+            told = f"{where} presented a host key that is not in known_hosts"
             raise refused(told, "host_key") from None
         except (asyncssh.Error, OSError) as error:
             if isinstance(error, asyncssh.PermissionDenied) or _HUNG_UP in str(error).lower():
-                told = f"{where} rejects the credential of {self.user}"
+                told = f"{where} rejected the credentials of {self.user}"
                 raise refused(told, "credential") from None
             told = f"{where}: {error or type(error).__name__}"
             raise ConnectionError(errno.ECONNABORTED, told) from error
         try:
             with _sorted():
-                # A name that is not UTF-8 must hold up no other file.
+                # A name that is not UTF-8 must not block the other files.
                 client = await connection.start_sftp_client(path_errors="surrogateescape")
                 return _Session(connection, client)
         except BaseException:
@@ -150,7 +155,7 @@ class Sftp(RemoteFiles):
 
 
 class _Session:
-    """See `Session`."""
+    """The SFTP implementation of `Session`."""
 
     def __init__(self, connection: "SSHClientConnection", client: "SFTPClient") -> None:
         self._connection = connection
@@ -163,9 +168,9 @@ class _Session:
     async def real(self, folder: str) -> str:
         with _sorted():
             found = await self._client.realpath(folder)
-            # Of a name that is missing some servers give the path all the same.
+            # Some servers resolve a path even if it does not exist.
             if not stat.S_ISDIR((await self._client.stat(found)).permissions or 0):
-                raise NotADirectoryError(errno.ENOTDIR, "is no folder")
+                raise NotADirectoryError(errno.ENOTDIR, "not a folder")
         return str(found)
 
     async def files(self, folder: str, matches: Callable[[str], bool]) -> AsyncIterator[FileFacts]:
@@ -196,7 +201,7 @@ class _Session:
         import asyncssh
 
         with _sorted():
-            # Never cut to nothing first: what an earlier try still renames must not lose bytes.
+            # Do not truncate on open, because an earlier attempt may still rename this file.
             flags = asyncssh.FXF_WRITE | asyncssh.FXF_CREAT
             async with self._client.open(path, flags, encoding=None) as file:
                 await file.write(content)
@@ -217,7 +222,7 @@ class _Session:
             try:
                 await self._client.posix_rename(path, to)
             except asyncssh.SFTPOpUnsupported:
-                # For a moment there is neither the old nor the new one.
+                # This fallback is not atomic: the destination is briefly missing.
                 with suppress(asyncssh.SFTPNoSuchFile):
                     await self._client.remove(to)
                 await self._client.rename(path, to)
@@ -252,7 +257,7 @@ def _facts(name: str, found: "SFTPAttrs") -> FileFacts:
 
 @contextmanager
 def _sorted() -> Iterator[None]:
-    """Errors of the library as those of Python."""
+    """Convert asyncssh errors to `OSError`s."""
     import asyncssh
 
     try:
@@ -266,6 +271,6 @@ def _sorted() -> Iterator[None]:
     except (asyncssh.SFTPNoConnection, asyncssh.SFTPConnectionLost) as error:
         raise ConnectionResetError(errno.ECONNRESET, error.reason) from None
     except asyncssh.SFTPError as error:
-        raise OSError(errno.EIO, f"the server says {error.reason}") from None
+        raise OSError(errno.EIO, f"server error: {error.reason}") from None
     except asyncssh.Error as error:
         raise ConnectionResetError(errno.ECONNRESET, error.reason) from None

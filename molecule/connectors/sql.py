@@ -1,8 +1,8 @@
-"""`sql`: statements on SQL databases; SQLite, PostgreSQL, MariaDB, MySQL, Oracle and SQL Server.
+"""The `sql` connector for SQLite, PostgreSQL, MariaDB, MySQL, Oracle and SQL Server.
 
-One pooled engine per connection and worker; what differs between databases is told by a
-`Dialect`. A write begins its transaction first, then asks the fence, writes and commits; until the
-commit is asked for, every error is definite.
+Each worker has one pooled engine per connection. A `Dialect` hides the differences between
+databases. A write starts its transaction, runs the fencing check, writes and commits. Every error
+before the commit request is definite.
 """
 
 import asyncio
@@ -41,7 +41,7 @@ _SERVERS: Final[Mapping[str, type[Postgresql | Mysql | Oracle | SqlServer]]] = {
     "sqlserver": SqlServer,
 }
 _EXPERIMENTAL: Final = (
-    "; experimental: written by the manual, and never tried on a real server of this kind"
+    "; experimental: based on the vendor's documentation and never tested on a real server"
 )
 _WRITER: Final = re.compile(r"[A-Za-z0-9._-]{1,63}")
 _POOL_MAX: Final = 100
@@ -51,14 +51,17 @@ _ROWS_MAX: Final = 1_000_000
 
 
 def _cautions(settings: Config) -> tuple[str, ...]:
-    """PostgreSQL alone takes less than `verify` when nothing is said: deployed files mean that."""
+    """Warn if a remote PostgreSQL connection relies on the unverified default TLS mode.
+
+    Only PostgreSQL defaults to `prefer`, because deployed configurations depend on that.
+    """
     url = settings.text("url")
     is_open = _SERVERS.get(url.partition("://")[0]) is Postgresql and trust.leaves(url)
     if not is_open or settings.has("tls") or settings.has("ca"):
         return ()
     told = (
-        "takes whoever answers for the database, also without encryption; write tls: verify, with "
-        "ca: FILE for an authority of your own, or say tls: prefer when that is meant"
+        "does not verify the database server and may connect unencrypted; set `tls: "
+        "verify` (with `ca: FILE` for a private CA), or `tls: prefer` if that is intended"
     )
     return (told,)
 
@@ -66,35 +69,44 @@ def _cautions(settings: Config) -> tuple[str, ...]:
 @connector(
     "sql",
     ConnectorSpec(
-        summary="An SQL database: SQLite, PostgreSQL, MariaDB or MySQL; experimental: Oracle, "
-        "SQL Server.",
+        summary=(
+            "A SQLite, PostgreSQL, MariaDB or MySQL database. Oracle and SQL Server are "
+            "experimental."
+        ),
         fields={
             "url": Field.text(
-                "sqlite:////absolute/path.db, or postgresql://USER@HOST:PORT/DATABASE; so with "
-                "mariadb or mysql; experimental, never tried on a real server: oracle, sqlserver."
+                "`sqlite:////absolute/path.db` or `SCHEME://USER@HOST:PORT/DATABASE`. "
+                "The scheme is `postgresql`, `mariadb` or `mysql`, or the experimental "
+                "`oracle` or `sqlserver` (never tested on a real server)."
             ),
-            "password": Field.credential("Of the user; SQLite has none."),
+            "password": Field.credential("Password of the database user. Not used for SQLite."),
             "tls": Field.choice(
-                "verify: certificate and name are checked; require: encrypted; prefer: encrypted "
-                "when the server can; off. Default: prefer for PostgreSQL without `ca`, else "
-                "verify.",
+                "`verify` checks the certificate and host name, `require` only encrypts, "
+                "`prefer` encrypts if possible, `off` never does. Defaults to `verify`, "
+                "or `prefer` for PostgreSQL without `ca`.",
                 TLS,
                 required=False,
             ),
-            "ca": Field.text("PEM file to verify by; else the machine's own.", required=False),
+            "ca": Field.text(
+                "Path of a PEM file with trusted CAs. Defaults to the system trust store.",
+                required=False,
+            ),
             "writer": Field.text(
-                "Who writes over this connection, as triggers of the database see it "
-                "(PostgreSQL: application_name; MariaDB and MySQL: @molecule_writer; Oracle: "
-                "CLIENT_IDENTIFIER; SQL Server: SESSION_CONTEXT(N'molecule_writer')): so they can "
-                "leave out what came from here.",
+                "Session name that lets database triggers ignore this connection's "
+                "writes. They read it from `application_name` (PostgreSQL), "
+                "`@molecule_writer` (MariaDB, MySQL), `CLIENT_IDENTIFIER` (Oracle) or "
+                "`SESSION_CONTEXT(N'molecule_writer')` (SQL Server).",
                 default="molecule",
             ),
             "pool": Field.integer(
-                "Connections, per worker.", default=4, minimum=1, maximum=_POOL_MAX
+                "Maximum database connections per worker.", default=4, minimum=1, maximum=_POOL_MAX
             ),
-            "busy_timeout": Field.duration("How long to wait for a lock.", default="5s"),
+            "busy_timeout": Field.duration("How long to wait for a database lock.", default="5s"),
             "rows_max": Field.integer(
-                "A query that gives more is an error.", default=10_000, minimum=1, maximum=_ROWS_MAX
+                "Fail if a query returns more than this many rows.",
+                default=10_000,
+                minimum=1,
+                maximum=_ROWS_MAX,
             ),
         },
         addresses=("url", "password"),
@@ -103,7 +115,7 @@ def _cautions(settings: Config) -> tuple[str, ...]:
     ),
 )
 class Sql:
-    """The client of one connection."""
+    """The client of an `sql` connection."""
 
     def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
         self.dialect: Dialect = _dialect(settings, credential)
@@ -113,27 +125,27 @@ class Sql:
         self._columns: dict[str, Mapping[str, str]] = {}
 
     async def open(self) -> None:
-        """Make the pool; the database is reached by the first call."""
-        # The first one loads its libraries, half a second of a processor. On a busy machine that
-        # takes longer than a lease, which the loop has to renew meanwhile.
+        """Create the connection pool. The first call connects."""
+        # Creating the first engine imports libraries, which costs half a second of CPU. On a busy
+        # machine that can outlast a lease, so keep the event loop free to renew it.
         try:
             self._engine = await asyncio.to_thread(self.dialect.engine)
         except ImportError as found:
             raise StepError(
-                f"sql needs the library {found.name} at this node: "
+                f"sql requires the library {found.name}, which is missing on this node: "
                 f"install molecule-runtime[{self.dialect.extra}]",
                 error_class=ErrorClass.PERMANENT,
                 error_code="missing_library",
             ) from None
 
     async def close(self) -> None:
-        """Give back every connection."""
+        """Close all pooled connections."""
         if self._engine is not None:
             await self._engine.dispose()
             self._engine = None
 
     async def test(self) -> str:
-        """`SELECT 1`; a file of SQLite that is not there is not made."""
+        """Run `SELECT 1`, without creating a missing SQLite file."""
         from sqlalchemy import literal_column, select
 
         if isinstance(self.dialect, Sqlite):
@@ -149,11 +161,11 @@ class Sql:
                 raise
             raise unreachable(found, self._target) from None
         is_tried = not isinstance(self.dialect, Oracle | SqlServer)
-        return "answered SELECT 1" + ("" if is_tried else _EXPERIMENTAL)
+        return "SELECT 1 succeeded" + ("" if is_tried else _EXPERIMENTAL)
 
     @asynccontextmanager
     async def writing(self, call: CallContext) -> AsyncIterator["AsyncConnection"]:
-        """A write transaction, committed at the end; begun before the fence is asked."""
+        """Start a write transaction, run the fencing check, and commit after the block."""
         committing = False
         try:
             async with (
@@ -171,7 +183,7 @@ class Sql:
 
     @asynccontextmanager
     async def reading(self, call: CallContext) -> AsyncIterator["AsyncConnection"]:
-        """A connection on which every write is refused by the database."""
+        """Provide a connection on which the database rejects all writes."""
         try:
             async with self._in_time(call), self._connection() as connection:
                 await self.dialect.begin_reading(connection, _left_s(call))
@@ -184,25 +196,28 @@ class Sql:
             raise self._sorted(found, committing=False) from found
 
     async def is_first(self, connection: "AsyncConnection", key: str) -> bool:
-        """Claim an effect key in the running transaction; False when it was claimed before."""
+        """Claim an effect key in the current transaction; return False if already claimed."""
         return await self.dialect.is_first(connection, key)
 
     async def columns(
         self, connection: "AsyncConnection", table: str, wanted: Collection[str]
     ) -> Mapping[str, str]:
-        """Column -> declared type, read again when a wanted one is not known yet."""
+        """Return the declared type of each column, reloading if a wanted one is not cached."""
         known = self._columns.get(table, {})
         if not set(wanted) <= known.keys():
             known = await self.dialect.read_columns(connection, table)
             if not known:
-                raise StepError(f"there is no table {table}", error_class=ErrorClass.PERMANENT)
+                raise StepError(f"table {table} does not exist", error_class=ErrorClass.PERMANENT)
             self._columns[table] = known
         return known
 
     async def row(
         self, connection: "AsyncConnection", table: str, values: Mapping[str, Any]
     ) -> dict[str, Any]:
-        """The values as the table's columns take them. Raises a data error that names the field."""
+        """Convert `values` to the types of the table's columns.
+
+        Raises a data error that names the offending field.
+        """
         columns = await self.columns(connection, table, values)
         check_columns(values, columns)
         return {
@@ -218,11 +233,12 @@ class Sql:
 
     @asynccontextmanager
     async def _in_time(self, call: CallContext) -> AsyncIterator[None]:
-        """The first time-out ends the work. The library then says goodbye to the server.
+        """Apply the call's timeout and deadline, and a second timeout for the cleanup.
 
-        To one that has vanished that takes seconds, so the second one ends that, too: before the
-        engine would end all of it, and not know whether anything was committed. A file of SQLite
-        closes by itself, and must: its library would wait for ever when it is disturbed.
+        After the first timeout, the library closes the connection gracefully, which takes seconds
+        if the server has vanished. The second timeout stops that before the engine cancels the
+        call, which would leave the outcome unknown. SQLite is exempt, because its library hangs if
+        it is interrupted while closing.
         """
         is_file = isinstance(self.dialect, Sqlite)
         async with (
@@ -238,13 +254,13 @@ class Sql:
         if isinstance(found, exc.TimeoutError):
             return error("no free connection in the pool", "pool_exhausted", sent=False)
         if isinstance(found, TimeoutError):
-            return error("no answer in time", "timed_out", sent=committing)
+            return error("timed out", "timed_out", sent=committing)
         if isinstance(found, exc.SQLAlchemyError):
             return self.dialect.sort(found, committing=committing)
         if isinstance(found, OSError):
             return error(f"{type(found).__name__}: {found}", "unreachable", sent=committing)
-        # What the fence or the operation raised passes through; so does the driver's own error of
-        # a connection that was never made.
+        # Errors from the fencing check or the operation pass through. Any other is a raw driver
+        # error, such as a failure to connect.
         return found if _is_ours(found) else self.dialect.sort(found, committing=committing)
 
 
@@ -260,7 +276,7 @@ def _dialect(settings: Config, credential: Callable[[str], str]) -> Dialect:
     if server is not None:
         reference = settings.optional_text("password")
         ca = settings.optional_text("ca")
-        # Who names an authority wants the server to be checked by it.
+        # Setting a CA implies that the server should be verified against it.
         default = "prefer" if server is Postgresql and ca is None else "verify"
         return server(
             Server(
@@ -274,8 +290,8 @@ def _dialect(settings: Config, credential: Callable[[str], str]) -> Dialect:
             )
         )
     raise InvalidConfig(
-        "url: must be sqlite:///PATH, or USER@HOST:PORT/DATABASE behind postgresql://, "
-        "mariadb://, mysql://, oracle:// or sqlserver://"
+        "url: must be sqlite:///PATH or SCHEME://USER@HOST:PORT/DATABASE, where SCHEME "
+        "is postgresql, mariadb, mysql, oracle or sqlserver"
     )
 
 
@@ -287,7 +303,7 @@ def _writer(settings: Config) -> str:
 
 
 def _left_s(call: CallContext) -> float:
-    """What is left of the call; the database ends it then too."""
+    """Return the call's remaining time, which is also the database-side timeout."""
     return min(call.timeout_s, call.deadline - asyncio.get_running_loop().time())
 
 
@@ -299,6 +315,6 @@ async def _commit(connection: "AsyncConnection") -> None:
     try:
         await connection.commit()
     except BaseException:
-        # A commit that failed may leave its transaction, and its lock, on the pooled connection.
+        # A failed commit may leave its transaction and locks on the pooled connection.
         await connection.invalidate()
         raise

@@ -1,7 +1,7 @@
-"""What an effect answered, kept in the target's database: a repeat hears the same.
+"""Store an effect's result in the target database, so that a retry returns the same.
 
-Written in the transaction of the effect, beside its key, so there is an answer exactly where the
-effect is. Only for operations whose answer the database itself makes, as generated keys are.
+The result is written in the same transaction as the effect and its key, so it exists exactly if the
+effect does. It is used only for results that the database produces, such as generated keys.
 """
 
 from typing import TYPE_CHECKING, Any, Final
@@ -19,11 +19,11 @@ _TABLE: Final = "molecule_answers"
 
 
 async def keep(client: Sql, connection: "AsyncConnection", key: EffectKey, answer: Any) -> None:
-    """In the running transaction."""
+    """Store the result of an effect in the current transaction."""
     from sqlalchemy import text
 
     if not await client.dialect.read_columns(connection, _TABLE):
-        # Two that make it at once would disturb each other; whoever comes second finds it.
+        # Concurrent attempts to create the table would conflict, so serialize them.
         await client.dialect.lock_row(connection, _TABLE)
         await connection.exec_driver_sql(
             f"CREATE TABLE IF NOT EXISTS {_TABLE} (effect_key {client.dialect.key_type} "
@@ -36,7 +36,7 @@ async def keep(client: Sql, connection: "AsyncConnection", key: EffectKey, answe
 
 
 async def kept(client: Sql, connection: "AsyncConnection", key: EffectKey) -> Any:
-    """What was kept under a key that was claimed before."""
+    """Return the stored result of an effect key that was already claimed."""
     from sqlalchemy import text
 
     found = None
@@ -44,9 +44,9 @@ async def kept(client: Sql, connection: "AsyncConnection", key: EffectKey) -> An
         asked = text(f"SELECT answer FROM {_TABLE} WHERE effect_key = :key")  # noqa: S608 - a constant
         found = (await connection.execute(asked, {"key": key})).scalar()
     if found is None:
-        # An earlier version of the process did it, and did not ask for an answer.
+        # An earlier version of the process performed the effect without storing a result.
         raise StepError(
-            "was done before, and its answer was not kept",
+            "the effect was already performed, but its result was not stored",
             error_class=ErrorClass.PERMANENT,
             error_code="answer_not_kept",
         )

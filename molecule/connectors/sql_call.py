@@ -1,4 +1,4 @@
-"""`sql.call`: a function or procedure that is stored in the database."""
+"""The `sql.call` operation, which calls a stored function or procedure."""
 
 from typing import Any, Final
 
@@ -21,12 +21,15 @@ _NAME_PARTS_MAX: Final = 2
 @operation(
     "sql.call",
     Spec(
-        summary="Call a stored function or procedure per document, in a transaction.",
+        summary="Call a stored function or procedure in a transaction for each document.",
         fields={
-            "routine": Field.text("Its name, or schema.name; in small letters unless quoted."),
+            "routine": Field.text(
+                "Function or procedure, as `name` or `schema.name`. Use lower case unless it "
+                "was created with a quoted name."
+            ),
             "parameters": Field.mapping(
-                "Names of its parameters to expressions; what is left out has its default, "
-                "which only PostgreSQL knows.",
+                "Map of parameter names to expressions. Only PostgreSQL applies defaults "
+                "to omitted parameters.",
                 required=False,
             ),
             "rows": ROWS,
@@ -35,14 +38,15 @@ _NAME_PARTS_MAX: Final = 2
         effect=None,
         connection=True,
         errors=(
-            "transient.definite: locked, no free connection, time-out before the commit. "
-            "transient.unknown: time-out of the commit. data: a value or constraint, no such "
-            "parameter, not exactly one row. permanent: no such function or procedure, one that "
-            "commits by itself, more rows than rows_max; all of it is taken back."
+            "transient.definite: lock timeout, pool exhausted, or timeout before the "
+            "commit. transient.unknown: timeout during the commit. data: invalid value, "
+            "constraint violation, unknown parameter, or not exactly one row. permanent: "
+            "routine not found, a routine that commits, or more than `rows_max` rows. "
+            "The transaction is rolled back."
         ),
         across_failover=(
-            "With exactly_once sent again without harm, and the rows are the same; otherwise never "
-            "by itself."
+            "With `exactly_once`, the call is safely retried and returns the same rows. "
+            "Otherwise it is never retried automatically."
         ),
         example=Example(
             config="""
@@ -60,7 +64,7 @@ _NAME_PARTS_MAX: Final = 2
     ),
 )
 class SqlCall:
-    """Once by default: nobody knows what it does when it runs twice."""
+    """Calls a stored routine. Its effect is `once` by default, as it may not be idempotent."""
 
     default_output = "keep"
 
@@ -79,27 +83,31 @@ class SqlCall:
             identifier(name, "parameters")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """The parameters' values; nothing is a data error, null is a value."""
+        """Evaluate the parameters. A missing value is a data error, but null is allowed."""
         values = self._parameters.values(document, context.names)
         for name in self._parameters.items:
             if name not in values:
-                raise data_error(f"parameters.{name}: yields nothing", field=f"parameters.{name}")
+                raise data_error(
+                    f"parameters.{name}: the expression returned no value",
+                    field=f"parameters.{name}",
+                )
         return Request(f"call {self._routine}", values)
 
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
-        """The rows that it gave."""
+        """Call the routine and return its rows."""
         async with client.writing(call) as connection:
             if self._exactly_once and not await client.is_first(connection, call.effect_key):
                 rows: list[dict[str, Any]] | None = await sql_answers.kept(
                     client, connection, call.effect_key
                 )
-                return Reply(handed_on(rows or [], self._rows), "was done already")
+                return Reply(handed_on(rows or [], self._rows), "already done")
             result = await client.dialect.call(connection, self._routine, request.body)
             rows = await read_rows(result, rows_max=client.rows_max)
             if rows is None:
-                # Not `limit`, which leaves a `once` effect in doubt: this one is rolled back.
+                # Not a `limit` error, which would leave a `once` effect in doubt. This call is
+                # rolled back.
                 raise StepError(
-                    f"more than rows_max, {client.rows_max} rows",
+                    f"the result has more than {client.rows_max} rows (rows_max)",
                     error_class=ErrorClass.PERMANENT,
                     error_code="rows_max",
                 )

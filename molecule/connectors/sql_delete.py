@@ -1,4 +1,4 @@
-"""`sql.delete`: the rows that a document names are gone."""
+"""The `sql.delete` operation."""
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
@@ -13,25 +13,26 @@ from molecule.model.effect import Effect
 @operation(
     "sql.delete",
     Spec(
-        summary="Delete the rows that `match` names, for each document.",
+        summary="Delete the rows that match each document.",
         fields={
-            "table": Field.text("The table."),
-            "match": Field.texts("Columns that name the rows; each needs a value."),
+            "table": Field.text("Table to delete from."),
+            "match": Field.texts("Columns that identify the rows. Each must have a value."),
             "values": Field.mapping(
-                "Columns to expressions, instead of the document's fields.", required=False
+                "Map of columns to expressions, used instead of the document's fields.",
+                required=False,
             ),
             "exactly_once": EXACTLY_ONCE,
         },
         effect=None,
         connection=True,
         errors=(
-            "transient.definite: locked, no free connection, time-out before the commit. "
-            "transient.unknown: time-out of the commit. data: no value to match by, a column that "
-            "is not there, a constraint. permanent: no such table."
+            "transient.definite: lock timeout, pool exhausted, or timeout before the "
+            "commit. transient.unknown: timeout during the commit. data: missing match "
+            "value, unknown column, or constraint violation. permanent: table not found."
         ),
         across_failover=(
-            "Sent again with the same values. A row of that name which somebody wrote meanwhile "
-            "goes too, unless exactly_once is set."
+            "The deletion is repeated. A matching row written in the meantime is also "
+            "deleted, unless `exactly_once` is set."
         ),
         example=Example(
             config="{type: sql.delete, connection: warehouse, table: late_flights, match: flight}",
@@ -41,7 +42,7 @@ from molecule.model.effect import Effect
     ),
 )
 class SqlDelete:
-    """Never without a condition, and never by a value that is not there."""
+    """Deletes matching rows. It never runs without a condition or with a missing value."""
 
     effect = Effect.IDEMPOTENT
     default_output = "keep"
@@ -51,16 +52,16 @@ class SqlDelete:
         self._exactly_once = config.boolean("exactly_once")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """What names the rows."""
+        """Build the request from the values of the `match` columns."""
         name = self._row.name(document, context)
         return Request(f"delete {self._row.told(name)}", name)
 
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
-        """The number of rows that went; 0 when the key was there already."""
+        """Return the number of deleted rows, or 0 if the effect key was already claimed."""
         table = self._row.table
         async with client.writing(call) as connection:
             if self._exactly_once and not await client.is_first(connection, call.effect_key):
-                return Reply(({"rows": 0, "repeated": True},), "was done already")
+                return Reply(({"rows": 0, "repeated": True},), "already done")
             columns = await client.row(connection, table, request.body)
             target = table_of(table, columns)
             where = [target.c[name] == value for name, value in columns.items()]

@@ -1,8 +1,8 @@
-"""What differs between databases behind the connector `sql`, and what they share of it.
+"""The `Dialect` protocol, which each database implements, and helpers that they share.
 
-`sql_sqlite.py`, `sql_postgresql.py`, `sql_mysql.py`, `sql_oracle.py` and `sql_sqlserver.py` each
-fill the protocol; `sql.py` chooses by the address.
-What must stay true: an error is called definite only when the database certainly kept nothing.
+The `sql` connector selects the dialect by URL scheme.
+
+Invariant: an error is classified as definite only if the database certainly committed nothing.
 """
 
 import datetime as dt
@@ -31,7 +31,7 @@ _PORTS: Final = {
     "postgresql": 5432,
     "mysql": 3306,
     "mariadb": 3306,
-    "oracle": 2484,  # the one with encryption
+    "oracle": 2484,  # The TLS port.
     "sqlserver": 1433,
 }
 _IDENTIFIER: Final = re.compile(r"[A-Za-z_][A-Za-z0-9_]{0,62}")
@@ -39,52 +39,53 @@ _EXACT_MAX: Final = 2**53 - 1
 
 
 class Dialect(Protocol):
-    """One kind of database: how it is reached, how it writes, and what its errors mean."""
+    """The database-specific parts of `sql`: connecting, transactions, values and errors."""
 
     extra: str
-    """Of the installation: brings the libraries."""
+    """The package extra that installs the driver."""
     key_type: str
-    """Of a column that holds effect keys and may be a primary key."""
+    """The column type for effect keys, which must be usable as a primary key."""
     text_type: str
-    """Of a column for texts of any length."""
+    """The column type for strings of any length."""
 
     def engine(self) -> "AsyncEngine":
-        """A pool; nothing is connected yet."""
+        """Create the connection pool without connecting."""
         ...
 
     def writing_turn(self) -> AbstractAsyncContextManager[object]:
-        """Held while this worker writes; databases with many writers need none."""
+        """Return the lock that serializes this worker's writes, if the database needs one."""
         ...
 
     async def begin_writing(self, connection: "AsyncConnection", left_s: float) -> None:
-        """Begin a transaction that ends by itself when its time is over or its client is gone."""
+        """Start a transaction that the database aborts on timeout or if the client vanishes."""
         ...
 
     async def begin_reading(self, connection: "AsyncConnection", left_s: float) -> None:
-        """Have the database refuse every write of this connection, for the time of a call."""
+        """Make the connection read-only for the duration of a call."""
         ...
 
     async def end_reading(self, connection: "AsyncConnection") -> None:
-        """Undo that."""
+        """Undo `begin_reading`."""
         ...
 
     async def is_first(self, connection: "AsyncConnection", key: str) -> bool:
-        """Claim an effect key in the running transaction; False when it was claimed before.
+        """Claim an effect key in the current transaction; return False if already claimed.
 
-        Comes before any effect: where making a table commits, the missing ones are made here.
+        Call this before any other write. In databases where DDL commits implicitly, it creates the
+        missing bookkeeping tables.
         """
         ...
 
     async def read_columns(self, connection: "AsyncConnection", table: str) -> Mapping[str, str]:
-        """Column -> declared type; empty when there is no such table."""
+        """Return the declared type of each column, or nothing if the table does not exist."""
         ...
 
     async def lock_row(self, connection: "AsyncConnection", row: str) -> None:
-        """Let one writer at a time look whether this row is there; held until the commit."""
+        """Lock the name `row` until commit, so one writer at a time checks if it exists."""
         ...
 
     async def check_numbers(self, connection: "AsyncConnection", table: str, column: str) -> None:
-        """Raises `StepError` when this column may get the number of a deleted row again."""
+        """Raise `StepError` if the column may reuse the number of a deleted row."""
         ...
 
     async def inserted(
@@ -94,31 +95,34 @@ class Dialect(Protocol):
         row: Mapping[str, Any],
         wanted: "Sequence[ColumnElement[Any]]",
     ) -> Mapping[str, Any]:
-        """Insert a row; these columns as the database filled them."""
+        """Insert a row and return the `wanted` columns as the database filled them."""
         ...
 
     def check_statement(self, statement: str) -> None:
-        """Raises `StepError` for one that the database would not take back with its transaction."""
+        """Raise `StepError` for a statement that a rollback would not undo."""
         ...
 
     async def call(
         self, connection: "AsyncConnection", routine: str, values: Mapping[str, Any]
     ) -> "CursorResult[Any]":
-        """Run a function or procedure that is stored in the database; its rows."""
+        """Call a stored function or procedure and return its rows."""
         ...
 
     def value(self, name: str, value: Any, declared: str) -> "Any | ColumnElement[Any]":
-        """The value as a column of this type takes it. Raises a data error that names the field."""
+        """Convert a value for a column of the declared type.
+
+        Raises a data error that names the field.
+        """
         ...
 
     def sort(self, error: Exception, *, committing: bool) -> StepError:
-        """The database's error in our classes."""
+        """Classify a database error as a `StepError`."""
         ...
 
 
 @dataclass(frozen=True, slots=True)
 class Address:
-    """Where a database is; the password is a credential and never part of it."""
+    """The address of a database. Never contains the password."""
 
     host: str
     port: int
@@ -127,16 +131,18 @@ class Address:
 
     @classmethod
     def read(cls, url: str) -> "Address":
-        """From `postgresql://USER@HOST:PORT/DATABASE`. Raises `InvalidConfig`."""
+        """Parse `SCHEME://USER@HOST:PORT/DATABASE`. Raises `InvalidConfig`."""
         try:
             parts = urlsplit(url)
             port = parts.port or _PORTS[parts.scheme]
-        except ValueError:  # which repeats a part of it
+        except ValueError:  # The error quotes part of the URL, which may be a password.
             raise InvalidConfig(f"url: {trust.UNREADABLE}") from None
         if parts.password is not None:
-            raise InvalidConfig("url: must not hold a password; put it into `password`")
+            raise InvalidConfig("url: must not contain a password; use the `password` field")
         if parts.query or parts.fragment:
-            raise InvalidConfig("url: takes no options behind `?`; use tls and ca")
+            raise InvalidConfig(
+                "url: must not contain a query string or fragment; use the `tls` and `ca` fields"
+            )
         database = unquote(parts.path.removeprefix("/"))
         if not parts.hostname or not parts.username or not database:
             raise InvalidConfig(f"url: must be {parts.scheme}://USER@HOST:PORT/DATABASE")
@@ -145,7 +151,7 @@ class Address:
 
 @dataclass(frozen=True, slots=True)
 class Server:
-    """How to reach and use a database behind a port, as the connection says it."""
+    """The connection settings of a database server."""
 
     address: Address
     password: str | None = field(repr=False)
@@ -162,27 +168,27 @@ async def insert_returning(
     row: Mapping[str, Any],
     wanted: "Sequence[ColumnElement[Any]]",
 ) -> Mapping[str, Any]:
-    """For databases with INSERT ... RETURNING."""
+    """Insert a row with `INSERT ... RETURNING` and return the `wanted` columns."""
     result = await connection.execute(target.insert().values(row).returning(*wanted))
     return dict(result.mappings().one())
 
 
 def identifier(name: str, field: str) -> str:
-    """The name when it can be a table or column. Raises `InvalidConfig`."""
+    """Return `name` if it is a valid table or column name; else raise `InvalidConfig`."""
     if not _IDENTIFIER.fullmatch(name):
-        raise InvalidConfig(f"{field}: {name!r} is no name of a table or column")
+        raise InvalidConfig(f"{field}: {name!r} is not a valid table or column name")
     return name
 
 
 def is_identifier(name: str) -> bool:
-    """True when it can be the name of a column."""
+    """Return whether `name` is a valid table or column name."""
     return _IDENTIFIER.fullmatch(name) is not None
 
 
 def storable(name: str, value: Any) -> Any:
-    """The value when a parameter can hold it; else a data error that names the field."""
+    """Return `value` if it can be bound as a parameter; else raise a data error."""
     if not _IDENTIFIER.fullmatch(name):
-        raise data_error(f"{name!r} is no name of a column", field=name)
+        raise data_error(f"{name!r} is not a valid column name", field=name)
     if isinstance(value, dict | list):
         kind = "a list" if isinstance(value, list) else "an object"
         raise data_error(f"{name}: {kind} cannot be stored in a column", field=name)
@@ -190,23 +196,23 @@ def storable(name: str, value: Any) -> Any:
 
 
 def check_columns(row: Collection[str], columns: Mapping[str, str]) -> None:
-    """Raises a data error for the first field that is no column."""
+    """Raise a data error for the first field that is not a column of the table."""
     for name in row:
         if name not in columns:
             raise data_error(f"{name}: the table has no such column", field=name)
 
 
 def readable(value: Any) -> Any:
-    """A column's value as a document can hold it: no digit is lost."""
+    """Convert a column value to a document value without losing precision."""
     if isinstance(value, bool | str | bytes) or value is None:
         return value
     if isinstance(value, float):
-        # JSON has no word for the others, and would keep nothing in their place.
+        # JSON cannot represent NaN or infinity and would store null instead.
         return value if math.isfinite(value) else str(decimal.Decimal(value))
     if isinstance(value, int):
         return value if abs(value) <= _EXACT_MAX else str(value)
     if isinstance(value, decimal.Decimal):
-        return format(value, "f")  # not 0E-8
+        return format(value, "f")  # Avoids exponents such as 0E-8.
     if isinstance(value, dt.datetime | dt.date | dt.time):
         return value.isoformat()
     if isinstance(value, list | tuple):
@@ -217,6 +223,6 @@ def readable(value: Any) -> Any:
 
 
 def error(told: str, code: str, *, sent: bool) -> StepError:
-    """A transient error: unknown when the commit was asked for, else definite."""
+    """Return a transient error, whose outcome is unknown if the commit was sent."""
     error_class = ErrorClass.TRANSIENT_UNKNOWN if sent else ErrorClass.TRANSIENT_DEFINITE
     return StepError(told, error_class=error_class, error_code=code)

@@ -1,4 +1,4 @@
-"""`sql.execute`: a statement that changes something."""
+"""The `sql.execute` operation, which runs a statement that modifies data."""
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
@@ -14,20 +14,24 @@ from molecule.model.effect import Effect
 @operation(
     "sql.execute",
     Spec(
-        summary="Run a statement per document, in a transaction of its own.",
+        summary="Run a statement in its own transaction for each document.",
         fields={
-            "statement": Field.text("SQL with :name where a value goes."),
-            "parameters": Field.mapping("Names to expressions.", required=False),
+            "statement": Field.text("SQL statement with `:name` placeholders."),
+            "parameters": Field.mapping("Map of placeholder names to expressions.", required=False),
             "exactly_once": EXACTLY_ONCE,
         },
         effect=None,
         connection=True,
         errors=(
-            "transient.definite: locked, no free connection, time-out before the commit. "
-            "transient.unknown: time-out of the commit. data: a value or constraint. "
-            "permanent: a statement that is refused, or that MariaDB and MySQL do not take back."
+            "transient.definite: lock timeout, pool exhausted, or timeout before the "
+            "commit. transient.unknown: timeout during the commit. data: invalid value "
+            "or constraint violation. permanent: a statement that is rejected, or that "
+            "MariaDB and MySQL cannot roll back."
         ),
-        across_failover="With exactly_once sent again without harm; otherwise never by itself.",
+        across_failover=(
+            "With `exactly_once`, the statement is safely retried. Otherwise it is never "
+            "retried automatically."
+        ),
         example=Example(
             config="""
                 type: sql.execute
@@ -47,7 +51,7 @@ from molecule.model.effect import Effect
     ),
 )
 class SqlExecute:
-    """Once by default: nobody knows what a statement does when it runs twice."""
+    """Runs a statement. Its effect is `once` by default, as it may not be idempotent."""
 
     default_output = "keep"
 
@@ -57,17 +61,17 @@ class SqlExecute:
         self.effect = Effect.IDEMPOTENT if self._exactly_once else Effect.ONCE
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """The parameters' values."""
+        """Build the request from the statement's parameter values."""
         return Request(self._statement.told, self._statement.values(document, context))
 
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
-        """The number of rows that changed; 0 when the key was there already."""
+        """Return the number of changed rows, or 0 if the effect key was already claimed."""
         from sqlalchemy import text
 
         client.dialect.check_statement(self._statement.text)
         async with client.writing(call) as connection:
             if self._exactly_once and not await client.is_first(connection, call.effect_key):
-                return Reply(({"rows": 0, "repeated": True},), "was there already")
+                return Reply(({"rows": 0, "repeated": True},), "already done")
             result = await connection.execute(text(self._statement.text), request.body)
             rows = max(result.rowcount, 0)
         return Reply(({"rows": rows, "repeated": False},), f"{rows} rows")

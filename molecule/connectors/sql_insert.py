@@ -1,4 +1,4 @@
-"""`sql.insert`: new rows, one or many per document, all of them or none."""
+"""The `sql.insert` operation, which inserts one or more rows per document atomically."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import groupby
@@ -20,24 +20,26 @@ if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection
 
 _VALUES_MAX: Final = 1_000
-"""Of one statement: databases take a few ten thousand, and the worker's loop writes it."""
+"""The limit per statement. Databases accept some tens of thousands of values, but building the
+statement blocks the event loop.
+"""
 
 
 @operation(
     "sql.insert",
     Spec(
-        summary="Add each document as a new row; a list of rows in one transaction.",
+        summary="Insert each document as a row, or a list of rows in one transaction.",
         fields={
-            "table": Field.text("The table."),
+            "table": Field.text("Table to insert into."),
             "values": Field.mapping(
-                "Columns to expressions, or one expression that gives a row or a list of rows, "
-                "such as `lines`; instead of the document.",
+                "Map of columns to expressions, or one expression that returns a row or "
+                "a list of rows. Defaults to the document.",
                 required=False,
                 or_expression=True,
             ),
             "returning": Field.texts(
-                "Columns to hand on as the database filled them, such as a generated key: of one "
-                "row an object, of a list of rows a list in their order.",
+                "Columns to output as the database filled them, such as a generated key. "
+                "A list of rows outputs a list in the same order.",
                 required=False,
             ),
             "exactly_once": EXACTLY_ONCE,
@@ -45,13 +47,13 @@ _VALUES_MAX: Final = 1_000
         effect=None,
         connection=True,
         errors=(
-            "transient.definite: locked, no free connection, time-out before the commit. "
-            "transient.unknown: time-out of the commit. data: a value, column or constraint that "
-            "does not fit. permanent: no such table."
+            "transient.definite: lock timeout, pool exhausted, or timeout before the "
+            "commit. transient.unknown: timeout during the commit. data: invalid value, "
+            "unknown column, or constraint violation. permanent: table not found."
         ),
         across_failover=(
-            "With exactly_once sent again without harm, and `returning` gives the same; otherwise "
-            "never by itself."
+            "With `exactly_once`, the insert is safely retried and `returning` outputs "
+            "the same values. Otherwise it is never retried automatically."
         ),
         example=Example(
             config="""
@@ -69,7 +71,7 @@ _VALUES_MAX: Final = 1_000
     ),
 )
 class SqlInsert:
-    """Once by default: the same row added twice is two rows."""
+    """Inserts rows. Its effect is `once` by default, as a retry would duplicate them."""
 
     default_output = "keep"
 
@@ -86,7 +88,7 @@ class SqlInsert:
         self.effect = Effect.IDEMPOTENT if self._exactly_once else Effect.ONCE
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """The row, or the list of rows."""
+        """Build the request from the row or list of rows."""
         given = document.value
         if self._whole is not None:
             given = self._whole.value(document, context.names)
@@ -98,7 +100,7 @@ class SqlInsert:
         return Request(f"insert {self._table}", as_row(None if given is NOTHING else given))
 
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
-        """What the database filled in, or how many rows there are now."""
+        """Insert the rows and return the `returning` columns, or else the row count."""
         is_list = isinstance(request.body, list)
         given: list[dict[str, Any]] = request.body if is_list else [request.body]
         async with client.writing(call) as connection:
@@ -122,7 +124,7 @@ class SqlInsert:
     async def _repeated(
         self, client: Sql, connection: "AsyncConnection", call: CallContext
     ) -> Reply:
-        told = "was there already"
+        told = "already done"
         if not self._returning:
             return Reply(({"rows": 0, "repeated": True},), told)
         return Reply((await sql_answers.kept(client, connection, call.effect_key),), told)
@@ -130,7 +132,7 @@ class SqlInsert:
     async def _returned(
         self, client: Sql, connection: "AsyncConnection", rows: Sequence[Mapping[str, Any]]
     ) -> list[dict[str, Any]]:
-        """A statement for each row: no database promises the order of what one gives for many."""
+        """Insert one row per statement, because multi-row results have no guaranteed order."""
         known = await client.columns(connection, self._table, self._returning)
         check_columns(self._returning, known)
         found = []
@@ -145,7 +147,7 @@ class SqlInsert:
 def _statements(
     rows: Sequence[dict[str, Any]],
 ) -> Iterator[tuple[frozenset[str], list[dict[str, Any]]]]:
-    """Rows that follow each other and fill the same columns; a missing one keeps its default."""
+    """Batch consecutive rows with the same columns, so omitted columns keep defaults."""
     for names, alike in groupby(rows, frozenset):
         together = list(alike)
         size = max(1, _VALUES_MAX // len(names))

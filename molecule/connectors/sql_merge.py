@@ -1,8 +1,9 @@
-"""A list of rows in PostgreSQL: changed where they are, inserted where they are not, all at once.
+"""Upsert a list of rows in PostgreSQL with one statement per batch.
 
-The rows go as one text of JSON, of which the database makes rows of the table: each value comes to
-its column's type as if it had been sent alone, and a statement costs the same for one row and for
-many. What must stay true: of rows with an equal `match`, the last one stays.
+The rows are sent as one JSON string, which the database expands into table rows. Each value is cast
+as if it had been sent alone, and the statement is the same for any number of rows.
+
+Invariant: if several rows have the same `match` values, the last one wins.
 """
 
 from collections.abc import Mapping, Sequence
@@ -17,13 +18,13 @@ if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection
 
 _ROWS_MAX: Final = 1_000
-"""Of one statement: the worker's loop writes it."""
+"""The limit per statement, because encoding the rows blocks the event loop."""
 _JSON: Final = ("json", "jsonb")
 _LOCK: Final = """
     SELECT pg_advisory_xact_lock(hashtextextended(name, 0))
     FROM unnest(CAST(:names AS text[])) AS name
 """
-# No table and no column has a name with a space, so these are never taken for one of them.
+# The aliases contain a space, so they cannot collide with a table or column name.
 _MERGE: Final = """
     WITH "as sent" AS (
         SELECT *, row_number() OVER () AS "its place"
@@ -43,7 +44,7 @@ _MERGE: Final = """
 
 
 async def lock(connection: "AsyncConnection", names: Sequence[str]) -> None:
-    """As `lock_row` does for each; in the order of `names`, so that two never wait in a ring."""
+    """Take the advisory lock of each name, in the given order to avoid deadlocks."""
     from sqlalchemy import text
 
     await connection.execute(text(_LOCK), {"names": list(names)})
@@ -56,7 +57,10 @@ async def merge(
     rows: Sequence[Mapping[str, Any]],
     declared: Mapping[str, str],
 ) -> None:
-    """Write rows whose columns are all in `declared`. Raises a data error that names the field."""
+    """Upsert rows whose columns are all in `declared`.
+
+    Raises a data error that names the offending field.
+    """
     from sqlalchemy import text
 
     for names, alike in groupby(rows, frozenset):
@@ -68,7 +72,7 @@ async def merge(
 
 
 def _statement(table: str, match: Sequence[str], names: Sequence[str]) -> str:
-    """All of them are identifiers."""
+    """Build the upsert statement. All arguments must be validated identifiers."""
     rest = [name for name in names if name not in match] or names
 
     def same(other: str) -> str:
@@ -86,7 +90,7 @@ def _statement(table: str, match: Sequence[str], names: Sequence[str]) -> str:
 
 
 def _as_json(row: Mapping[str, Any], declared: Mapping[str, str]) -> dict[str, Any]:
-    """Texts, as a value goes that is sent alone; JSON stands for itself."""
+    """Convert each value to a string, as for a single row, but embed JSON columns as is."""
     found: dict[str, Any] = {}
     for name, value in row.items():
         written = as_text(name, value, declared[name])

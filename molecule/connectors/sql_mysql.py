@@ -1,8 +1,8 @@
-"""MariaDB and MySQL behind the connector `sql`.
+"""The MariaDB and MySQL dialect of the `sql` connector.
 
-These servers change what does not fit, compare texts with numbers as floats, and end a transaction
-with each CREATE. So values are made into the column's type here, each session is strict, and the
-tables of keys are made before anything is written.
+These servers silently adjust values that do not fit, compare strings with numbers as floats, and
+commit on every CREATE. So this dialect converts values to the column's type, uses strict mode, and
+creates its bookkeeping tables before it writes anything.
 """
 
 import hashlib
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine
 
 _IDLE_S: Final = 10
-"""How long an open transaction may stand still before the server ends it."""
+"""How long a transaction may be idle before the server aborts it."""
 _SESSION: Final = (
     "SET time_zone = '+00:00', sql_mode = CONCAT(@@sql_mode, ',STRICT_ALL_TABLES'), "
     "@molecule_writer = '{writer}'"
@@ -38,11 +38,11 @@ _RELEASE: Final = "DO RELEASE_ALL_LOCKS()"
 
 
 class Mysql:
-    """A server of MariaDB or MySQL."""
+    """The `Dialect` for MariaDB and MySQL."""
 
     extra = "mysql"
     key_type = "VARBINARY(1000)"
-    """Compared byte by byte: texts would be the same in capital and small letters."""
+    """Binary, because string columns compare case-insensitively."""
     text_type = "LONGTEXT"
 
     def __init__(self, server: Server) -> None:
@@ -50,7 +50,7 @@ class Mysql:
         self._has_tables = False
 
     def engine(self) -> "AsyncEngine":
-        """Connections are made by the first calls."""
+        """Create the connection pool without connecting."""
         from sqlalchemy import URL, event
         from sqlalchemy.ext.asyncio import create_async_engine
 
@@ -68,9 +68,9 @@ class Mysql:
             pool_size=self._server.pool,
             max_overflow=0,
             pool_use_lifo=True,
-            # The driver does not notice that the server has hung up.
+            # The driver does not notice when the server closes a connection.
             pool_pre_ping=True,
-            # Who waited for a key must see what the one before has written under it.
+            # A transaction that waited for a key must see what the previous holder committed.
             isolation_level="READ COMMITTED",
             connect_args={
                 "async_creator_fn": connect,
@@ -92,25 +92,25 @@ class Mysql:
         return context
 
     def writing_turn(self) -> nullcontext[None]:
-        """Any number of writers."""
+        """Return a no-op lock, because the server supports concurrent writers."""
         return nullcontext()
 
     async def begin_writing(self, connection: "AsyncConnection", left_s: float) -> None:
-        """The server itself ends what stands still."""
+        """Start a transaction that the server aborts if it stalls."""
         await connection.begin()
         await self._begin(connection, left_s, read_only=0)
 
     async def begin_reading(self, connection: "AsyncConnection", left_s: float) -> None:
-        """Read-only is the session: a DROP ends a transaction, and would then run."""
+        """Make the whole session read-only, because a DROP would end a read-only transaction."""
         await connection.begin()
         await self._begin(connection, left_s, read_only=1)
 
     async def end_reading(self, connection: "AsyncConnection") -> None:
-        """Nothing was written, so nothing is lost."""
+        """Roll back the read-only transaction."""
         await connection.rollback()
 
     async def _begin(self, connection: "AsyncConnection", left_s: float, *, read_only: int) -> None:
-        """One statement, before the server's transaction begins with the next one."""
+        """Set all session limits in one statement, before the server starts the transaction."""
         left_s = max(0.001, left_s)
         lock_s = max(1, min(round(self._server.lock_ms / 1000), int(left_s)))
         limits = f"innodb_lock_wait_timeout = {lock_s}"
@@ -123,7 +123,7 @@ class Mysql:
         await connection.exec_driver_sql(f"SET SESSION {limits}")
 
     async def is_first(self, connection: "AsyncConnection", key: str) -> bool:
-        """By the primary key of a table that is made when it is missing."""
+        """Claim the key by inserting it into the effects table, creating that if necessary."""
         from sqlalchemy import exc, text
 
         if not self._has_tables:
@@ -140,8 +140,11 @@ class Mysql:
         return True
 
     async def _make_tables(self, connection: "AsyncConnection") -> None:
-        """Also that of answers: making it later would commit the effect without its answer."""
-        # Looking at a table that somebody is making is an error in MySQL.
+        """Create the effects table and the results table together.
+
+        Creating the results table later would commit an effect without its result.
+        """
+        # MySQL fails if a table is inspected while another session is creating it.
         await self.lock_row(connection, EFFECTS_TABLE)
         for name, more in (
             (EFFECTS_TABLE, "applied_at TIMESTAMP DEFAULT CURRENT_TIMESTAMP"),
@@ -156,7 +159,7 @@ class Mysql:
         self._has_tables = True
 
     async def read_columns(self, connection: "AsyncConnection", table: str) -> Mapping[str, str]:
-        """As the table declares them, in small letters."""
+        """Return the declared type of each column, in lower case."""
         from sqlalchemy import exc
 
         try:
@@ -168,10 +171,10 @@ class Mysql:
         return {str(row["Field"]): str(row["Type"]).lower() for row in rows.mappings()}
 
     async def lock_row(self, connection: "AsyncConnection", row: str) -> None:
-        """A lock by the name of the row, whether it is there or not; see `_release_locks`."""
+        """Take a named lock for the row, which need not exist. See `_release_locks`."""
         from sqlalchemy import text
 
-        # Such names are one for all databases of the server, and have 64 letters at most.
+        # Lock names are shared by all databases of the server and have at most 64 characters.
         name = hashlib.sha256(f"{self._server.address.database}\0{row}".encode()).hexdigest()
         connection.info[_LOCKS] = True
         wait_s = max(1, round(self._server.lock_ms / 1000))
@@ -179,15 +182,15 @@ class Mysql:
             text("SELECT GET_LOCK(:name, :wait_s)"), {"name": name, "wait_s": wait_s}
         )
         if found.scalar() != 1:
-            raise error(f"{row}: somebody else is writing it", "locked", sent=False)
+            raise error(f"{row}: locked by another writer", "locked", sent=False)
 
     async def check_numbers(self, connection: "AsyncConnection", table: str, column: str) -> None:
-        """InnoDB remembers the last number, also of deleted rows."""
+        """Do nothing, because InnoDB does not reuse the numbers of deleted rows."""
 
     async def inserted(
         self, connection: "AsyncConnection", target: "TableClause", row: Any, wanted: Any
     ) -> Mapping[str, Any]:
-        """MariaDB tells it; MySQL is asked for the row by its primary key."""
+        """Insert a row. MariaDB uses RETURNING; MySQL selects the row by its primary key."""
         from sqlalchemy import column as sql_column
         from sqlalchemy import quoted_name, select
 
@@ -202,7 +205,8 @@ class Mysql:
             name = str(column["Field"])
             if name not in row and "auto_increment" not in str(column["Extra"]):
                 raise StepError(
-                    f"returning: MySQL finds the new row by its primary key; give a {name}",
+                    "returning: MySQL looks up the new row by its primary key; provide a "
+                    f"value for {name}",
                     error_class=ErrorClass.PERMANENT,
                     error_code="statement",
                 )
@@ -212,12 +216,12 @@ class Mysql:
         return dict(found.mappings().one())
 
     def check_statement(self, statement: str) -> None:
-        """What creates or drops commits at once, also what was written before it."""
+        """Reject statements such as DDL, which implicitly commit the whole transaction."""
         if not _IS_TAKEN_BACK.match(statement):
             raise StepError(
-                "this database commits such a statement by itself, so it could not be taken back "
-                "when the step fails; only INSERT, UPDATE, DELETE, REPLACE, SELECT and WITH are, "
-                "and `sql.call` for procedures",
+                "the database would commit this statement implicitly, so a failed step "
+                "could not roll it back; use only INSERT, UPDATE, DELETE, REPLACE, "
+                "SELECT or WITH, and `sql.call` for procedures",
                 error_class=ErrorClass.PERMANENT,
                 error_code="statement",
             )
@@ -225,15 +229,15 @@ class Mysql:
     async def call(
         self, connection: "AsyncConnection", routine: str, values: Mapping[str, Any]
     ) -> "CursorResult[Any]":
-        """See `sql_mysql_routines`."""
+        """Call a stored function or procedure and return its rows."""
         return await sql_mysql_routines.call(connection, routine, values)
 
     def value(self, name: str, value: Any, declared: str) -> Any:
-        """See `sql_mysql_values`."""
+        """Convert a value for a column of the declared type."""
         return column_value(name, value, declared)
 
     def sort(self, error_: Exception, *, committing: bool) -> StepError:
-        """See `sql_mysql_errors`."""
+        """Classify a database error by its error number."""
         return sql_mysql_errors.sort(error_, committing=committing)
 
 
@@ -242,7 +246,7 @@ def _is_mariadb(connection: "AsyncConnection") -> bool:
 
 
 def _release_locks(connection: Any, record: Any, state: Any) -> None:
-    """Locks by name outlive a transaction: they go when the connection returns to the pool."""
+    """Release named locks, which outlive transactions, when a connection is checked in."""
     if record.info.pop(_LOCKS, False) and state.asyncio_safe and not state.terminate_only:
         cursor = connection.cursor()
         cursor.execute(_RELEASE)

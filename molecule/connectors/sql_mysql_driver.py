@@ -1,7 +1,7 @@
-"""Connections to MariaDB and MySQL as `aiomysql` makes them, with less trust.
+"""Open hardened `aiomysql` connections to MariaDB and MySQL.
 
-The driver goes on without encryption when the server says that it has none, and somebody in
-between can say so, too. Values are read as documents hold them.
+By default the driver falls back to plain text if the server claims to have no TLS, which a man in
+the middle can fake. This module prevents that, and decodes values as documents need them.
 """
 
 from datetime import UTC, datetime
@@ -11,19 +11,19 @@ import orjson
 
 
 async def connect(*, needs_tls: bool, **options: Any) -> Any:
-    """An open connection; `needs_tls`: nothing is told to a server that offers no encryption."""
+    """Open a connection. With `needs_tls`, send nothing to a server that offers no TLS."""
     import aiomysql
     from pymysql.constants import CLIENT, CR  # type: ignore[import-untyped]
 
-    class Careful(aiomysql.Connection):  # type: ignore[misc]  # the library has no types
-        """Looks at what the server offers before it says who it is."""
+    class TlsCheckingConnection(aiomysql.Connection):  # type: ignore[misc]  # Untyped library.
+        """Checks the server's TLS capability before it sends credentials."""
 
-        async def opened(self) -> "Careful":
+        async def open(self) -> "TlsCheckingConnection":
             await self._connect()
             return self
 
         def escape(self, value: Any) -> Any:
-            """By itself aiomysql 0.3.2 fails for bytes beside a PyMySQL of 1.2."""
+            """Escape bytes here, because aiomysql 0.3.2 fails on them with PyMySQL 1.2."""
             if isinstance(value, bytes):
                 return f"_binary X'{value.hex()}'"
             return super().escape(value)
@@ -32,12 +32,15 @@ async def connect(*, needs_tls: bool, **options: Any) -> Any:
             self.client_flag &= ~CLIENT.MULTI_STATEMENTS
             if not self.server_capabilities & CLIENT.SSL:
                 if needs_tls:
-                    told = "the server offers no TLS; `tls: off` goes without, and says so openly"
+                    told = (
+                        "the server does not support TLS; set `tls: off` to connect without "
+                        "encryption"
+                    )
                     raise aiomysql.OperationalError(CR.CR_SSL_CONNECTION_ERROR, told)
                 self.client_flag &= ~CLIENT.SSL
             await super()._request_authentication()
 
-    return await Careful(conv=_decoders(), **options).opened()
+    return await TlsCheckingConnection(conv=_decoders(), **options).open()
 
 
 def _decoders() -> dict[int, Any]:
@@ -45,7 +48,7 @@ def _decoders() -> dict[int, Any]:
     from pymysql.converters import decoders  # type: ignore[import-untyped]
 
     def instant(told: str) -> datetime | str:
-        """The session's zone is UTC."""
+        """Decode a TIMESTAMP as UTC, which is the session's time zone."""
         found = decoders[FIELD_TYPE.TIMESTAMP](told)
         return found.replace(tzinfo=UTC) if isinstance(found, datetime) else str(found)
 

@@ -1,6 +1,6 @@
-"""What errors of MariaDB and MySQL mean, by their numbers.
+"""Classify MariaDB and MySQL errors by their error number.
 
-Before the commit is asked for, a lost connection is definite: the server rolls back what was open.
+A connection lost before the commit request is a definite failure, because the server rolls back.
 """
 
 from typing import Final
@@ -14,11 +14,11 @@ NO_TABLE: Final = 1146
 NO_SAVEPOINT: Final = 1305
 
 _ROLLED_BACK: Final = frozenset({1213, 1020, 3101})
-"""A deadlock, a row that changed, a conflict within a cluster; also at the commit."""
+"""A deadlock, a changed row or a cluster conflict. These roll back even during a commit."""
 _LOCKED: Final = frozenset({1205, 1412, 1684, 3572, 1969, 3024})
-"""Waited for too long, or ran for too long; or the table is being changed."""
+"""A lock or statement timeout, or a table that is being altered."""
 _FULL: Final = frozenset({1021, 1037, 1038, 1040, 1041, 1114, 1203, 1226, 1290, 1836, 1028})
-"""No room, memory or connection left; or only read here, as while another server takes over."""
+"""The server is out of disk, memory or connections, or is read-only, as during a failover."""
 _CREDENTIAL: Final = frozenset({1044, 1045, 1251, 1698, 1862, 3118, 3159, 4151, 2059, 2061})
 _INTEGRITY: Final = frozenset(
     {DUPLICATE, 1022, 1048, 1169, 1216, 1217, 1364, 1451, 1452, 1557, 1586, 1761, 1762, 3819, 4025}
@@ -27,21 +27,21 @@ _VALUE: Final = frozenset(
     {1153, 1264, 1265, 1292, 1365, 1366, 1367, 1406, 1411, 1425, 1426, 1441, 1690, 3140, 3156}
 )
 _GONE: Final = frozenset({1053, 1077, 1152, 1158, 1159, 1160, 1161, 1180, 1317, 1927, 4031})
-"""The server ends, or has ended this connection or statement."""
+"""The server is shutting down, or it killed this connection or statement."""
 _OF_CLIENT: Final = range(2000, 3000)
-"""What the driver says by itself: nobody there, gone away, lost while it waited."""
+"""Errors raised by the driver itself, such as a refused or lost connection."""
 _NO_TLS: Final = 2026
 
 
 def code_of(found: BaseException) -> int | None:
-    """The number of the error; None: the driver gave none."""
+    """Return the error number, or None if the driver reported none."""
     orig = getattr(found, "orig", None) or found
     code = orig.args[0] if orig.args else None
     return code if isinstance(code, int) else None
 
 
 def sort(found: Exception, *, committing: bool) -> StepError:
-    """In our classes."""
+    """Classify a database error as a `StepError`."""
     orig = getattr(found, "orig", None) or found
     code = code_of(found)
     told = " ".join(str(orig.args[-1] if orig.args else orig).split()) or type(orig).__name__
@@ -59,7 +59,7 @@ def sort(found: Exception, *, committing: bool) -> StepError:
         return StepError(told, error_class=ErrorClass.DATA, error_code="integrity")
     if code in _VALUE:
         return StepError(told, error_class=ErrorClass.DATA, error_code="value")
-    # What goes wrong with a commit otherwise says nothing of it: a log that cannot be written, say.
+    # Any other error during a commit, such as a failed log write, leaves the outcome unknown.
     if committing or code is None or code in _GONE or code in _OF_CLIENT:
         return error(told, "unreachable", sent=committing)
     return StepError(told, error_class=ErrorClass.PERMANENT, error_code="statement")

@@ -1,4 +1,4 @@
-"""Functions and procedures that are stored in MariaDB and MySQL."""
+"""Call stored functions and procedures in MariaDB and MySQL."""
 
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
@@ -28,14 +28,17 @@ _ROUTINE: Final = """
 async def call(
     connection: "AsyncConnection", routine: str, values: Mapping[str, Any]
 ) -> "CursorResult[Any]":
-    """What it selects first, else its OUT parameters; every other parameter needs a value."""
+    """Call a routine and return its first result set, or else its OUT parameters.
+
+    Every parameter that is not OUT requires a value.
+    """
     from sqlalchemy import text
 
     schema, _, name = routine.rpartition(".")
     asked = await connection.execute(text(_ROUTINE), {"schema": schema or None, "name": name})
     found = asked.mappings().all()
     if len({row["kind"] for row in found}) != 1:
-        told = f"there is no function or procedure {routine}, or there are both"
+        told = f"{routine} does not exist, or it names both a function and a procedure"
         raise StepError(told, error_class=ErrorClass.PERMANENT, error_code="statement")
     parameters = [row for row in found if row["name"] is not None]
     given = _given(routine, parameters, values)
@@ -55,14 +58,14 @@ async def call(
     await _check_open(connection, routine)
     if result.returns_rows or not outs:
         return result
-    told = ", ".join(f"@molecule_{out} AS `{out}`" for out in outs)
-    return await connection.exec_driver_sql(f"SELECT {told}")
+    columns = ", ".join(f"@molecule_{out} AS `{out}`" for out in outs)
+    return await connection.exec_driver_sql(f"SELECT {columns}")
 
 
 def _given(
     routine: str, parameters: Sequence[Mapping[Any, Any]], values: Mapping[str, Any]
 ) -> dict[str, Any]:
-    """The values in the order of the parameters."""
+    """Validate and convert the values, and return them in parameter order."""
     known = {str(row["name"]): row for row in parameters}
     for name in values:
         if name not in known:
@@ -70,13 +73,13 @@ def _given(
     given = {}
     for name, row in known.items():
         if name not in values and row["mode"] != "OUT":
-            raise data_error(f"{name}: {routine} needs a value for it", field=name)
+            raise data_error(f"{name}: {routine} requires a value for this parameter", field=name)
         given[name] = column_value(name, values.get(name), str(row["declared"]).lower())
     return given
 
 
 async def _check_open(connection: "AsyncConnection", routine: str) -> None:
-    """A commit inside of a procedure ends the transaction that it was called in."""
+    """Raise `StepError` if the procedure ended the caller's transaction by committing."""
     from sqlalchemy import exc
 
     try:
@@ -85,8 +88,8 @@ async def _check_open(connection: "AsyncConnection", routine: str) -> None:
         if sql_mysql_errors.code_of(lost) != sql_mysql_errors.NO_SAVEPOINT:
             raise
         raise StepError(
-            f"{routine} has committed by itself, and what it did stays; take COMMIT, and what "
-            "creates or drops, out of it",
+            f"{routine} committed the transaction, so its changes cannot be rolled back; "
+            "remove COMMIT and DDL statements from it",
             error_class=ErrorClass.PERMANENT,
             error_code="committed_itself",
         ) from None

@@ -1,7 +1,7 @@
-"""Values as columns of MariaDB and MySQL take them.
+"""Convert values to the column types of MariaDB and MySQL.
 
-The servers would compare a text with a number as floats: `WHERE flight = 0` is true for each flight
-whose name begins with a letter. So a value always gets the type of its column here.
+These servers compare a string with a number as floats, so `WHERE flight = 0` matches every flight
+whose name starts with a letter. Each value is therefore converted to its column's type.
 """
 
 import datetime as dt
@@ -19,7 +19,7 @@ _INSTANTS: Final = frozenset({"datetime", "timestamp"})
 
 
 def column_value(name: str, value: Any, declared: str) -> Any:
-    """`declared`: the type in small letters. Raises a data error that names the field."""
+    """Convert a value for the lower-case column type `declared`, or raise a data error."""
     kind = declared.partition("(")[0].partition(" ")[0]
     if kind == "json" and isinstance(value, dict | list):
         return orjson.dumps(value).decode()
@@ -36,7 +36,7 @@ def column_value(name: str, value: Any, declared: str) -> Any:
 
 
 def _instant(value: str) -> str:
-    """In UTC, as the session is; what is no instant is for the server to refuse."""
+    """Convert a timestamp to UTC, the session's zone. The server rejects invalid ones."""
     try:
         found = dt.datetime.fromisoformat(value)
     except ValueError:

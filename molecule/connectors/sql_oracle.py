@@ -1,8 +1,8 @@
-"""Oracle behind the connector `sql`, never tried on a real server.
+"""The Oracle dialect of the `sql` connector. It has never been tested on a real server.
 
-Oracle keeps names in capital letters, commits with each CREATE, and lets few users lock a name. So
-names are written in small letters here, the tables of keys are made before anything is written, and
-who comes second waits for a row of `molecule_locks`.
+Oracle stores names in upper case, commits on every CREATE, and rarely grants users named locks. So
+this dialect maps lower-case names to upper case, creates its bookkeeping tables before it writes
+anything, and locks rows of `molecule_locks` instead of names.
 """
 
 import ssl
@@ -28,7 +28,7 @@ _SESSION: Final = (
     f"NLS_TIMESTAMP_TZ_FORMAT = '{_INSTANT}.FFTZH:TZM'"
 )
 _NO_COMMIT: Final = "ALTER SESSION DISABLE COMMIT IN PROCEDURE"
-"""What a procedure commits could not be taken back; this makes it an error of the procedure."""
+"""Makes a COMMIT inside a procedure fail, because it could not be rolled back."""
 _CONNECT_S: Final = 10
 _LOCKS: Final = 256
 _LOCKS_TABLE: Final = "molecule_locks"
@@ -41,7 +41,7 @@ _COLUMNS: Final = """
 
 
 class Oracle:
-    """A server of Oracle, from 12.2 on."""
+    """The `Dialect` for Oracle 12.2 and later."""
 
     extra = "oracle"
     key_type = "VARCHAR2(1000 CHAR)"
@@ -50,14 +50,14 @@ class Oracle:
     def __init__(self, server: Server) -> None:
         if server.tls == "prefer":
             raise InvalidConfig(
-                "tls: Oracle has one port with encryption and one without; say verify, require or "
-                "off, and give the port"
+                "tls: Oracle uses separate ports with and without TLS; set verify, "
+                "require or off, and put the matching port in the url"
             )
         self._server = server
         self._has_tables = False
 
     def engine(self) -> "AsyncEngine":
-        """Connections are made by the first calls."""
+        """Create the connection pool without connecting."""
         from sqlalchemy import event
         from sqlalchemy.ext.asyncio import create_async_engine
 
@@ -102,27 +102,27 @@ class Oracle:
         return context
 
     def writing_turn(self) -> nullcontext[None]:
-        """Any number of writers."""
+        """Return a no-op lock, because the server supports concurrent writers."""
         return nullcontext()
 
     async def begin_writing(self, connection: "AsyncConnection", left_s: float) -> None:
-        """The driver breaks off what takes longer than the call may."""
+        """Start a transaction whose statements the driver aborts on timeout."""
         await connection.begin()
         await _limit(connection, left_s)
 
     async def begin_reading(self, connection: "AsyncConnection", left_s: float) -> None:
-        """The transaction reads only; what would end it is no query, and is refused before."""
+        """Start a read-only transaction, and reject statements that would end it."""
         await connection.begin()
         await _limit(connection, left_s)
         await connection.exec_driver_sql("SET TRANSACTION READ ONLY")
         await connection.execution_options(**{sql_words.READING: True})
 
     async def end_reading(self, connection: "AsyncConnection") -> None:
-        """Nothing was written, so nothing is lost."""
+        """Roll back the read-only transaction."""
         await connection.rollback()
 
     async def is_first(self, connection: "AsyncConnection", key: str) -> bool:
-        """By the primary key of a table that is made when it is missing."""
+        """Claim the key by inserting it into the effects table, creating that if necessary."""
         from sqlalchemy import exc, text
 
         await self._make_tables(connection)
@@ -138,7 +138,7 @@ class Oracle:
         return True
 
     async def _make_tables(self, connection: "AsyncConnection") -> None:
-        """All at once: making one later would commit an effect without its key."""
+        """Create all bookkeeping tables now, because a later CREATE would commit midway."""
         from sqlalchemy import exc
 
         if self._has_tables:
@@ -154,11 +154,11 @@ class Oracle:
                     await connection.exec_driver_sql(f"CREATE TABLE {name} {columns}")
                 except exc.DBAPIError as found:
                     if sql_oracle_errors.code_of(found) != sql_oracle_errors.NAME_TAKEN:
-                        raise  # else somebody made it in the same moment
+                        raise  # `NAME_TAKEN` means another session just created it.
         self._has_tables = True
 
     async def read_columns(self, connection: "AsyncConnection", table: str) -> Mapping[str, str]:
-        """As the catalogue tells them, in small letters; whole numbers as `integer`."""
+        """Return the type of each column in lower case, with whole numbers as `integer`."""
         from sqlalchemy import text
 
         rows = await connection.execute(text(_COLUMNS), {"told": capital(table)})
@@ -170,7 +170,7 @@ class Oracle:
         }
 
     async def lock_row(self, connection: "AsyncConnection", row: str) -> None:
-        """One of a few rows stands for each name."""
+        """Lock the row of the locks table that the name hashes to."""
         from sqlalchemy import text
 
         await self._make_tables(connection)
@@ -181,12 +181,12 @@ class Oracle:
         )
 
     async def check_numbers(self, connection: "AsyncConnection", table: str, column: str) -> None:
-        """A sequence never goes back."""
+        """Do nothing, because sequences never reuse a number."""
 
     async def inserted(
         self, connection: "AsyncConnection", target: "TableClause", row: Any, wanted: Any
     ) -> Mapping[str, Any]:
-        """The server tells where the row is, and is asked for it: so each column has its type."""
+        """Insert a row, then select it by ROWID so that each column keeps its type."""
         from sqlalchemy import String, func, literal_column, select
 
         place: Any = literal_column("ROWID")
@@ -199,11 +199,11 @@ class Oracle:
         return dict(found.mappings().one())
 
     def check_statement(self, statement: str) -> None:
-        """What creates or drops commits at once, also what was written before it."""
+        """Reject statements such as DDL, which implicitly commit the whole transaction."""
         if sql_words.first(statement) not in ("INSERT", "UPDATE", "DELETE", "MERGE"):
             raise StepError(
-                "Oracle takes back only INSERT, UPDATE, DELETE and MERGE when the step fails; use "
-                "`sql.query` to read and `sql.call` for procedures",
+                "Oracle can roll back only INSERT, UPDATE, DELETE and MERGE if the step "
+                "fails; use `sql.query` to read and `sql.call` for procedures",
                 error_class=ErrorClass.PERMANENT,
                 error_code="statement",
             )
@@ -211,31 +211,32 @@ class Oracle:
     async def call(
         self, connection: "AsyncConnection", routine: str, values: Mapping[str, Any]
     ) -> "CursorResult[Any]":
-        """See `sql_oracle_routines`."""
+        """Call a stored function or procedure and return its rows."""
         return await sql_oracle_routines.call(connection, routine, values)
 
     def value(self, name: str, value: Any, declared: str) -> Any:
-        """See `sql_oracle_values`."""
+        """Convert a value for a column of the declared type."""
         return column_value(name, value, declared)
 
     def sort(self, error_: Exception, *, committing: bool) -> StepError:
-        """See `sql_oracle_errors`."""
+        """Classify a database error by its error number."""
         return sql_oracle_errors.sort(error_, committing=committing)
 
 
 def capital(name: str) -> str:
-    """As Oracle keeps a name that was written without quotes; one with a capital letter stays."""
+    """Upper-case a lower-case name, as Oracle stores it; leave other names unchanged."""
     return str.upper(name) if str.islower(name) else str(name)
 
 
 def small(name: str) -> str:
-    """The other way round."""
+    """Lower-case an upper-case name; leave other names unchanged."""
     return name.lower() if name.isupper() else name
 
 
 def _capital_names(dialect: Any) -> Any:
-    class Preparer(type(dialect.identifier_preparer)):  # type: ignore[misc]  # made at run time
-        """Quotes the names of process files as Oracle keeps them."""
+    # The base class is dynamic.
+    class Preparer(type(dialect.identifier_preparer)):  # type: ignore[misc]
+        """Quotes the names from process definitions in the case that Oracle stores."""
 
         def quote_identifier(self, value: str) -> str:
             return str(super().quote_identifier(capital(value)))
@@ -251,6 +252,6 @@ def _begin_session(connection: Any, _record: Any) -> None:
 
 
 async def _limit(connection: "AsyncConnection", left_s: float) -> None:
-    """For each answer of the server."""
+    """Set the driver's timeout for each round trip to the server."""
     raw: Any = (await connection.get_raw_connection()).driver_connection
     raw.call_timeout = max(1, int(left_s * 1000))

@@ -1,6 +1,6 @@
-"""What errors of Oracle mean, by their numbers.
+"""Classify Oracle errors by their error number.
 
-Before the commit is asked for, a lost connection is definite: the server rolls back what was open.
+A connection lost before the commit request is a definite failure, because the server rolls back.
 """
 
 from typing import Any, Final
@@ -13,43 +13,44 @@ DUPLICATE: Final = 1
 NAME_TAKEN: Final = 955
 
 _ROLLED_BACK: Final = frozenset({60, 8177})
-"""A deadlock, a row that changed."""
+"""A deadlock or a serialization failure."""
 _LOCKED: Final = frozenset({54, 1013, 2049, 4020, 4021, 30006})
-"""Waited for too long, or ran for too long."""
+"""A lock or statement timeout."""
 _FULL: Final = frozenset(
     {18, 20, 257, 1033, 1034, 1089, 1090, 1109, 1536, 1652, 1653, 1654, 1658, 1688, 1691, 2391}
     | {4030, 4031, 4036, 4068, 12514, 12516, 12518, 12519, 12520, 12526, 12528, 16000, 30036}
 )
-"""No room, memory or session left; starting or ending; or only read here."""
+"""The server is out of disk, memory or sessions, is starting or stopping, or is read-only."""
 _CREDENTIAL: Final = frozenset({1005, 1017, 1045, 28000, 28001, 28002, 28003, 28009, 28040})
 _INTEGRITY: Final = frozenset({DUPLICATE, 1400, 1407, 2290, 2291, 2292})
 _VALUE: Final = frozenset(
     {910, 1401, 1426, 1438, 1455, 1460, 1461, 1465, 1476, 1722, 6502, 12899, 24816, 40441}
     | set(range(1810, 1900))
 )
-"""From 1810 to 1899 they speak of instants."""
+"""Invalid values. The range 1810 to 1899 covers dates and times."""
 _GONE: Final = frozenset(
     {28, 1012, 1041, 1092, 2396, 2399, 3113, 3114, 3135, 12152, 12153, 12170, 12203, 12224, 12500}
     | {12505, 12521, 12535, 12537, 12541, 12543, 12545, 12547, 12560, 12571, 25408}
     | {600, 603, 2050, 2051, 2054}
 )
-"""The server ends, has failed, has ended this connection, or is not there; of a transaction of
-several servers it knows no end."""
+"""The server is unreachable, is stopping, has failed or closed the connection, or a distributed
+transaction is in doubt.
+"""
 _TIMED_OUT: Final = "DPY-4024"
 _OF_VALUE: Final = ("DPY-3002", "DPY-4004", "DPY-4007", "DPY-2016", "DPY-4039")
-"""The driver could not even write a parameter: nothing was sent."""
+"""The driver could not encode a parameter, so nothing was sent."""
 _OF_STATEMENT: Final = ("DPY-2", "DPY-3", "DPY-4008", "DPY-4009", "DPY-4010")
 
 
 def code_of(found: BaseException) -> int | None:
-    """The number of the error; None: it is none of the server."""
+    """Return the ORA error number, or None if the error did not come from the server."""
     told = _told(found)
     code = getattr(told, "code", None)
     return code if isinstance(code, int) and str(_name(told)).startswith("ORA") else None
 
 
 def sort(found: Exception, *, committing: bool) -> StepError:
-    """In our classes."""
+    """Classify a database error as a `StepError`."""
     code, name = code_of(found), _name(_told(found))
     told = " ".join(str(_told(found)).split()) or type(found).__name__
     if code in _ROLLED_BACK:
@@ -72,7 +73,7 @@ def sort(found: Exception, *, committing: bool) -> StepError:
 
 
 def _told(found: BaseException) -> Any:
-    """The driver's own account of it, behind what SQLAlchemy has wrapped it in."""
+    """Return the driver's error object from inside SQLAlchemy's wrapper."""
     orig = getattr(found, "orig", None) or found
     return orig.args[0] if orig.args else orig
 

@@ -1,4 +1,4 @@
-"""Functions and procedures that are stored in Oracle, outside of packages."""
+"""Call standalone stored functions and procedures in Oracle. Packages are not supported."""
 
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final
@@ -27,9 +27,10 @@ _RESULT: Final = "molecule_result"
 async def call(
     connection: "AsyncConnection", routine: str, values: Mapping[str, Any]
 ) -> "CursorResult[Any]":
-    """One row: what a function gives, or the OUT parameters; what is not given has its default.
+    """Call a routine and return one row with its return value and OUT parameters.
 
-    An IN OUT parameter that gets a value is not among them.
+    Omitted parameters use their defaults. An IN OUT parameter that is given a value is not
+    returned.
     """
     from sqlalchemy import outparam, text
 
@@ -39,7 +40,7 @@ async def call(
     )
     found = asked.mappings().all()
     if not found:
-        told = f"there is no function or procedure {routine}"
+        told = f"function or procedure {routine} does not exist"
         raise StepError(told, error_class=ErrorClass.PERMANENT, error_code="statement")
     known = {str(row["name"]).lower(): row for row in found if row["name"] is not None}
     given = {}
@@ -69,7 +70,7 @@ async def call(
 
 
 def _type(declared: str) -> Any:
-    """In which an OUT parameter comes back."""
+    """Return the SQLAlchemy type in which an OUT parameter is returned."""
     from sqlalchemy import DateTime, Numeric, String
 
     if declared in ("NUMBER", "FLOAT", "BINARY_INTEGER", "PL/SQL PLS INTEGER"):

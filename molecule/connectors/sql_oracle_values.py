@@ -1,4 +1,4 @@
-"""Values as columns of Oracle take them."""
+"""Convert values to the column types of Oracle."""
 
 from typing import Any, Final
 
@@ -17,6 +17,6 @@ _KINDS: Final = Kinds(
 
 
 def column_value(name: str, value: Any, declared: str) -> Any:
-    """`declared`: as `read_columns` tells it. Raises a data error that names the field."""
-    before, _, rest = declared.partition("(")  # `timestamp(6) with time zone`
+    """Convert a value for a column type from `read_columns`, or raise a data error."""
+    before, _, rest = declared.partition("(")  # Such as `timestamp(6) with time zone`.
     return _column_value(name, value, before + rest.partition(")")[2], _KINDS)

@@ -1,8 +1,8 @@
-"""PostgreSQL behind the connector `sql`.
+"""The PostgreSQL dialect of the `sql` connector.
 
-Values go as text and are cast by the database to the column's type, so dates, numbers with many
-digits and JSON arrive as documents hold them. Each transaction carries its own end into the
-database: what a frozen or lost node left open lets go of its locks by itself.
+Values are sent as strings and cast by the database, so dates, high-precision numbers and JSON
+arrive exactly as documents hold them. Each transaction sets server-side timeouts, so the locks of a
+frozen or lost node are released automatically.
 """
 
 import ssl
@@ -24,8 +24,8 @@ if TYPE_CHECKING:
 
 _ASYNCPG_TLS: Final = {"prefer": "prefer", "require": "require", "off": "disable"}
 _IDLE_MS: Final = 10_000
-"""How long an open transaction may stand still before the server ends it."""
-# Texts without their length: a cast to `varchar(3)` would cut off the rest, and say nothing.
+"""How long a transaction may be idle before the server aborts it."""
+# Report string types without a length, because a cast to `varchar(3)` truncates silently.
 _COLUMNS: Final = """
     SELECT attname, CASE format_type(atttypid, NULL)
         WHEN 'character varying' THEN 'varchar' WHEN 'character' THEN 'bpchar'
@@ -49,15 +49,15 @@ _LIMITS: Final = """
 _DEFINITE_CLASSES: Final = ("08", "53", "57", "40")
 _DEFINITE_STATES: Final = frozenset({"55P03", "25P03", "0A000"})
 _COMPLETION_UNKNOWN: Final = "40003"
-"""So do distributed databases that speak this protocol name a commit that they lost sight of."""
+"""Distributed PostgreSQL-compatible databases use this state for an ambiguous commit."""
 _BROKEN_CLASSES: Final = ("58", "XX")
-"""The server itself has failed: what it says of a commit may come after that was written."""
+"""Internal server failures, which may be reported after the commit was already written."""
 _DATA_CLASSES: Final = ("22", "23")
 _CREDENTIAL_CLASS: Final = "28"
 
 
 class Postgresql:
-    """A PostgreSQL server."""
+    """The `Dialect` for PostgreSQL."""
 
     extra = "postgres"
     key_type = "text"
@@ -68,7 +68,7 @@ class Postgresql:
         self._has_effects_table = False
 
     def engine(self) -> "AsyncEngine":
-        """Connections are made by the first calls."""
+        """Create the connection pool without connecting."""
         from sqlalchemy import URL
         from sqlalchemy.ext.asyncio import create_async_engine
 
@@ -97,22 +97,22 @@ class Postgresql:
         return trust.context_of(self._server.ca)
 
     def writing_turn(self) -> nullcontext[None]:
-        """Any number of writers."""
+        """Return a no-op lock, because the server supports concurrent writers."""
         return nullcontext()
 
     async def begin_writing(self, connection: "AsyncConnection", left_s: float) -> None:
-        """The server itself ends what takes longer than the call may."""
+        """Start a transaction that the server aborts when the call's time runs out."""
         await connection.begin()
         await self._limit(connection, left_s)
 
     async def begin_reading(self, connection: "AsyncConnection", left_s: float) -> None:
-        """A transaction that the server refuses to write in."""
+        """Start a read-only transaction."""
         await connection.execution_options(postgresql_readonly=True)
         await connection.begin()
         await self._limit(connection, left_s)
 
     async def end_reading(self, connection: "AsyncConnection") -> None:
-        """Nothing was written, so nothing is lost."""
+        """Roll back the read-only transaction."""
         await connection.rollback()
 
     async def _limit(self, connection: "AsyncConnection", left_s: float) -> None:
@@ -124,7 +124,7 @@ class Postgresql:
         await connection.execute(text(_LIMITS), named)
 
     async def is_first(self, connection: "AsyncConnection", key: str) -> bool:
-        """By the primary key of a table that is made when it is missing."""
+        """Claim the key by inserting it into the effects table, creating that if necessary."""
         from sqlalchemy import text
 
         if not self._has_effects_table:
@@ -142,7 +142,7 @@ class Postgresql:
             text("SELECT to_regclass(:name) IS NOT NULL"), {"name": EFFECTS_TABLE}
         )
         if not found.scalar():
-            # Two that make it at once would disturb each other; whoever comes second finds it.
+            # Concurrent attempts to create the table would conflict, so serialize them.
             await self.lock_row(connection, EFFECTS_TABLE)
             await connection.execute(
                 text(
@@ -155,41 +155,41 @@ class Postgresql:
         self._has_effects_table = True
 
     async def read_columns(self, connection: "AsyncConnection", table: str) -> Mapping[str, str]:
-        """As the catalogue tells them, found by the search path."""
+        """Return the declared type of each column, finding the table by the search path."""
         from sqlalchemy import text
 
         rows = await connection.execute(text(_COLUMNS), {"name": f'"{table}"'})
         return {str(row["attname"]): str(row["declared"]) for row in rows.mappings()}
 
     async def lock_row(self, connection: "AsyncConnection", row: str) -> None:
-        """An advisory lock by the name of the row, whether it is there or not."""
+        """Take an advisory lock for the row, which need not exist."""
         from sqlalchemy import text
 
         statement = text("SELECT pg_advisory_xact_lock(hashtextextended(:row, 0))")
         await connection.execute(statement, {"row": row})
 
     async def check_numbers(self, connection: "AsyncConnection", table: str, column: str) -> None:
-        """A sequence never goes back."""
+        """Do nothing, because sequences never reuse a number."""
 
     async def inserted(
         self, connection: "AsyncConnection", target: "TableClause", row: Any, wanted: Any
     ) -> Mapping[str, Any]:
-        """The server tells it."""
+        """Insert a row and return the `wanted` columns with RETURNING."""
         return await insert_returning(connection, target, row, wanted)
 
     def check_statement(self, statement: str) -> None:
-        """Also what creates and drops is taken back."""
+        """Accept any statement, because DDL is transactional too."""
 
     async def call(
         self, connection: "AsyncConnection", routine: str, values: Mapping[str, Any]
     ) -> "CursorResult[Any]":
-        """By the names of its parameters; what is not given has its default."""
+        """Call a routine with named arguments. Omitted parameters use their defaults."""
         from sqlalchemy import text
 
         name = ".".join(f'"{part}"' for part in routine.split("."))
         found = (await connection.execute(text(_ROUTINE), {"name": name})).mappings().all()
         if not found:
-            told = f"there is no function or procedure {routine}, or several"
+            told = f"function or procedure {routine} does not exist or is overloaded"
             raise StepError(told, error_class=ErrorClass.PERMANENT, error_code="statement")
         known = {str(row["name"]): row for row in found if row["mode"] not in ("o", "t")}
         given, texts = [], {}
@@ -207,14 +207,14 @@ class Postgresql:
         return await connection.execute(text(called), texts)
 
     def value(self, name: str, value: Any, declared: str) -> "Any | ColumnElement[Any]":
-        """A text that the database casts to the column's type."""
+        """Return an expression that casts the value's string form to the column's type."""
         from sqlalchemy import cast, literal
         from sqlalchemy.types import Text
 
         return cast(literal(as_text(name, value, declared), Text()), _type(declared))
 
     def sort(self, error_: Exception, *, committing: bool) -> StepError:
-        """By the SQLSTATE; without one the connection itself has failed."""
+        """Classify an error by its SQLSTATE. Without one, the connection itself has failed."""
         from sqlalchemy import exc
 
         orig = error_.orig if isinstance(error_, exc.DBAPIError) else error_
@@ -227,7 +227,7 @@ class Postgresql:
         if state.startswith(_CREDENTIAL_CLASS):
             return StepError(told, error_class=ErrorClass.PERMANENT, error_code="credential")
         if state.startswith("40") and state != _COMPLETION_UNKNOWN:
-            return error(told, "conflict", sent=False)  # rolled back, at commit too
+            return error(told, "conflict", sent=False)  # Rolled back, even during a commit.
         if state.startswith(_DEFINITE_CLASSES) or state in _DEFINITE_STATES:
             return error(told, "locked" if state == "55P03" else "unavailable", sent=committing)
         if committing and state.startswith(_BROKEN_CLASSES):
@@ -240,7 +240,7 @@ class Postgresql:
 
 
 def as_text(name: str, value: Any, declared: str) -> str | None:
-    """A value as the database reads it for this type. Raises a data error that names the field."""
+    """Return the string form of a value for a column type, or raise a data error."""
     match value:
         case None:
             return None
@@ -257,16 +257,16 @@ def as_text(name: str, value: Any, declared: str) -> str | None:
         case _:
             kind = "a list" if isinstance(value, list) else "an object"
             raise data_error(
-                f"{name}: {kind} cannot be stored, the column is {declared}", field=name
+                f"{name}: {kind} cannot be stored in a column of type {declared}", field=name
             )
 
 
 def _type(declared: str) -> Any:
-    """A type that SQLAlchemy writes as the catalogue names it."""
+    """Return a SQLAlchemy type that renders as the catalog's type name."""
     from sqlalchemy.types import UserDefinedType
 
     class Named(UserDefinedType[Any]):
-        """By its name in the catalogue, which is no user's text."""
+        """Renders the type name verbatim. It comes from the catalog, never from a user."""
 
         cache_ok = False
 
@@ -277,7 +277,7 @@ def _type(declared: str) -> Any:
 
 
 def _is_of_the_value(error_: Exception) -> bool:
-    """True when the driver could not even encode a parameter: nothing was sent."""
+    """Return whether the driver failed to encode a parameter, so nothing was sent."""
     from sqlalchemy import exc
 
     return isinstance(error_, exc.DBAPIError) and "invalid input for query argument" in str(error_)

@@ -1,4 +1,4 @@
-"""`sql.query`: rows of a query become documents."""
+"""The `sql.query` operation, which outputs the rows of a query as documents."""
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
@@ -15,23 +15,24 @@ from molecule.model.errors import StepError
 @operation(
     "sql.query",
     Spec(
-        summary="Ask the database; hand on its rows.",
+        summary="Run a query and output its rows.",
         fields={
             "statement": Field.text(
-                "SQL with :name where a value goes. Of columns with the same name the last one "
-                "counts: give them others with AS."
+                "SQL query with `:name` placeholders. If columns share a name, the last "
+                "one wins; rename them with `AS`."
             ),
-            "parameters": Field.mapping("Names to expressions.", required=False),
+            "parameters": Field.mapping("Map of placeholder names to expressions.", required=False),
             "rows": ROWS,
         },
         effect=None,
         connection=True,
         reads_outside=True,
         errors=(
-            "transient.definite: locked, no free connection, time-out. data: not exactly one row. "
-            "limit: more rows than rows_max. permanent: a statement that is refused, writes too."
+            "transient.definite: lock timeout, pool exhausted, or timeout. data: not "
+            "exactly one row. limit: more than `rows_max` rows. permanent: a rejected "
+            "statement, including any write."
         ),
-        across_failover="Asked again; the answer may then be a newer one.",
+        across_failover="The query runs again, and its result may have changed.",
         example=Example(
             config="""
                 type: sql.query
@@ -45,7 +46,7 @@ from molecule.model.errors import StepError
     ),
 )
 class SqlQuery:
-    """Runs on a connection on which the database itself refuses writes."""
+    """Runs a query on a connection on which the database rejects writes."""
 
     effect = Effect.PURE
     default_output = "replace"
@@ -55,11 +56,11 @@ class SqlQuery:
         self._rows = config.text("rows")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """The parameters' values."""
+        """Build the request from the query's parameter values."""
         return Request(self._statement.told, self._statement.values(document, context))
 
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
-        """The rows as mappings, bounded by the connection's `rows_max`."""
+        """Return the rows as mappings; fail if there are more than `rows_max`."""
         from sqlalchemy import text
 
         async with client.reading(call) as connection:
@@ -67,7 +68,7 @@ class SqlQuery:
             rows = await read_rows(result, rows_max=client.rows_max)
         if rows is None:
             raise StepError(
-                f"more than rows_max, {client.rows_max} rows",
+                f"the result has more than {client.rows_max} rows (rows_max)",
                 error_class=ErrorClass.LIMIT,
                 error_code="rows_max",
             )

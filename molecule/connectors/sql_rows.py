@@ -1,4 +1,4 @@
-"""Rows as documents hold them, and the columns that name one: of the operations that write rows."""
+"""Convert between documents and table rows, for all `sql` operations."""
 
 import asyncio
 from collections.abc import Collection, Mapping
@@ -16,22 +16,24 @@ if TYPE_CHECKING:
     from sqlalchemy import CursorResult, TableClause
 
 EXACTLY_ONCE: Final = Field.boolean(
-    "Write the effect key into a table of the same database in the same transaction."
+    "Record the effect key in the database in the same transaction, so that a retry "
+    "changes nothing."
 )
 
 ROWS: Final = Field.choice(
-    "A document per row, one with the list of all, or exactly one row.",
+    "`each` outputs one document per row, `all` outputs one list, and `one` requires "
+    "exactly one row.",
     ("each", "all", "one"),
     default="each",
 )
 
 
 _TOGETHER: Final = 500
-"""Rows that the loop of the worker reads in one turn."""
+"""The number of rows that are converted before yielding to the event loop."""
 
 
 class MatchedRow:
-    """The settings `table`, `match` and `values`: which row a document means."""
+    """Determines the rows that a document refers to, from `table`, `match` and `values`."""
 
     def __init__(self, config: Config) -> None:
         self.table = identifier(config.text("table"), "table")
@@ -44,12 +46,12 @@ class MatchedRow:
         if not self.match:
             raise InvalidConfig("match: must name at least one column")
         if self._values and not set(self.match) <= set(self._values.items):
-            raise InvalidConfig("match: its columns must be among values")
+            raise InvalidConfig("match: each of its columns must also be in values")
 
     def whole(
         self, document: Document, context: StepContext
     ) -> dict[str, Any] | list[dict[str, Any]]:
-        """All its columns, or a list of rows. Raises a data error when the document has none."""
+        """Return the document's full row or list of rows; raise a data error if it has none."""
         given = self._given(document, context)
         return [self._row(each) for each in given] if isinstance(given, list) else self._row(given)
 
@@ -59,14 +61,14 @@ class MatchedRow:
         return row
 
     def name(self, document: Document, context: StepContext) -> dict[str, Any]:
-        """The columns of `match` alone; each has a value."""
+        """Return the values of the `match` columns; raise a data error if one is missing."""
         given = self._given(document, context)
         row = given if isinstance(given, dict) else {}
         self._check(row)
         return {name: row[name] for name in self.match}
 
     def told(self, row: Mapping[str, Any]) -> str:
-        """For people: the table and what names the row."""
+        """Return the table name and the row's `match` values as a readable string."""
         return " ".join((self.table, *(f"{name}={row[name]}" for name in self.match)))
 
     def _given(self, document: Document, context: StepContext) -> Any:
@@ -78,21 +80,21 @@ class MatchedRow:
     def _check(self, row: Mapping[str, Any]) -> None:
         for name in self.match:
             if row.get(name) is None:
-                raise data_error(f"{name}: match needs a value, there is none", field=name)
+                raise data_error(f"{name}: this match column has no value", field=name)
 
 
 def as_row(value: Any) -> dict[str, Any]:
-    """The value when it can be a row of a table. Raises a data error for any other."""
+    """Return `value` if it is a valid row; otherwise raise a data error."""
     if not isinstance(value, dict) or not value:
         raise data_error("the document has no fields to write", field="values")
     for name in value:
         if not is_identifier(name):
-            raise data_error(f"{name!r} is no name of a column", field=name)
+            raise data_error(f"{name!r} is not a valid column name", field=name)
     return value
 
 
 def table_of(name: str, columns: Collection[str]) -> "TableClause":
-    """The table for a statement, its names quoted."""
+    """Return a SQLAlchemy table clause with quoted names."""
     from sqlalchemy import column, quoted_name, table
 
     return table(
@@ -102,9 +104,10 @@ def table_of(name: str, columns: Collection[str]) -> "TableClause":
 
 
 async def read_rows(result: "CursorResult[Any]", *, rows_max: int) -> list[dict[str, Any]] | None:
-    """What a statement gave, as documents hold it; None when there is more.
+    """Return the result's rows as documents, or None if there are more than `rows_max`.
 
-    A few at a time: many take seconds, in which the worker's loop has to renew its lease.
+    Converting many rows takes seconds, so this yields between batches to let the worker renew its
+    lease.
     """
     found: list[dict[str, Any]] = []
     names = list(map(str, result.keys())) if result.returns_rows else []
@@ -120,7 +123,7 @@ async def read_rows(result: "CursorResult[Any]", *, rows_max: int) -> list[dict[
 
 
 def handed_on(rows: list[dict[str, Any]], how: str) -> tuple[Any, ...]:
-    """The values that the setting `rows` asks for. Raises a data error for not exactly one."""
+    """Shape rows as the `rows` setting requests; `one` raises a data error unless 1 row."""
     if how == "one" and len(rows) != 1:
-        raise data_error(f"rows: must be one, there are {len(rows)}", field="rows")
+        raise data_error(f"rows: expected exactly one row, got {len(rows)}", field="rows")
     return (rows,) if how == "all" else tuple(rows)

@@ -1,4 +1,4 @@
-"""SQLite behind the connector `sql`: one writer at a time, types that are only a wish."""
+"""The SQLite dialect of the `sql` connector: a single writer and unenforced types."""
 
 import asyncio
 import decimal
@@ -21,17 +21,17 @@ _MAGIC: Final = b"SQLite format 3\0"
 _BUSY: Final = ("database is locked", "database table is locked", "database is busy")
 _INTERRUPTED: Final = "interrupted"
 _STEPS: Final = 500_000
-"""Of SQLite's machine, some hundredths of a second: so often a statement looks at the time."""
+"""SQLite VM instructions between timeout checks, which take a few hundredths of a second."""
 _NOT_AUTHORIZED: Final = "not authorized"
 _ATTACHED: Final = (
-    "ATTACH and VACUUM INTO take no file of the node itself, and only one whose name stands in the "
-    "statement as a text"
+    "ATTACH and VACUUM INTO require a file name that is a string literal and does not "
+    "belong to the node"
 )
 _NUMBERS: Final = ("INT", "REAL", "FLOA", "DOUB", "NUM", "DEC")
 
 
 class Sqlite:
-    """A file on the node."""
+    """The `Dialect` for a SQLite file on the node."""
 
     extra = "sqlite"
     key_type = "TEXT"
@@ -44,7 +44,7 @@ class Sqlite:
         self._writer = asyncio.Lock()
 
     def engine(self) -> "AsyncEngine":
-        """The file is opened by the first call."""
+        """Create the connection pool without opening the file."""
         from sqlalchemy import URL, event
         from sqlalchemy.ext.asyncio import create_async_engine
 
@@ -56,13 +56,13 @@ class Sqlite:
             max_overflow=0,
             connect_args={"timeout": self._busy_ms / 1000, "factory": SqliteFile},
         )
-        # The driver's own transactions begin too late to keep two writers apart: ours begin first.
+        # The driver starts transactions too late to keep writers apart, so start them here.
         event.listen(engine.sync_engine, "connect", _no_driver_transactions)
         event.listen(engine.sync_engine, "begin", _begin)
         return engine
 
     def check_file(self) -> None:
-        """Raises `StepError` unless the database is there and can be read."""
+        """Raise `StepError` unless the file exists and is a readable SQLite database."""
         try:
             with NODE.checked(Path(self._path)).open("rb") as file:
                 start = file.read(len(_MAGIC))
@@ -74,34 +74,34 @@ class Sqlite:
             ) from None
         if start not in (b"", _MAGIC):
             raise StepError(
-                f"{self._path}: is no SQLite database",
+                f"{self._path}: not a SQLite database",
                 error_class=ErrorClass.PERMANENT,
                 error_code="storage",
             )
 
     def writing_turn(self) -> asyncio.Lock:
-        """SQLite has one writer at a time: ours wait here in line, not on its lock in threads."""
+        """Return the lock that queues this worker's writers without occupying threads."""
         return self._writer
 
     async def begin_writing(self, connection: "AsyncConnection", left_s: float) -> None:
-        """Take the database's write lock."""
+        """Start a transaction that holds the database's write lock."""
         await _limit(connection, left_s)
         await connection.execution_options(molecule_write=True)
         await connection.begin()
 
     async def begin_reading(self, connection: "AsyncConnection", left_s: float) -> None:
-        """Writes are refused from here on."""
+        """Make the connection reject writes."""
         await _limit(connection, left_s)
         await connection.execution_options(molecule_write=False)
         await connection.exec_driver_sql("PRAGMA query_only = ON")
 
     async def end_reading(self, connection: "AsyncConnection") -> None:
-        """The connection goes back to the pool, unless it was given up in the middle."""
+        """Allow writes again, unless the connection was invalidated."""
         if not connection.invalidated:
             await connection.exec_driver_sql("PRAGMA query_only = OFF")
 
     async def is_first(self, connection: "AsyncConnection", key: str) -> bool:
-        """By the primary key of a table that is made when it is missing."""
+        """Claim the key by inserting it into the effects table, creating that if necessary."""
         await connection.exec_driver_sql(
             f"CREATE TABLE IF NOT EXISTS {EFFECTS_TABLE} "
             "(effect_key TEXT PRIMARY KEY, applied_at TEXT DEFAULT CURRENT_TIMESTAMP)"
@@ -113,17 +113,17 @@ class Sqlite:
         return result.rowcount == 1
 
     async def read_columns(self, connection: "AsyncConnection", table: str) -> Mapping[str, str]:
-        """As the table declares them."""
+        """Return the declared type of each column, in upper case."""
         rows = await connection.exec_driver_sql(
             "SELECT name, type FROM pragma_table_info(?)", (table,)
         )
         return {str(row["name"]): str(row["type"]).upper() for row in rows.mappings()}
 
     async def lock_row(self, connection: "AsyncConnection", row: str) -> None:
-        """The write lock keeps everybody else out."""
+        """Do nothing, because the write lock already excludes other writers."""
 
     async def check_numbers(self, connection: "AsyncConnection", table: str, column: str) -> None:
-        """SQLite numbers behind the last row that is there, unless it was told to remember."""
+        """Reject an INTEGER PRIMARY KEY without AUTOINCREMENT, which reuses numbers."""
         found = await connection.exec_driver_sql(
             "SELECT 1 FROM sqlite_master, pragma_table_info(sqlite_master.name) AS col "
             "WHERE sqlite_master.name = ? AND col.name = ? AND col.pk = 1 "
@@ -132,8 +132,9 @@ class Sqlite:
         )
         if found.first() is not None:
             raise StepError(
-                f"{table}.{column}: after a deletion SQLite gives the same number again, and a new "
-                "row looks like an old one; declare it INTEGER PRIMARY KEY AUTOINCREMENT",
+                f"{table}.{column}: SQLite reuses the numbers of deleted rows, so a new "
+                "row can look like an old one; declare it INTEGER PRIMARY KEY "
+                "AUTOINCREMENT",
                 error_class=ErrorClass.PERMANENT,
                 error_code="statement",
             )
@@ -141,11 +142,11 @@ class Sqlite:
     async def inserted(
         self, connection: "AsyncConnection", target: "TableClause", row: Any, wanted: Any
     ) -> Mapping[str, Any]:
-        """SQLite tells it."""
+        """Insert a row and return the `wanted` columns with RETURNING."""
         return await insert_returning(connection, target, row, wanted)
 
     def check_statement(self, statement: str) -> None:
-        """Also what creates and drops is taken back."""
+        """Accept any statement, because DDL is transactional too."""
 
     async def call(
         self,
@@ -153,31 +154,34 @@ class Sqlite:
         routine: str,
         values: Mapping[str, Any],  # noqa: ARG002 - as above
     ) -> "CursorResult[Any]":
-        """There is none."""
+        """Raise `StepError`, because SQLite has no stored routines."""
         raise StepError(
-            f"SQLite stores no functions or procedures, so no {routine}",
+            f"cannot call {routine}: SQLite has no stored functions or procedures",
             error_class=ErrorClass.PERMANENT,
             error_code="statement",
         )
 
     def value(self, name: str, value: Any, declared: str) -> Any:
-        """The value itself, when it fits; SQLite would store `NA` in an INTEGER column."""
+        """Return the value if it fits the column. SQLite itself would store `NA` as INTEGER."""
         value = storable(name, value)
         is_number = any(word in declared for word in _NUMBERS)
         if is_number and isinstance(value, str | bytes) and not _is_number(value):
             told = value[:40] if isinstance(value, str) else "bytes"
-            raise data_error(f"{name}: {told!r} is no number, the column is {declared}", field=name)
+            raise data_error(
+                f"{name}: {told!r} is not a number, but the column type is {declared}", field=name
+            )
         return value
 
     def sort(self, error_: Exception, *, committing: bool) -> StepError:
-        """By the words of its messages: it has no codes that tell enough."""
+        """Classify an error by its message, because SQLite's codes are too coarse."""
         from sqlalchemy import exc
 
         told = str(error_.orig) if isinstance(error_, exc.DBAPIError) else str(error_)
         if any(word in told for word in _BUSY):
-            return error(told, "locked", sent=False)  # also at commit: SQLite then did not commit
+            # Definite even during a commit, which then did not happen.
+            return error(told, "locked", sent=False)
         if told == _INTERRUPTED:
-            return error("no answer in time", "timed_out", sent=False)
+            return error("timed out", "timed_out", sent=False)
         if told == _NOT_AUTHORIZED:
             return StepError(_ATTACHED, error_class=ErrorClass.PERMANENT, error_code="not_allowed")
         if isinstance(error_, exc.IntegrityError):
@@ -192,7 +196,7 @@ class Sqlite:
 
 
 async def _limit(connection: "AsyncConnection", left_s: float) -> None:
-    """What takes longer ends by itself: else its thread would go on, whoever had given it up."""
+    """Make statements abort on timeout; otherwise their thread would keep running."""
     until_s = time.monotonic() + left_s
     driver: Any = (await connection.get_raw_connection()).driver_connection
     await driver.set_progress_handler(lambda: time.monotonic() > until_s, _STEPS)

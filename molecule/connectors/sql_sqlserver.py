@@ -1,7 +1,8 @@
-"""Microsoft SQL Server behind the connector `sql`, never tried on a real server.
+"""The SQL Server dialect of the `sql` connector. It has never been tested on a real server.
 
-This server makes no transaction read-only, and dooms one with most errors. So a query is looked at
-before it is sent and taken back behind it, and an effect key is asked for instead of tried.
+SQL Server has no read-only transactions, and most errors doom a transaction. So queries are
+inspected before they are sent and rolled back afterwards. An effect key is claimed with a
+conditional insert rather than by catching a duplicate key error.
 """
 
 import hashlib
@@ -31,7 +32,7 @@ _SESSION: Final = (
     "SET LANGUAGE us_english; SET XACT_ABORT ON; "
     "EXEC sp_set_session_context N'molecule_writer', N'{writer}'"
 )
-"""In English, because the driver tells no numbers of errors, but their words."""
+"""Selects English, because the driver reports error messages but not error numbers."""
 _CLAIM: Final = f"""
     INSERT INTO {EFFECTS_TABLE} (effect_key) SELECT :told WHERE NOT EXISTS (
         SELECT 1 FROM {EFFECTS_TABLE} WITH (UPDLOCK, HOLDLOCK) WHERE effect_key = :told
@@ -43,7 +44,7 @@ _LOCK: Final = """
         @LockOwner = 'Transaction', @LockTimeout = :wait_ms;
     SELECT @got AS got
 """
-"""Reading a table begins the transaction that shall own the lock."""
+"""Reads a table first, to start the transaction that will own the lock."""
 _COLUMNS: Final = """
     SELECT c.name AS name, TYPE_NAME(c.system_type_id) AS kind FROM sys.columns c
     WHERE c.object_id = OBJECT_ID(:told) ORDER BY c.column_id
@@ -51,7 +52,7 @@ _COLUMNS: Final = """
 
 
 class SqlServer:
-    """A server of Microsoft's, from 2016 on, or Azure SQL."""
+    """The `Dialect` for Microsoft SQL Server 2016 and later, and Azure SQL."""
 
     extra = "sqlserver"
     key_type = "NVARCHAR(800) COLLATE Latin1_General_100_BIN2"
@@ -60,14 +61,13 @@ class SqlServer:
     def __init__(self, server: Server) -> None:
         if server.ca is not None:
             raise InvalidConfig(
-                "ca: the driver of SQL Server trusts the authorities of the machine alone; add "
-                "yours to them"
+                "ca: the SQL Server driver uses only the system trust store; add your CA there"
             )
         self._server = server
         self._has_tables = False
 
     def engine(self) -> "AsyncEngine":
-        """Connections are made by the first calls."""
+        """Create the connection pool without connecting."""
         from sqlalchemy import event
         from sqlalchemy.dialects import registry
         from sqlalchemy.ext.asyncio import create_async_engine
@@ -86,7 +86,7 @@ class SqlServer:
         return engine
 
     def _connect(self) -> Any:
-        """Waits for the server: in the thread of the connection."""
+        """Connect to the server. This blocks, and runs in the connection's own thread."""
         import mssql_python
 
         address = self._server.address
@@ -95,7 +95,7 @@ class SqlServer:
             "Database": address.database,
             "UID": address.user,
             "PWD": self._server.password or "",
-            # A connection that the driver makes anew would have lost its transaction.
+            # A transparent reconnect would lose the transaction.
             "ConnectRetryCount": "0",
             **_TLS[self._server.tls],
         }
@@ -109,19 +109,19 @@ class SqlServer:
         connection.commit()
 
     def writing_turn(self) -> nullcontext[None]:
-        """Any number of writers."""
+        """Return a no-op lock, because the server supports concurrent writers."""
         return nullcontext()
 
     async def begin_writing(self, connection: "AsyncConnection", left_s: float) -> None:
-        """The driver breaks off what takes longer than the call may."""
+        """Start a transaction whose statements the driver aborts on timeout."""
         await self._begin(connection, left_s, reading=False)
 
     async def begin_reading(self, connection: "AsyncConnection", left_s: float) -> None:
-        """What writes is refused before it is sent."""
+        """Start a transaction in which writes are rejected before they are sent."""
         await self._begin(connection, left_s, reading=True)
 
     async def end_reading(self, connection: "AsyncConnection") -> None:
-        """Whatever a function wrote all the same is taken back."""
+        """Roll back, which undoes anything that a function wrote despite the check."""
         await connection.rollback()
 
     async def _begin(self, connection: "AsyncConnection", left_s: float, *, reading: bool) -> None:
@@ -133,7 +133,7 @@ class SqlServer:
         await connection.execution_options(**{sql_words.READING: reading})
 
     async def is_first(self, connection: "AsyncConnection", key: str) -> bool:
-        """By the primary key of a table that is made when it is missing."""
+        """Claim the key by inserting it into the effects table, creating that if necessary."""
         from sqlalchemy import text
 
         if not self._has_tables:
@@ -141,7 +141,10 @@ class SqlServer:
         return (await connection.execute(text(_CLAIM), {"told": key})).rowcount == 1
 
     async def _make_tables(self, connection: "AsyncConnection") -> None:
-        """In the running transaction, which may be rolled back: only the next one knows them."""
+        """Create missing bookkeeping tables in the current transaction.
+
+        The transaction may roll back, so only a later one records that the tables exist.
+        """
         await self.lock_row(connection, EFFECTS_TABLE)
         self._has_tables = True
         for name, more in (
@@ -150,42 +153,42 @@ class SqlServer:
         ):
             if not await self.read_columns(connection, name):
                 self._has_tables = False
-                # An index that the table is not ordered by takes keys that are twice as long.
+                # A nonclustered index allows keys about twice as long.
                 await connection.exec_driver_sql(
                     f"CREATE TABLE {name} "
                     f"(effect_key {self.key_type} NOT NULL PRIMARY KEY NONCLUSTERED, {more})"
                 )
 
     async def read_columns(self, connection: "AsyncConnection", table: str) -> Mapping[str, str]:
-        """As the catalogue tells them, in small letters."""
+        """Return the declared type of each column, in lower case."""
         from sqlalchemy import text
 
         rows = await connection.execute(text(_COLUMNS), {"told": f"[{table}]"})
         return {str(row["name"]): str(row["kind"]).lower() for row in rows.mappings()}
 
     async def lock_row(self, connection: "AsyncConnection", row: str) -> None:
-        """A lock by the name of the row, whether it is there or not."""
+        """Take an application lock for the row, which need not exist."""
         from sqlalchemy import text
 
         told = {"told": hashlib.sha256(row.encode()).hexdigest(), "wait_ms": self._server.lock_ms}
         got = (await connection.execute(text(_LOCK), told)).scalar_one()
         if got < 0:
-            raise error(f"{row}: somebody else is writing it", "locked", sent=False)
+            raise error(f"{row}: locked by another writer", "locked", sent=False)
 
     async def check_numbers(self, connection: "AsyncConnection", table: str, column: str) -> None:
-        """A number is never given again."""
+        """Do nothing, because identity numbers are never reused."""
 
     async def inserted(
         self, connection: "AsyncConnection", target: "TableClause", row: Any, wanted: Any
     ) -> Mapping[str, Any]:
-        """The server tells it, unless the table has triggers: then it refuses."""
+        """Insert a row and return the `wanted` columns. Fails if the table has triggers."""
         return await insert_returning(connection, target, row, wanted)
 
     def check_statement(self, statement: str) -> None:
-        """What creates and drops is taken back, too, but nothing behind a COMMIT."""
+        """Reject statements that end the transaction. DDL is transactional and is allowed."""
         if {"COMMIT", "ROLLBACK"}.intersection(sql_words.words(statement)):
             raise StepError(
-                "a statement must not end the transaction that it runs in",
+                "the statement must not contain COMMIT or ROLLBACK",
                 error_class=ErrorClass.PERMANENT,
                 error_code="statement",
             )
@@ -193,13 +196,13 @@ class SqlServer:
     async def call(
         self, connection: "AsyncConnection", routine: str, values: Mapping[str, Any]
     ) -> "CursorResult[Any]":
-        """See `sql_sqlserver_routines`."""
+        """Call a stored function or procedure and return its rows."""
         return await sql_sqlserver_routines.call(connection, routine, values)
 
     def value(self, name: str, value: Any, declared: str) -> Any:
-        """See `sql_sqlserver_values`."""
+        """Convert a value for a column of the declared type."""
         return column_value(name, value, declared)
 
     def sort(self, error_: Exception, *, committing: bool) -> StepError:
-        """See `sql_sqlserver_errors`."""
+        """Classify a database error by the driver's error name and message."""
         return sql_sqlserver_errors.sort(error_, committing=committing)

@@ -1,8 +1,8 @@
-"""What errors of SQL Server mean, as Microsoft's driver names them.
+"""Classify SQL Server errors as reported by Microsoft's driver.
 
-It tells a name for each SQLSTATE and the server's words, but no number. Where one name stands for
-many errors, the words decide; each session has them in English. Before the commit is asked for, a
-lost connection is definite: the server rolls back what was open.
+The driver reports a name for each SQLSTATE and the server's message, but no error number. If a name
+covers several errors, the message decides; every session uses English. A connection lost before the
+commit request is a definite failure, because the server rolls back.
 """
 
 from typing import Final
@@ -68,13 +68,13 @@ _COMMITTED: Final = "Transaction count after EXECUTE"
 
 
 def sort(found: Exception, *, committing: bool) -> StepError:
-    """In our classes."""
+    """Classify a database error as a `StepError`."""
     orig = getattr(found, "orig", None) or found
     name = str(getattr(orig, "driver_error", ""))
     told = " ".join(str(getattr(orig, "ddbc_error", "") or orig).split())
     told = told.removeprefix("[Microsoft]").removeprefix("[SQL Server]") or type(orig).__name__
     if _LIBRARY in told:
-        told = f"{told} On Debian and Ubuntu it is the package libltdl7."
+        told = f"{told} On Debian and Ubuntu, install the package libltdl7."
         return _permanent(told, "missing_library")
     if _any(_CONFLICT, told) or name == "Serialization failure":
         return error(told, "conflict", sent=False)
@@ -82,7 +82,7 @@ def sort(found: Exception, *, committing: bool) -> StepError:
         return error(told, "locked", sent=committing)
     if name == "Invalid authorization specification" or _any(_LOGIN, told):
         return _permanent(told, "credential")
-    # TLS that fails later is a connection that broke: a commit may have got through.
+    # A TLS failure after connecting is a lost connection, so a commit may have succeeded.
     if name == _NOT_CONNECTED and _any(_CERTIFICATE, told):
         return _permanent(told, "certificate")
     if name in _INTEGRITY:

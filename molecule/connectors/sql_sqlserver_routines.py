@@ -1,4 +1,4 @@
-"""Functions and procedures that are stored in SQL Server."""
+"""Call stored functions and procedures in SQL Server."""
 
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final
@@ -35,14 +35,14 @@ _LONG: Final = {
 async def call(
     connection: "AsyncConnection", routine: str, values: Mapping[str, Any]
 ) -> "CursorResult[Any]":
-    """What it selects first, or its OUTPUT parameters when it has any."""
+    """Call a routine and return its first result set, or its OUTPUT parameters if any."""
     from sqlalchemy import text
 
     called = ".".join(f"[{part}]" for part in routine.split("."))
     asked = await connection.execute(text(_ROUTINE), {"told": called})
     found = asked.mappings().all()
     if not found:
-        told = f"there is no function or procedure {routine}"
+        told = f"function or procedure {routine} does not exist"
         raise StepError(told, error_class=ErrorClass.PERMANENT, error_code="statement")
     known = {str(row["name"]).removeprefix("@"): row for row in found if row["name"] is not None}
     given = {}
@@ -54,21 +54,22 @@ async def call(
         return await connection.execute(text(_procedure(called, known, given)), given)
     for each in known:
         if each not in given:
-            raise data_error(f"{each}: {routine} needs a value for it", field=each)
+            raise data_error(f"{each}: {routine} requires a value for this parameter", field=each)
     words = ", ".join(f":{each}" for each in known)
     name = routine.rpartition(".")[2]
     if found[0]["kind"] != "FN":
         return await connection.execute(text(f"SELECT * FROM {called}({words})"), given)  # noqa: S608 - names of the catalogue
-    owner = "" if "." in routine else "[dbo]."  # without one it is taken for a built-in function
+    # Without a schema, the name is taken for a built-in function.
+    owner = "" if "." in routine else "[dbo]."
     return await connection.execute(text(f"SELECT {owner}{called}({words}) AS [{name}]"), given)
 
 
 def _procedure(
     called: str, known: Mapping[str, Mapping[Any, Any]], given: Mapping[str, Any]
 ) -> str:
-    """What is not given has its default."""
+    """Build the batch that executes a procedure. Omitted parameters use their defaults."""
     outs = [each for each, row in known.items() if row["is_output"]]
-    # Counts of what it writes would come before its rows.
+    # Otherwise row counts would precede the result set.
     lines = ["SET NOCOUNT ON;"]
     for each in outs:
         declared = str(known[each]["declared"]).lower()

@@ -1,4 +1,4 @@
-"""Values as columns of SQL Server take them."""
+"""Convert values to the column types of SQL Server."""
 
 from typing import Any, Final
 
@@ -17,5 +17,5 @@ _KINDS: Final = Kinds(
 
 
 def column_value(name: str, value: Any, declared: str) -> Any:
-    """`declared`: the type in small letters. Raises a data error that names the field."""
+    """Convert a value for the lower-case column type `declared`, or raise a data error."""
     return _column_value(name, value, declared, _KINDS)

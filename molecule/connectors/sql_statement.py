@@ -1,4 +1,4 @@
-"""A fixed SQL statement whose values come by parameters only: of `sql.query` and `sql.execute`."""
+"""Parse the fixed, parameterized statement of `sql.query` and `sql.execute`."""
 
 import re
 from typing import Any, Final
@@ -16,28 +16,33 @@ _NAMED: Final = re.compile(r"(?<![:\w]):([A-Za-z_]\w*)")
 
 
 class Statement:
-    """A statement and its parameters, checked against each other."""
+    """A SQL statement and its parameters, validated against each other."""
 
     def __init__(self, config: Config) -> None:
         written = config.text("statement")
         self.told = " ".join(written.split())[:_TOLD_LENGTH]
-        """For people: the statement on one line, short."""
+        """The statement on one line, truncated for display."""
         self.text = _QUOTED.sub(lambda found: found[0].replace(":", r"\:"), written)
-        """For SQLAlchemy, which would take a colon inside a text or a comment for a parameter."""
+        """The statement with colons in literals and comments escaped, so that SQLAlchemy does not
+        treat them as parameters.
+        """
         self._parameters: Expressions = config.expressions("parameters")
         bare = _QUOTED.sub(" ", written)
         named, given = set(_NAMED.findall(bare)), set(self._parameters.items)
         if named - given:
             raise InvalidConfig(f"parameters: :{min(named - given)} has no value")
         if given - named:
-            raise InvalidConfig(f"parameters: {min(given - named)} is not in the statement")
+            raise InvalidConfig(f"parameters: {min(given - named)} is not used in the statement")
         if ";" in bare.rstrip().rstrip(";"):
-            raise InvalidConfig("statement: must be one statement")
+            raise InvalidConfig("statement: must be a single statement")
 
     def values(self, document: Document, context: StepContext) -> dict[str, Any]:
-        """Every parameter's value; nothing is a data error, null is a value."""
+        """Evaluate the parameters. A missing value is a data error, but null is allowed."""
         found = self._parameters.values(document, context.names)
         for name in self._parameters.items:
             if name not in found:
-                raise data_error(f"parameters.{name}: yields nothing", field=f"parameters.{name}")
+                raise data_error(
+                    f"parameters.{name}: the expression returned no value",
+                    field=f"parameters.{name}",
+                )
         return {name: storable(name, value) for name, value in found.items()}

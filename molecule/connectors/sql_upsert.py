@@ -1,4 +1,4 @@
-"""`sql.upsert`: a row or many per document, updated where they are, inserted where they are not."""
+"""The `sql.upsert` operation, which updates existing rows and inserts missing ones."""
 
 import zlib
 from collections.abc import Mapping, Sequence
@@ -20,35 +20,35 @@ if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection
 
 _LOCKS: Final = 256
-"""For the rows of one table: a transaction with many rows takes so many at most."""
+"""The number of lock slots per table, which limits the locks that one transaction takes."""
 
 
 @operation(
     "sql.upsert",
     Spec(
-        summary="Write each document as the row that `match` names, or a list of rows at once.",
+        summary="Update or insert a row, or a list of rows, for each document.",
         fields={
-            "table": Field.text("The table."),
-            "match": Field.texts("Columns that name the row; no unique constraint is needed."),
+            "table": Field.text("Table to write to."),
+            "match": Field.texts("Columns that identify a row. No unique constraint is required."),
             "values": Field.mapping(
-                "Columns to expressions, or one expression that gives a row or a list of rows; "
-                "instead of the document.",
+                "Map of columns to expressions, or one expression that returns a row or "
+                "a list of rows. Defaults to the document.",
                 required=False,
                 or_expression=True,
             ),
             "exactly_once": Field.boolean(
-                "Write the effect key into a table of the same database in the same transaction: "
-                "a repeat then changes nothing, even when others changed the row since."
+                "Record the effect key in the database in the same transaction, so that "
+                "a retry cannot overwrite later changes."
             ),
         },
         effect=None,
         connection=True,
         errors=(
-            "transient.definite: locked, no free connection, time-out before the commit. "
-            "transient.unknown: time-out of the commit. data: a value or column that does not fit. "
-            "permanent: no such table, a statement that is refused."
+            "transient.definite: lock timeout, pool exhausted, or timeout before the "
+            "commit. transient.unknown: timeout during the commit. data: invalid value "
+            "or unknown column. permanent: table not found, or a rejected statement."
         ),
-        across_failover="Sent again with the same row and key; the second one changes nothing.",
+        across_failover="The same row is written again with the same key, with the same result.",
         example=Example(
             config="""
                 type: sql.upsert
@@ -63,7 +63,7 @@ _LOCKS: Final = 256
     ),
 )
 class SqlUpsert:
-    """Update and insert in one write transaction: two writers never insert a row twice."""
+    """Updates or inserts rows under a lock, so concurrent writers never insert duplicates."""
 
     effect = Effect.IDEMPOTENT
     default_output = "keep"
@@ -73,14 +73,14 @@ class SqlUpsert:
         self._exactly_once = config.boolean("exactly_once")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """The row, or the list of rows."""
+        """Build the request from the row or list of rows."""
         given = self._row.whole(document, context)
         if isinstance(given, list):
             return Request(f"upsert {self._row.table}: {len(given)} rows", given)
         return Request(f"upsert {self._row.told(given)}", given)
 
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
-        """All rows written, or found written before."""
+        """Write all rows in one transaction, unless the effect key was already claimed."""
         is_list = isinstance(request.body, list)
         rows: list[dict[str, Any]] = request.body if is_list else [request.body]
         async with client.writing(call) as connection:
@@ -88,7 +88,7 @@ class SqlUpsert:
             for row in rows:
                 check_columns(row, declared)
             if self._exactly_once and not await client.is_first(connection, call.effect_key):
-                return Reply(detail=f"{request.target}: was there already")
+                return Reply(detail=f"{request.target}: already done")
             locks = sorted({self._lock(row) for row in rows})
             if is_list and isinstance(client.dialect, Postgresql):
                 await sql_merge.lock(connection, locks)
@@ -110,7 +110,7 @@ class SqlUpsert:
     async def _write(
         self, client: Sql, connection: "AsyncConnection", row: Mapping[str, Any]
     ) -> int:
-        """How many were there and are changed; 0: it is inserted."""
+        """Update the matching rows and return their number, or insert the row and return 0."""
         columns = await client.row(connection, self._row.table, row)
         match, target = self._row.match, table_of(self._row.table, row)
         where = [target.c[name] == columns[name] for name in match]

@@ -1,6 +1,6 @@
-"""Values as columns of databases take them that would round, cut or misread by themselves.
+"""Convert values to column types, for databases that would round or misread them.
 
-A value always gets the type of its column here, so that the database has nothing left to guess.
+Each value gets its column's type here, so the database performs no implicit conversion.
 """
 
 import datetime as dt
@@ -19,26 +19,26 @@ _NONE: Final[AbstractSet[str]] = frozenset()
 
 @dataclass(frozen=True, slots=True)
 class Kinds:
-    """Which types of a database hold what, in small letters; all others hold texts."""
+    """A database's lower-case type names, by category. All other types hold strings."""
 
     whole: AbstractSet[str]
     exact: AbstractSet[str]
     floats: AbstractSet[str]
     instants: AbstractSet[str]
-    """Without a zone: they get UTC."""
+    """Timestamp types without a time zone, which receive UTC."""
     zoned: AbstractSet[str]
     days: AbstractSet[str] = _NONE
     truths: AbstractSet[str] = _NONE
     objects: AbstractSet[str] = _NONE
-    """JSON."""
+    """JSON types."""
 
     def numbers(self) -> AbstractSet[str]:
-        """Of any kind."""
+        """Return all numeric types."""
         return self.whole | self.exact | self.floats
 
 
 def column_value(name: str, value: Any, declared: str, kinds: Kinds) -> Any:
-    """What a driver sends for a column of type `declared`, which is written in small letters.
+    """Convert a value for the lower-case column type `declared`.
 
     Raises a data error that names the field.
     """
@@ -65,7 +65,7 @@ def column_value(name: str, value: Any, declared: str, kinds: Kinds) -> Any:
 def number(
     name: str, value: Any, declared: str, *, whole: bool, exact: bool
 ) -> int | float | decimal.Decimal:
-    """A value for a column of numbers. Raises a data error for what is none, or does not fit."""
+    """Convert a value for a numeric column; raise a data error if it does not fit."""
     if isinstance(value, bool):
         return int(value)
     try:
@@ -74,19 +74,26 @@ def number(
         found = decimal.Decimal("NaN")
     if not found.is_finite():
         told = str(value)[:40]
-        raise data_error(f"{name}: {told!r} is no number, the column is {declared}", field=name)
+        raise data_error(
+            f"{name}: {told!r} is not a number, but the column type is {declared}", field=name
+        )
     if not whole:
         return found if exact else float(found)
     if found != found.to_integral_value():
-        raise data_error(f"{name}: {value} is no whole number, as {declared} wants", field=name)
+        raise data_error(
+            f"{name}: {value} is not an integer, but the column type is {declared}", field=name
+        )
     return int(found)
 
 
 def _instant(name: str, value: Any, declared: str) -> dt.datetime:
-    """In UTC."""
+    """Parse an ISO timestamp or date and return it in UTC."""
     try:
         found = dt.datetime.fromisoformat(str(value).strip())
     except ValueError:
-        told = f"{name}: {str(value)[:40]!r} is no instant or day, the column is {declared}"
+        told = (
+            f"{name}: {str(value)[:40]!r} is not a timestamp or date, but the column type is "
+            f"{declared}"
+        )
         raise data_error(told, field=name) from None
     return found.replace(tzinfo=dt.UTC) if found.tzinfo is None else found.astimezone(dt.UTC)

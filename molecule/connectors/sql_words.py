@@ -1,7 +1,7 @@
-"""The words of a statement, outside of texts and comments: for databases that commit by themselves.
+"""Inspect a statement's keywords, ignoring literals and comments.
 
-Such a database cannot promise that a query writes nothing, nor that a failed step leaves nothing
-behind, unless what ends a transaction is refused before it is sent.
+Some databases commit implicitly. They can guarantee that a query writes nothing, and that a failed
+step leaves nothing behind, only if statements that end a transaction are never sent.
 """
 
 import re
@@ -11,7 +11,7 @@ from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 
 READING: Final = "molecule_reading"
-"""The option of a connection that takes queries only, for the time of a call."""
+"""The execution option that restricts a connection to queries during a call."""
 _LEFT_OUT: Final = re.compile(
     r"'(?:[^']|'')*'|\"(?:[^\"]|\"\")*\"|\[[^\]]*\]|--[^\n]*|/\*.*?\*/", re.DOTALL
 )
@@ -23,25 +23,25 @@ _WRITE: Final = re.compile(
 
 
 def words(statement: str) -> list[str]:
-    """In capital letters, as they follow each other."""
+    """Return the statement's words in order, in upper case."""
     return [found.upper() for found in _WORD.findall(_LEFT_OUT.sub(" ", statement))]
 
 
 def first(statement: str) -> str:
-    """The first word; empty when there is none."""
+    """Return the statement's first word, or "" if it has none."""
     return next(iter(words(statement)), "")
 
 
 def refuse_writing(
     connection: Any, _cursor: Any, statement: str, _values: Any, _context: Any, _many: Any
 ) -> None:
-    """For an engine's event `before_cursor_execute`: queries alone while a connection reads."""
+    """Reject all but queries on a read-only connection (a `before_cursor_execute` hook)."""
     if not connection.get_execution_options().get(READING, False):
         return
     found = words(statement)
     if found[:1] not in (["SELECT"], ["WITH"]) or any(map(_WRITE.fullmatch, found)):
         raise StepError(
-            "a query must be one SELECT or WITH that writes nothing",
+            "a query must be a single SELECT or WITH statement that does not write",
             error_class=ErrorClass.PERMANENT,
             error_code="statement",
         )

@@ -1,4 +1,4 @@
-"""TLS to a target: the settings of a connection, and by what the certificate is checked."""
+"""TLS settings of connections and certificate verification of target systems."""
 
 import ssl
 from pathlib import Path
@@ -11,27 +11,31 @@ from molecule.model.errors import InvalidConfig
 
 FIELDS: Final = {
     "tls": Field.choice(
-        "verify: certificate and name are checked; off: everybody on the way can read along.",
+        "`verify` encrypts and checks the certificate and host name; `off` sends plain text.",
         ("verify", "off"),
         default="verify",
     ),
-    "ca": Field.text("PEM file to verify by; else the machine's own.", required=False),
+    "ca": Field.text(
+        "Path of a PEM file with trusted CAs. Defaults to the system trust store.", required=False
+    ),
 }
-"""Of every connection that is encrypted unless its settings say openly that it is not."""
-UNREADABLE: Final = "cannot be read: its port is a number, and a password has no place in it"
-"""Of an address; what exactly is wrong may be a part of a password."""
+"""The fields of every connection that is encrypted unless it sets `tls: off`."""
+UNREADABLE: Final = (
+    "cannot be parsed: the port must be a number, and the URL must not contain a password"
+)
+"""The message for a malformed URL. It omits details, which could reveal part of a password."""
 
 
 _HERE: Final = frozenset({"localhost", "127.0.0.1", "::1"})
 
 
 def leaves(address: str) -> bool:
-    """True when what is said to this URL goes over a network, where others may listen."""
+    """Return whether the URL points to a host other than localhost."""
     return (urlsplit(address).hostname or "") not in _HERE
 
 
 def named(ca: str | None) -> str | None:
-    """The file of a `ca` field. Raises `InvalidConfig` for one of the node itself."""
+    """Return the path of a `ca` field; raise `InvalidConfig` if it is a node's own file."""
     try:
         return str(NODE.checked(Path(ca))) if ca else ca
     except PermissionError as error:
@@ -39,9 +43,10 @@ def named(ca: str | None) -> str | None:
 
 
 def context_of(ca: str | None) -> ssl.SSLContext:
-    """Certificate and name must fit `ca`, a PEM file; without one what the machine trusts.
+    """Return a TLS context that trusts the PEM file `ca`, or else the system trust store.
 
-    Reads files. Raises `InvalidConfig` for one that is missing or holds no certificates.
+    The context verifies the certificate and the host name. Blocks while it reads files. Raises
+    `InvalidConfig` if the file is missing or contains no certificates.
     """
     try:
         return ssl.create_default_context(cafile=named(ca))

@@ -1,7 +1,7 @@
-"""Why a target cannot be reached, in plain words; for `Connector.test`.
+"""Explain why a target system is unreachable, for `Connector.test`.
 
-Libraries wrap what the network said into errors of their own. The reason is looked for in all that
-an error was made from, so connectors need not know the wrappings.
+Libraries wrap network errors in their own exception types. This module searches the whole exception
+chain for the root cause, so connectors need not know how each library wraps it.
 """
 
 import errno
@@ -16,28 +16,31 @@ from molecule.model.errors import StepError
 _DEPTH_MAX: Final = 20
 _TOLD_MAX: Final = 300
 _REFUSED: Final = f"[Errno {errno.ECONNREFUSED}]"
-"""All that is left of the number when a name has several addresses."""
+"""Matched in the message, because `errno` is lost when a host has several addresses."""
 
 
 def unreachable(error: BaseException, target: str) -> StepError:
-    """What to raise when asking `target` (`host:port`, for people) failed with this error.
+    """Return the error to raise after contacting `target` (`host:port`) failed.
 
-    `error_code` tells the reason: `unknown_host`, `refused`, `certificate`, `timed_out`, or that of
-    a `StepError`, else `unreachable`. Errors that name secrets must not be given.
+    The `error_code` is `unknown_host`, `refused`, `certificate` or `timed_out` if the cause is
+    recognized. Otherwise it is the code of a `StepError`, or `unreachable`. Do not pass errors
+    whose message contains secrets.
     """
     for found in _made_from(error):
         match found:
-            # Libraries derive errors of their own from these, without what the network said.
+            # Match on the attributes, because library subclasses of these errors may lack them.
             case ssl.SSLCertVerificationError(verify_message=str(told)):
                 return _told("certificate", f"the certificate of {target} is not trusted: {told}")
             case ssl.SSLError(reason=str(told)):
-                return _told("certificate", f"no TLS with {target}: {told}")
+                return _told("certificate", f"the TLS handshake with {target} failed: {told}")
             case socket.gaierror():
-                return _told("unknown_host", f"the name of {target} is not known here (DNS)")
+                return _told("unknown_host", f"the host name of {target} cannot be resolved (DNS)")
             case TimeoutError():
-                return _told("timed_out", f"no answer from {target} in time")
+                return _told("timed_out", f"timed out waiting for {target}")
             case OSError() if found.errno == errno.ECONNREFUSED or _REFUSED in str(found):
-                return _told("refused", f"{target} refused: nothing listens there, or not for us")
+                return _told(
+                    "refused", f"{target} refused the connection; check the port and any firewall"
+                )
     told = f"{target}: {str(error) or type(error).__name__}"
     return _told(error.error_code if isinstance(error, StepError) else "unreachable", told)
 
@@ -49,7 +52,7 @@ def _told(code: str, message: str) -> StepError:
 
 
 def _made_from(error: BaseException) -> Iterator[BaseException]:
-    """The error and all that it wraps, outermost first."""
+    """Yield the error and all errors that it wraps, outermost first."""
     line, seen = [error], set[int]()
     while line and len(seen) < _DEPTH_MAX:
         one = line.pop(0)

@@ -1,5 +1,4 @@
-"""Drivers that need the library of an extra as soon as they are imported.
+"""Database drivers that import an optional library at the top.
 
-Apart, because every module of `connectors` itself is imported by each worker, which looks for
-components there: one of these would end a worker whose installation lacks the extra.
+Component discovery must skip them, or a worker without the library would fail to start.
 """

@@ -1,7 +1,8 @@
-"""Microsoft's driver for SQL Server, which waits for each answer, behind SQLAlchemy's async engine.
+"""Adapt Microsoft's blocking SQL Server driver to SQLAlchemy's async engine.
 
-Each connection has a thread of its own, so its calls follow each other, also behind one that nobody
-waits for any more. Loaded by SQLAlchemy when a connection is opened.
+Each connection has its own thread, so its calls run in order, even after a cancelled call.
+SQLAlchemy loads this module when a connection is opened. The underscore hides it from component
+discovery, because it imports an optional library.
 """
 
 import asyncio
@@ -20,7 +21,7 @@ from sqlalchemy.util import await_only
 
 
 class Cursor:
-    """The driver's cursor; what asks the server is awaited."""
+    """An async wrapper of the driver's cursor."""
 
     def __init__(self, connection: "Connection", made: Any) -> None:
         self._connection = connection
@@ -30,76 +31,76 @@ class Cursor:
         return self
 
     def __getattr__(self, name: str) -> Any:
-        """What needs no answer: `description`, `rowcount`."""
+        """Delegate attributes that need no round trip, such as `description` and `rowcount`."""
         return getattr(self._made, name)
 
     async def execute(self, statement: str, values: Any = None) -> None:
-        """One statement."""
+        """Execute one statement."""
         given = () if values is None else (values,)
         await self._connection.run(self._made.execute, statement, *given)
 
     async def executemany(self, statement: str, values: Any) -> None:
-        """One for each set of values."""
+        """Execute the statement once for each set of values."""
         await self._connection.run(self._made.executemany, statement, values)
 
     async def fetchall(self) -> Any:
-        """All that is left."""
+        """Return all remaining rows."""
         return await self._connection.run(self._made.fetchall)
 
     async def nextset(self) -> Any:
-        """The next rows of the same statement, when there are any."""
+        """Advance to the statement's next result set, if there is one."""
         return await self._connection.run(self._made.nextset)
 
     async def close(self) -> None:
-        """Forget the rest."""
+        """Close the cursor and discard any remaining rows."""
         await self._connection.run(self._made.close)
 
 
 class Connection:
-    """The driver's connection, used by its own thread alone."""
+    """An async wrapper of the driver's connection, which runs all calls in one thread."""
 
     def __init__(self) -> None:
         self._thread = ThreadPoolExecutor(1, thread_name_prefix="sqlserver")
-        self.made: Any = None
+        self.raw: Any = None
 
     async def opened(self, connect: Callable[[], Any]) -> "Connection":
-        """Raises what the driver raises; no thread is left then."""
+        """Connect and return self. On failure, stop the thread and raise the driver's error."""
         try:
-            self.made = await self.run(connect)
+            self.raw = await self.run(connect)
         except BaseException:
             self.terminate()
             raise
         return self
 
     async def run(self, function: Callable[..., Any], *values: Any) -> Any:
-        """In the thread, behind all that was asked before."""
+        """Run `function` in the connection's thread, after all earlier calls."""
         return await asyncio.get_running_loop().run_in_executor(self._thread, function, *values)
 
     def cursor(self) -> Cursor:
-        """The driver makes it without asking the server."""
-        return Cursor(self, self.made.cursor())
+        """Create a cursor, which needs no round trip."""
+        return Cursor(self, self.raw.cursor())
 
     async def commit(self) -> None:
-        """What was written stays."""
-        await self.run(self.made.commit)
+        """Commit the transaction."""
+        await self.run(self.raw.commit)
 
     async def rollback(self) -> None:
-        """What was written goes."""
-        await self.run(self.made.rollback)
+        """Roll back the transaction."""
+        await self.run(self.raw.rollback)
 
     async def close(self) -> None:
-        """And end the thread."""
+        """Close the connection and stop its thread."""
         await self.run(self._end)
         self._thread.shutdown(wait=False)
 
     def terminate(self) -> None:
-        """As soon as the statement is done that runs; nobody waits for it."""
+        """Close the connection once the running statement finishes, without waiting."""
         self._thread.submit(self._end)
         self._thread.shutdown(wait=False)
 
     def _end(self) -> None:
-        if self.made is not None:
-            self.made.close()
+        if self.raw is not None:
+            self.raw.close()
 
 
 class _Adapted(AsyncAdapt_terminate, AsyncAdapt_dbapi_connection):
@@ -108,11 +109,11 @@ class _Adapted(AsyncAdapt_terminate, AsyncAdapt_dbapi_connection):
 
     @property
     def autocommit(self) -> bool:
-        return bool(self._connection.made.autocommit)
+        return bool(self._connection.raw.autocommit)
 
     @autocommit.setter
     def autocommit(self, value: bool) -> None:
-        self._connection.made.autocommit = value
+        self._connection.raw.autocommit = value
 
     async def _terminate_graceful_close(self) -> None:
         self._terminate_force_close()
@@ -122,7 +123,7 @@ class _Adapted(AsyncAdapt_terminate, AsyncAdapt_dbapi_connection):
 
 
 class _Module(AsyncAdapt_dbapi_module):
-    """The driver's module, with an async way in."""
+    """The driver's DBAPI module with an async `connect`."""
 
     def __init__(self, driver: Any) -> None:
         super().__init__(driver)
@@ -131,13 +132,13 @@ class _Module(AsyncAdapt_dbapi_module):
                 self.__dict__.setdefault(name, value)
 
     def connect(self, *_address: Any, connecting: Callable[[], Any], **_options: Any) -> Any:
-        """`connecting` knows the address."""
+        """Connect by calling `connecting`, which already knows the address."""
         opened: Any = Connection().opened(connecting)
         return await_only(_Adapted.create(self, opened))
 
 
 class Dialect(MSDialect_mssqlpython):
-    """`mssql+molecule`."""
+    """The SQLAlchemy dialect `mssql+molecule`."""
 
     driver = "molecule"
     is_async = True
@@ -146,15 +147,15 @@ class Dialect(MSDialect_mssqlpython):
 
     @classmethod
     def import_dbapi(cls) -> Any:
-        """Raises `ImportError` when the driver is not installed."""
+        """Import the driver; raise `ImportError` if it is not installed."""
         import mssql_python
 
         return _Module(mssql_python)
 
     def get_driver_connection(self, connection: Any) -> Any:
-        """Of the driver."""
-        return connection._connection.made  # noqa: SLF001 - as SQLAlchemy's own dialects do
+        """Return the driver's own connection object."""
+        return connection._connection.raw  # noqa: SLF001 - as SQLAlchemy's own dialects do
 
     def do_terminate(self, dbapi_connection: Any) -> None:
-        """Without waiting for it."""
+        """Close the connection without waiting."""
         dbapi_connection.terminate()

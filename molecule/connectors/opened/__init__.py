@@ -1,1 +1,1 @@
-"""Parts of connectors that are built on a library: imported only when a connection is opened."""
+"""Connector internals that are imported only when a connection is opened."""

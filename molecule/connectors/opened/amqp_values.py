@@ -1,8 +1,9 @@
-"""What the library of `amqp` cannot read: properties of messages, and why a broker says no.
+"""Patch the AMQP library to decode malformed properties and virtual host rejections.
 
-It ends the connection for such a message, which would stand in front of its queue for ever: with an
-id in Latin-1, say, or with a time in microseconds. What must stay true: whatever a sender wrote,
-the message arrives.
+The library closes the connection on a message that it cannot decode, such as one with a Latin-1 ID
+or a timestamp in microseconds. That message would block its queue forever.
+
+Invariant: a message is delivered whatever its sender wrote.
 """
 
 from datetime import UTC, datetime
@@ -11,7 +12,7 @@ from typing import Any, Final
 from pamqp import commands, decode
 
 _NANOSECONDS_FROM: Final = 10**17
-"""As microseconds that would be in the year 5138."""
+"""Larger timestamps are nanoseconds. As microseconds, this would be the year 5138."""
 _TIME_BYTES: Final = 8
 _LENGTH_BYTES: Final = 4
 _DEPTH_MAX: Final = 100
@@ -19,10 +20,10 @@ _READ: Final = {name: decode.METHODS[name] for name in ("shortstr", "table", "ti
 
 
 def read_whatever_comes() -> None:
-    """For all connections of this process."""
+    """Install the lenient decoders for all connections of this process."""
     decode.METHODS.update(shortstr=_text, table=_table, timestamp=_time)
     decode.TABLE_MAPPING[b"T"] = _time
-    # Else it keeps the reason for itself that a broker gives who asks for a virtual host.
+    # Otherwise the library hides the broker's reason for rejecting a virtual host.
     commands.Connection.Open.valid_responses = ["Connection.OpenOk", "Connection.Close"]
 
 
@@ -35,13 +36,13 @@ def _text(value: bytes) -> tuple[int, Any]:
 
 
 def _table(value: bytes) -> tuple[int, Any]:
-    """The headers; under one name as they came, where no document can hold them."""
+    """Decode the headers; return the raw bytes as `unreadable` if no document can hold them."""
     try:
         end, found = _READ["table"](value)
         if _is_flat(found, _DEPTH_MAX):
             return end, found
     except (ValueError, RecursionError):
-        pass  # what follows is for both
+        pass  # Handled below, like a table that is nested too deeply.
     end = _LENGTH_BYTES + int.from_bytes(value[:_LENGTH_BYTES], "big")
     return end, {"unreadable": bytes(value[_LENGTH_BYTES:end])}
 
@@ -52,7 +53,7 @@ def _is_flat(value: Any, levels: int) -> bool:
 
 
 def _time(value: bytes) -> tuple[int, Any]:
-    """The library itself knows seconds and milliseconds."""
+    """Decode a timestamp, also in the micro- and nanoseconds that the library rejects."""
     try:
         return _READ["timestamp"](value)
     except (ValueError, OverflowError, OSError):

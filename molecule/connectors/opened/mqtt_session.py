@@ -1,8 +1,8 @@
-"""One connection to an MQTT broker: what was published is answered, what came is acknowledged late.
+"""An MQTT session with manual acknowledgements and reliable publish results.
 
-The library acknowledges what it receives at once, and tells of a refused message that it was
-published. Neither may be, so both are done here. A session is used for one connection: the library
-would send on a second one what nobody waits for any more.
+The library acknowledges incoming messages immediately and reports rejected messages as published.
+This module overrides both. A session never reconnects, because the library would resend messages
+whose calls have already ended.
 """
 
 import asyncio
@@ -30,24 +30,24 @@ _KEEP_ALIVE_S: Final = 20
 _CONNECT_S: Final = 10
 _COUNT_MAX: Final = 65_535
 _BYTES_MAX: Final = 268_435_455
-"""Of a packet, by the protocol."""
+"""The protocol's maximum packet size."""
 _HEAD_BYTES_MAX: Final = 9
-"""Of a packet that publishes, beside topic, properties and content."""
+"""The overhead of a PUBLISH packet, excluding its topic, properties and payload."""
 _REFUSED: Final = 0x80
-"""The first code of a refusal in MQTT 5."""
+"""The lowest MQTT 5 reason code that indicates failure."""
 _NOBODYS: Final = "molecule/nothing"
 _FOR_GOOD: Final = 0xFFFFFFFF
-"""Seconds after which a broker forgets a session: never."""
+"""The session expiry interval that means "never"."""
 _AT_ONCE_BYTES_MAX: Final = 64 * 1024 * 1024
-"""Of messages that wait here, when more come that the broker sends without waiting for us."""
+"""The size of the inbox above which QoS 0 messages are dropped."""
 _MESSAGE_BYTES: Final = 1024
-"""What each takes besides its content."""
+"""The estimated memory of a message, excluding its payload."""
 _IF_NEW: Final = 1
-"""Retained messages come with a new subscription only, not each time that it is said again."""
+"""Send retained messages only for a new subscription, not when it is renewed."""
 
 
 class Arrived(asyncio.Queue["MQTTMessage | None"]):
-    """Knows about how many bytes wait in it."""
+    """A message queue that tracks its approximate size in bytes."""
 
     size_bytes = 0
 
@@ -66,7 +66,7 @@ def _size(message: MQTTMessage | None) -> int:
 
 
 class Session(aiomqtt.Client):
-    """Built by `connected`; use `send`, `subscribe_to`, `arrived`, `acknowledge`."""
+    """One broker connection. Create it with `open_session`."""
 
     def __init__(
         self, host: str, port: int, *, trust: ssl.SSLContext | None, **options: Any
@@ -90,22 +90,26 @@ class Session(aiomqtt.Client):
         self._answers: dict[int, asyncio.Future[ReasonCode]] = {}
         self._is_given_up = False
         self.arrived = Arrived()
-        """What came, in order; bounded by what the broker sends without an acknowledgement, and at
-        QoS 0, where it waits for none, by dropping more. None: the connection has ended."""
+        """Received messages in order, followed by None when the connection ends. It is limited by
+        the broker's unacknowledged message window and, at QoS 0, by dropping messages.
+        """
         self._is_dropping = False
         self.count_max = _COUNT_MAX
-        """How many messages the broker takes before it has answered for one."""
+        """The number of unacknowledged messages that the broker accepts."""
         self.bytes_max = _BYTES_MAX
-        """Of a packet. For a larger one the broker hangs up, and all that is under way is lost."""
+        """The broker's maximum packet size. A larger packet makes it disconnect, which loses all
+        messages in flight.
+        """
 
     @property
     def lost(self) -> asyncio.Future[None]:
-        """Done when the connection has ended."""
+        """A future that completes when the connection ends."""
         return self._disconnected
 
     def takes(self, topic: str, content: bytes, properties: Mapping[str, Any]) -> bool:
-        """False: the broker has said that it is too large."""
-        told = _properties(PacketTypes.PUBLISH, properties).pack() if self._is_5 else b""  # type: ignore[no-untyped-call]  # as it is typed there
+        """Return whether a message is within the broker's maximum packet size."""
+        # Untyped in paho.
+        told = _properties(PacketTypes.PUBLISH, properties).pack() if self._is_5 else b""  # type: ignore[no-untyped-call]
         size = _HEAD_BYTES_MAX + len(topic.encode()) + len(told) + len(content)
         return size <= self.bytes_max
 
@@ -118,7 +122,7 @@ class Session(aiomqtt.Client):
         retain: bool,
         properties: Mapping[str, Any],
     ) -> ReasonCode | None:
-        """What the broker answered; None when the connection ended before that."""
+        """Publish and return the broker's reason code, or None if the connection ends first."""
         told = _properties(PacketTypes.PUBLISH, properties) if self._is_5 else None
         info = self._client.publish(topic, content, qos, retain, told)
         if info.rc != MQTT_ERR_SUCCESS:
@@ -131,7 +135,7 @@ class Session(aiomqtt.Client):
             del self._answers[info.mid]
 
     async def subscribe_to(self, topics: Sequence[str]) -> list[str]:
-        """At QoS 1; gives the topics that the broker refuses."""
+        """Subscribe at QoS 1 and return the topics that the broker rejected."""
         if self._is_5:
             options = SubscribeOptions(qos=1, retainHandling=_IF_NEW)
             codes = await self.subscribe([(topic, options) for topic in topics])
@@ -141,24 +145,24 @@ class Session(aiomqtt.Client):
         return [topic for topic, is_refused in zip(topics, refused, strict=True) if is_refused]
 
     def acknowledge(self, message: MQTTMessage) -> None:
-        """The broker may forget it."""
+        """Acknowledge a message, so that the broker can discard it."""
         self._client.ack(message.mid, message.qos)
 
     async def is_heard(self) -> bool:
-        """True once the broker has read all that was said before; False when it does not answer."""
+        """Wait until the broker has read all earlier packets; return False on no response."""
         try:
-            # Brokers answer this in turn, also when there is no such subscription.
+            # Brokers respond to UNSUBSCRIBE in order, even for an unknown subscription.
             await self.unsubscribe(_NOBODYS)
         except aiomqtt.MqttError:
             return False
         return True
 
     def give_up(self) -> None:
-        """End it at once, also while it is still being made."""
+        """Disconnect immediately, even while still connecting."""
         self._is_given_up = True
         self._client.disconnect()
         if self.lost.done() and not self.lost.cancelled():
-            self.lost.exception()  # seen: nobody has to be warned of it
+            self.lost.exception()  # Retrieve it so that asyncio does not warn.
 
     @property
     def _is_5(self) -> bool:
@@ -172,7 +176,7 @@ class Session(aiomqtt.Client):
         super()._on_connect(client, userdata, flags, reason_code, properties)
 
     def _on_socket_open(self, client: Any, userdata: Any, sock: Any) -> None:
-        if self._is_given_up:  # the thread that connected does not know it
+        if self._is_given_up:  # The connecting thread does not know about the abort.
             sock.close()
             return
         super()._on_socket_open(client, userdata, sock)
@@ -184,9 +188,11 @@ class Session(aiomqtt.Client):
             self.arrived.put_nowait(message)
         elif not self._is_dropping:
             self._is_dropping = True
-            _log.warning("mqtt_messages_dropped", why="they come at QoS 0, faster than they leave")
+            _log.warning(
+                "mqtt_messages_dropped", why="QoS 0 messages arrive faster than they are processed"
+            )
         if waiting_bytes < _AT_ONCE_BYTES_MAX // 2:
-            self._is_dropping = False  # not before: else a line for each that leaves
+            self._is_dropping = False  # The gap avoids logging a warning for every message.
 
     def _on_publish(
         self, client: Any, userdata: Any, mid: int, reason_code: ReasonCode, properties: Any
@@ -195,7 +201,7 @@ class Session(aiomqtt.Client):
         self._answer(mid, reason_code)
 
     def _received(self) -> Any:
-        """The first half of QoS 2: a refusal comes here, and the library overlooks it."""
+        """Handle a QoS 2 PUBREC, whose failure code the library ignores."""
         packet = self._client._in_packet["packet"]  # noqa: SLF001 - as it came
         number, told = int.from_bytes(packet[:2]), packet[2:3]
         if told and told[0] >= _REFUSED:
@@ -218,7 +224,7 @@ async def connected(
     keeps: str = "",
     count_max: int = _COUNT_MAX,
 ) -> AsyncIterator[Session]:
-    """A connection. `keeps`: the name under which the broker keeps what comes meanwhile."""
+    """Open a session. A `client_id` makes it persistent, so the broker queues messages."""
     options: dict[str, Any] = {"protocol": ProtocolVersion.V311, "clean_session": not keeps}
     if version == "5":
         told = {"ReceiveMaximum": count_max, "SessionExpiryInterval": _FOR_GOOD if keeps else 0}
@@ -245,7 +251,7 @@ async def connected(
 
 
 def _sealed(host: str, trust: ssl.SSLContext, plain: socket.socket) -> ssl.SSLSocket:
-    """As the library does it, which leaves a socket open that it does not trust."""
+    """Perform the TLS handshake and, unlike the library, close the socket if it fails."""
     found = trust.wrap_socket(plain, server_hostname=host, do_handshake_on_connect=False)
     try:
         found.settimeout(_CONNECT_S)
@@ -257,7 +263,7 @@ def _sealed(host: str, trust: ssl.SSLContext, plain: socket.socket) -> ssl.SSLSo
 
 
 def _properties(kind: int, given: Mapping[str, Any]) -> Properties:
-    made: Properties = Properties(kind)  # type: ignore[no-untyped-call]  # as it is typed there
+    made: Properties = Properties(kind)  # type: ignore[no-untyped-call]  # Untyped in paho.
     for name, value in given.items():
         setattr(made, name, value)
     return made

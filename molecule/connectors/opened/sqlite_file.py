@@ -1,4 +1,4 @@
-"""The connection to a file of SQLite, which never gets at one of the node itself."""
+"""A SQLite connection that rejects the node's own files and waits fairly for locks."""
 
 import sqlite3
 import time
@@ -18,7 +18,7 @@ _AGAIN_S: Final = 0.002
 
 
 class SqliteFile(sqlite3.Connection):
-    """Also `ATTACH` and `VACUUM INTO` open files: by a name that stands in the statement."""
+    """A SQLite connection that also checks the files of `ATTACH` and `VACUUM INTO`."""
 
     def __init__(self, database: str, *args: Any, **options: Any) -> None:
         try:
@@ -36,19 +36,19 @@ class SqliteFile(sqlite3.Connection):
         self._is_over: Callable[[], int | None] = bool
 
     def cursor(self, factory: Any = None) -> Any:
-        """One that knows how to wait for the write lock."""
+        """Return a cursor that polls for the write lock on `BEGIN IMMEDIATE`."""
         return super().cursor(factory or _Cursor)
 
     def set_progress_handler(self, handler: Callable[[], int | None] | None, n: int) -> None:
-        """As of the library; it is also asked while this connection waits for the write lock."""
+        """Set the progress handler, which also runs while waiting for the write lock."""
         self._is_over = handler or bool
         super().set_progress_handler(handler, n)
 
     def begin_writing(self, begin: Callable[[], sqlite3.Cursor]) -> sqlite3.Cursor:
-        """Ask for the write lock in short, even steps, until the time-out of this connection.
+        """Poll for the write lock at short, fixed intervals until the busy timeout.
 
-        SQLite's own pauses grow to 100 ms. Whoever came last would then ask most often, and with
-        many writers somebody would never find the lock free.
+        SQLite's own backoff grows to 100 ms, so the newest waiter polls most often. With many
+        writers, that would starve the oldest.
         """
         until_s = time.monotonic() + self._busy_s
         self.execute("PRAGMA busy_timeout = 0")
@@ -68,7 +68,8 @@ class SqliteFile(sqlite3.Connection):
 class _Cursor(sqlite3.Cursor):
     connection: SqliteFile
 
-    def execute(self, statement: str, *values: Any) -> sqlite3.Cursor:  # type: ignore[override]  # by place
+    # Positional only.
+    def execute(self, statement: str, *values: Any) -> sqlite3.Cursor:  # type: ignore[override]
         begin = super().execute
         if statement != BEGIN_WRITING:
             return begin(statement, *values)
@@ -78,7 +79,7 @@ class _Cursor(sqlite3.Cursor):
 def _judged(action: int, name: str | None, *_: str | None) -> int:
     if action != sqlite3.SQLITE_ATTACH or name in _NO_FILE:
         return sqlite3.SQLITE_OK
-    if name is None:  # it is made while the statement runs: nobody can look at it before
+    if name is None:  # The file name is computed at run time, so it cannot be checked.
         return sqlite3.SQLITE_DENY
     try:
         NODE.checked(Path(unquote(urlsplit(name).path) if name.startswith(_URI) else name))
