@@ -21,7 +21,7 @@ from molecule.demo.interrupts import Interrupts
 from tests.cluster.cluster import Cluster
 from tests.patterns import customers_both_ways, nightly_flights, price_and_stock
 
-PATTERNS: Final = {
+RUNNABLE_PATTERNS: Final = {
     pattern.PATTERN: pattern for pattern in (price_and_stock, customers_both_ways, nightly_flights)
 }
 
@@ -45,7 +45,7 @@ class ProgressLog:
 
 
 async def _run(name: str, log: ProgressLog, interrupts: Interrupts) -> None:
-    pattern = PATTERNS[name]
+    pattern = RUNNABLE_PATTERNS[name]
     with interrupts.cancelling(), tempfile.TemporaryDirectory(prefix="molecule-pattern-") as folder:
         log("starting servers and three nodes")
         async with pattern.external_systems() as systems, EmptyCluster(Path(folder)) as cluster:
@@ -58,7 +58,7 @@ async def _run(name: str, log: ProgressLog, interrupts: Interrupts) -> None:
 def main() -> int:
     """Return 0 on success, 1 if a check failed and 2 if a prerequisite is missing."""
     parser = argparse.ArgumentParser(prog="./dev pattern", description=__doc__)
-    parser.add_argument("name", choices=sorted(PATTERNS))
+    parser.add_argument("name", choices=sorted(RUNNABLE_PATTERNS))
     arguments = parser.parse_args()
     log = ProgressLog()
     interrupts = Interrupts(lambda: log("stopping all servers and nodes"))

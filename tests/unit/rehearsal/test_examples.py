@@ -13,7 +13,7 @@ from molecule.config import Limits
 from molecule.definition import later
 from molecule.definition.lint import Linted, lint
 from molecule.rehearsal import suite
-from tests.patterns.__main__ import PATTERNS
+from tests.patterns.__main__ import RUNNABLE_PATTERNS
 from tests.tidy.source import ROOT, tracked
 from tests.unit.rehearsal.trying import REGISTRY
 
@@ -31,7 +31,7 @@ FILES = {path: content for path, content in ALL.items() if not path.startswith(C
 """Short processes, each for one thing."""
 WHOLE = repository(EXAMPLES + COMPLETE)
 """Longer ones, as somebody has them at work."""
-HYBRID = {name: repository(f"docs/patterns/{name}/") for name in sorted(PATTERNS)}
+HYBRID = {name: repository(f"docs/patterns/{name}/") for name in sorted(RUNNABLE_PATTERNS)}
 """Patterns of integration, each with servers that `./dev pattern` starts."""
 REPOSITORIES = {"short": FILES, "complete": WHOLE, **HYBRID}
 LINK = r"(examples/|examples/complete/|patterns/[\w-]+/)processes/([\w-]+)\.yaml"
@@ -122,7 +122,7 @@ def test_every_example_is_linked() -> None:
 
 def test_every_pattern_can_be_seen() -> None:
     folders = {path.split("/")[2] for path in tracked() if path.startswith("docs/patterns/")}
-    assert folders - {"README.md"} == PATTERNS.keys()
+    assert folders - {"README.md"} == RUNNABLE_PATTERNS.keys()
 
 
 def test_what_is_said_to_come_later_is_refused_today() -> None:
