@@ -1,7 +1,7 @@
-"""Consensus: the PySyncObj core inside a boundary that owns clock, disk, network and membership.
+"""Raft consensus: the PySyncObj core with Molecule's own clock, disk, network and membership.
 
-Layer 4: may import `molecule.model`, `molecule.config` and `molecule.wire`, nothing else of
-molecule. Start with `replica.py` (messages and time in, one `Outbox` out), then `journal.py` (what
-is durable), then `driver.py` (the asyncio shell). `library.py` is the only file that imports the
-core.
+Layer 4: may import only `molecule.model`, `molecule.config` and `molecule.wire` from Molecule.
+Start reading at `protocol/replica.py` (takes messages and time, returns an `Outbox`), then
+`persistence/journal.py` (the write-ahead log), then `runtime/driver.py` (the asyncio shell). Only
+`core/pysyncobj_adapter.py` imports PySyncObj. "The core" always means that library.
 """

@@ -1,8 +1,10 @@
-"""Entries from leader to follower, one append at a time (rows 3 and 4).
+"""Log replication (AppendEntries), with at most one append in flight per follower.
 
-The core matches logs and moves indexes; this file decides which appends and answers it gets to
-see. Entries a follower already has are never cut, and it commits only what it knows to be equal to
-the leader's.
+The core matches logs and advances indexes. This module decides which appends and responses reach
+it. See docs/consensus.md, findings 3 and 4.
+
+Invariant: a follower never truncates entries that match the leader's, and commits only entries that
+it knows to match.
 """
 
 from dataclasses import dataclass, field
@@ -18,7 +20,7 @@ from molecule.wire.v1.raft_pb2 import Append, AppendAnswer, RaftFrame
 
 @dataclass(frozen=True, slots=True)
 class Slot:
-    """The one unanswered append of a follower."""
+    """An append that was sent to a follower and has not been answered yet."""
 
     connection: int
     term: int
@@ -27,23 +29,23 @@ class Slot:
 
     @property
     def key(self) -> tuple[int, int, int]:
-        """What an answer must repeat."""
+        """The connection, term and message ID that the response must match."""
         return self.connection, self.term, self.id
 
 
 @dataclass(frozen=True, slots=True)
 class Fit:
-    """What of an append is news: entries behind `previous_index`, all before being equal."""
+    """The new part of an append: the entries after `previous_index` that the log does not have."""
 
     previous_index: int
     previous_term: int
     entries: list[Entry]
     is_joined: bool
-    """The entry at `previous_index` is equal here."""
+    """Whether the local log has the leader's entry at `previous_index`."""
 
 
 def fit(log: Log, append: Append) -> Fit:
-    """Cut from an append what this log holds already."""
+    """Remove from `append` the leading entries that `log` already contains."""
     previous, term = append.previous_index, append.previous_term
     entries = [
         (command, previous + place, entry_term)
@@ -53,7 +55,7 @@ def fit(log: Log, append: Append) -> Fit:
     ]
     head = log.head
     if previous < head.index:
-        # Everything up to the head is committed, so the leader's entries there are the same.
+        # Entries up to the head are committed, so they must equal the leader's.
         entries = entries[head.index - previous :]
         if previous + len(append.entries) < head.index:
             return Fit(previous + len(append.entries), term, [], is_joined=True)
@@ -69,7 +71,7 @@ def fit(log: Log, append: Append) -> Fit:
 
 
 def is_well_formed(append: Append) -> bool:
-    """Only entries of our kinds, each with a term: nothing else may ever reach the core."""
+    """Return whether every entry has a known type and a term, as the core requires."""
     if len(append.entries) != len(append.entry_terms):
         return False
     return all(
@@ -82,9 +84,10 @@ def is_well_formed(append: Append) -> bool:
 
 @dataclass(slots=True)
 class Appends:
-    """Both ends of replication.
+    """The leader and follower sides of log replication.
 
-    The leader's half is forgotten with the term, each slot with its link.
+    Leader state is reset in each term. A follower's in-flight append is dropped when its link
+    changes.
     """
 
     parts: Parts
@@ -92,24 +95,24 @@ class Appends:
     _slots: dict[str, Slot] = field(default_factory=dict)
     _next_id: int = 1
     _unproved: set[str] = field(default_factory=set)
-    """Peers of which this leader does not know on this link where they stand."""
+    """Peers that have not yet accepted an append from this leader on the current link."""
     _paused_until: dict[str, float] = field(default_factory=dict)
     _told_commit: dict[str, int] = field(default_factory=dict)
     _matched: tuple[int, str, int] = (0, "", 0)
-    """Term and leader, and the last index known to be equal to that leader's."""
+    """The term, the leader, and the last index known to match that leader's log."""
     _answering: int = 0
 
     # --- leader -------------------------------------------------------------------------------
 
     def lead(self) -> None:
-        """Begin a leadership: nothing is known of anybody."""
+        """Reset all follower progress after winning an election."""
         self._slots.clear()
         self._paused_until.clear()
         self._told_commit.clear()
         self._unproved = set(self.parts.others)
 
     def link_changed(self, peer: str) -> None:
-        """Nothing said on the old link counts any more."""
+        """Discard the replication state that belongs to the previous link to `peer`."""
         self._slots.pop(peer, None)
         self._paused_until.pop(peer, None)
         self._told_commit.pop(peer, None)
@@ -119,18 +122,18 @@ class Appends:
             self.parts.core.forget_match(peer)
 
     def probe(self, now: float, peer: str) -> None:
-        """As leader: try the end of the log with this peer."""
+        """Restart replication to `peer` from the end of the log. Leader only."""
         if peer not in self.parts.others:
             return
         self._tell_core(now, peer, self.parts.journal.last_index + 1, accepted=False, moves=True)
         self._unproved.add(peer)
 
     def expect(self, peers: set[str]) -> None:
-        """These peers are sent entries from now on."""
+        """Start replicating to `peers`, whose log positions are not known yet."""
         self._unproved |= peers
 
     def is_free(self, peer: str) -> bool:
-        """Whether an append may be sent to this peer."""
+        """Return whether `peer` is a connected member with no append in flight."""
         if not self.parts.is_member(peer):
             return False
         slot = self._slots.get(peer)
@@ -139,13 +142,14 @@ class Appends:
         return slot.term != self.parts.core.term
 
     def free_peers(self) -> list[str]:
-        """Peers whom the core may send an append at any time."""
+        """Return the peers to which the core may send an append."""
         return [peer for peer in self.parts.others if self.is_free(peer)]
 
     def lacking(self, now: float) -> list[str]:
-        """Peers to send an append to right now.
+        """Return the peers that should be sent an append now.
 
-        Free, within the journal, and not known to have everything.
+        Such a peer has no append in flight, does not need a snapshot, and is not known to be up to
+        date.
         """
         core, head = self.parts.core, self.parts.journal.head.index
         return [
@@ -158,17 +162,17 @@ class Appends:
         ]
 
     def _last_for(self, peer: str) -> int:
-        """The last entry that this peer may have: a learner gets what is committed.
+        """Return the last index that may be sent to `peer`. Learners get only committed entries.
 
-        It answers candidates, too. With an entry that was lost everywhere else it would refuse the
-        only one that can still win, and never campaign itself.
+        A learner also answers vote requests. If it held an entry that every other node had lost, it
+        would reject the only candidate that can still win, and would never campaign itself.
         """
         if peer in self.parts.other_voters or not self.parts.guards.one_append_in_flight:
             return self.parts.journal.last_index
         return self.parts.core.commit_index
 
     def behind_journal(self) -> list[str]:
-        """Peers that need entries the journal no longer holds."""
+        """Return the peers that need entries already compacted out of the journal."""
         core, head = self.parts.core, self.parts.journal.head.index
         return [
             peer
@@ -177,7 +181,7 @@ class Appends:
         ]
 
     def unanswered_for(self, now: float, seconds: float) -> list[str]:
-        """Peers that have had an append for so long and said nothing to it, not even a refusal."""
+        """Return the peers that have neither accepted nor rejected an append for `seconds`."""
         term = self.parts.core.term
         return [
             peer
@@ -186,11 +190,11 @@ class Appends:
         ]
 
     def wake_at(self, now: float) -> float:
-        """When the next pause ends."""
+        """Return the time at which the next back-off ends, or infinity."""
         return min((end for end in self._paused_until.values() if end > now), default=float("inf"))
 
     def send(self, now: float, peer: str, message: Message) -> None:
-        """The core's append to a peer; takes the slot."""
+        """Send the core's AppendEntries message to `peer` and record it as in flight."""
         if message["prevLogIdx"] is None:
             return
         parts = self.parts
@@ -211,9 +215,9 @@ class Appends:
         parts.say(peer, RaftFrame(append=append))
 
     def commit_to_tell(self, peer: str) -> int | None:
-        """A commit index that this peer could use and was not told.
+        """Return a commit index that `peer` can use and has not been sent yet, or None.
 
-        Row 13 wants it told at once.
+        New commit indexes are sent immediately (docs/consensus.md, finding 13).
         """
         core, told = self.parts.core, self._told_commit.get(peer, 0)
         if core.commit_index <= told:
@@ -222,11 +226,11 @@ class Appends:
         return index if index > told and self.parts.is_member(peer) else None
 
     def told_commit(self, peer: str, index: int) -> None:
-        """Remember that a peer was told."""
+        """Record that commit index `index` was sent to `peer`."""
         self._told_commit[peer] = max(index, self._told_commit.get(peer, 0))
 
     def answered(self, now: float, peer: str, term: int, answer: AppendAnswer) -> Slot | None:
-        """A follower's answer; the slot it freed, or None if it answers nothing waited for."""
+        """Handle a follower's response and return the append it answers, or None if it is stale."""
         core, guards = self.parts.core, self.parts.guards
         slot = self._slots.get(peer)
         if not core.is_leader or peer not in self.parts.others:
@@ -271,16 +275,17 @@ class Appends:
     # --- follower -----------------------------------------------------------------------------
 
     def receive(self, now: float, leader: str, term: int, append: Append) -> bool:
-        """An append of a leader of this or a later term.
+        """Handle an append from a leader of the current or a later term.
 
-        False: it was refused before the core saw it.
+        Return False if the append is malformed and was not passed to the core.
         """
         parts = self.parts
         if not is_well_formed(append):
             return False
         size = sum(map(len, append.entries))
         if not parts.journal.has_room(size, len(append.entries) + 1):
-            # The core must not see what the disk cannot take. The leader is heard all the same.
+            # The core must not see entries that do not fit on disk. The append still counts as a
+            # heartbeat.
             self._hear(now, leader, term, commit_index=0)
             next_index = parts.journal.last_index + 1
             self._answer(leader, AppendAnswer(id=append.id, no_room=True, next_index=next_index))
@@ -306,7 +311,7 @@ class Appends:
         if part.is_joined and part.previous_index < self.parts.journal.last_index:
             invariant(
                 part.previous_index >= self.parts.core.commit_index,
-                "a leader's entries contradict committed ones",
+                "the leader's entries conflict with committed entries",
                 previous=part.previous_index,
                 commit=self.parts.core.commit_index,
             )
@@ -325,7 +330,7 @@ class Appends:
         self.parts.core.receive(now, leader, message)
 
     def _pass_on(self, now: float, leader: str, term: int, append: Append) -> None:
-        """What the library does by itself: give every append to the core as it is."""
+        """Pass the append to the core unchanged, as the unmodified library does."""
         entries = [
             (command, append.previous_index + place, entry_term)
             for place, (command, entry_term) in enumerate(
@@ -347,32 +352,32 @@ class Appends:
         self.parts.core.receive(now, leader, message)
 
     def hear(self, now: float, leader: str, term: int, *, commit_index: int, clamp: bool) -> None:
-        """A sign of life of a leader; its commit index counts only as far as the logs are equal."""
+        """Handle a heartbeat. With `clamp`, cap its commit index at the last matching entry."""
         if clamp:
             commit_index = min(commit_index, self.matched_index(leader, term))
         self._hear(now, leader, term, commit_index=commit_index)
 
     def matched_index(self, leader: str, term: int) -> int:
-        """The last index known to be equal to this leader's in this term; 0 if none."""
+        """Return the last index known to match the log of `leader` in `term`, or 0."""
         matched_term, matched_leader, index = self._matched
         return index if (matched_term, matched_leader) == (term, leader) else 0
 
     def _hear(self, now: float, leader: str, term: int, *, commit_index: int) -> None:
-        # Without a previous index the core takes only term, leader and commit index from it.
+        # Without a previous index, the core reads only the term, the leader and the commit index.
         message = {"type": "append_entries", "term": term, "commit_index": commit_index}
         self.parts.core.receive(now, leader, message)
 
     def answer_of_core(self, leader: str, message: Message) -> None:
-        """What the core answers to the append it was just given."""
+        """Send the core's response to the append that it has just processed."""
         next_index = message["next_node_idx"]
         if message["success"]:
             self._accept(leader, next_index, moves=message["reset"])
             return
         log = self.parts.journal.log
         if self.parts.guards.one_append_in_flight and next_index <= log.last_index:
-            # Skip a whole term of entries that contradict the leader's, not one entry a turn.
-            # What is committed does not contradict it, and its journal may no longer hold it:
-            # it would offer a snapshot that is here already, for ever.
+            # Skip a whole conflicting term instead of one entry per round trip. Stop above the
+            # commit index: committed entries cannot conflict, and the leader may have compacted
+            # them, in which case it would keep offering a snapshot that this node does not need.
             first = max(log.head.index, self.parts.core.commit_index) + 1
             next_index = max(log.first_of_term(next_index), first)
         self._answer(

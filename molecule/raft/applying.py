@@ -1,7 +1,7 @@
-"""Committed entries into the state machine, a few milliseconds at a time.
+"""Apply committed entries to the state machine in slices of a few milliseconds.
 
-Used by the driver only, on its loop. Order and completeness are checked here once more, because
-replicas that skip an entry differ for ever.
+Only the driver uses this module, on its event loop. It checks again that no index is skipped,
+because a replica that skips an entry diverges permanently.
 """
 
 import time
@@ -14,7 +14,7 @@ from molecule.raft.ports import StateMachine
 
 
 class Applier:
-    """A queue in front of a state machine; `on_result` is told what each entry gave."""
+    """Queues committed entries, applies them, and passes each result to `on_result`."""
 
     def __init__(
         self,
@@ -30,15 +30,15 @@ class Applier:
         self.applied_index = 0
 
     def extend(self, committed: list[Committed]) -> None:
-        """Queue entries that follow the ones before."""
+        """Queue entries that directly follow those queued earlier."""
         self._queue.extend(committed)
 
     def apply_slice(self) -> bool:
-        """Apply until the queue is empty or the time is over; True when entries are left."""
+        """Apply entries until the time slice ends. Return True if entries remain."""
         end = time.monotonic() + self._slice_seconds
         while self._queue:
             self._apply(self._queue.popleft())
-            # After each: one entry may carry hundreds of commands.
+            # Check after every entry, because one entry may carry hundreds of commands.
             if time.monotonic() >= end:
                 break
         return bool(self._queue)

@@ -1,7 +1,7 @@
-"""How far each learner is: whether it keeps pace with the leader's log and answers in time.
+"""Track whether each learner keeps up with the leader's log.
 
-The leader sets a learner what is committed as a goal, again and again. One that reached the last
-goal within an election timeout would not hold up commits as a voter.
+The leader repeatedly sets its commit index as a goal for each learner. A learner that reached its
+last goal within an election timeout would not delay commits as a voter.
 """
 
 from collections.abc import Callable, Iterable
@@ -10,14 +10,14 @@ from dataclasses import dataclass, field
 
 @dataclass(frozen=True, slots=True)
 class LearnerProgress:
-    """One learner as its leader sees it."""
+    """The replication progress of one learner, as seen by the leader."""
 
     node: str
     match_index: int
     last_index: int
-    """The end of the leader's log."""
+    """The last index of the leader's log."""
     answers_in_time: bool
-    """It has the log and keeps pace: it may become a voter."""
+    """Whether the learner has caught up and keeps pace, so that it may be promoted."""
     needs_snapshot: bool
 
 
@@ -29,22 +29,22 @@ class _Goal:
 
 @dataclass(slots=True)
 class CatchingUp:
-    """Goals of one leadership."""
+    """Tracks each learner's catch-up goal during one term of leadership."""
 
     within: float
-    """Seconds in which a goal must be reached."""
+    """The time in which a learner must reach a goal, in seconds."""
     _goals: dict[str, _Goal] = field(default_factory=dict)
     _took: dict[str, float] = field(default_factory=dict)
 
     def begin(self) -> None:
-        """An election was won: nothing is known of anybody."""
+        """Forget all progress after winning an election."""
         self._goals.clear()
         self._took.clear()
 
     def round(
         self, now: float, learners: Iterable[str], match: Callable[[str], int], last_index: int
     ) -> None:
-        """See who reached the goal, and set the next one."""
+        """Record which learners reached their goal, and give them `last_index` as the next one."""
         present = set(learners)
         for gone in self._goals.keys() - present:
             del self._goals[gone]
@@ -58,7 +58,7 @@ class CatchingUp:
                 self._goals[learner] = _Goal(last_index, now)
 
     def keeps_pace(self, now: float, learner: str) -> bool:
-        """The last goal was reached in time, and the present one is not overdue."""
+        """Return whether `learner` reached its last goal in time and is not late for the next."""
         goal, took = self._goals.get(learner), self._took.get(learner)
         if goal is None or took is None:
             return False

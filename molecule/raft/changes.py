@@ -1,8 +1,10 @@
-"""Changes of the configuration: what is asked, and whether a leader may propose it now (row 9).
+"""Membership change requests, and their validation against the current configuration.
 
-The new configuration is built here and proposed by the replica. What must stay true: one change at
-a time, each committed before the next; a newcomer is a learner first; the voters that are alive
-always are a majority.
+This module builds the new configuration, and the replica proposes it. See docs/consensus.md,
+finding 9.
+
+Invariants: each change is committed before the next is proposed; a joining node starts as a
+learner; the live voters always form a majority.
 """
 
 from collections.abc import Collection
@@ -23,28 +25,28 @@ from molecule.raft.settings import Bounds
 
 @dataclass(frozen=True, slots=True)
 class AddLearner:
-    """Let a newcomer receive everything."""
+    """A request to add a joining node as a learner, which receives the log but does not vote."""
 
     learner: Member
 
 
 @dataclass(frozen=True, slots=True)
 class Promote:
-    """Let a learner count."""
+    """A request to promote a learner to a voter."""
 
     node: str
 
 
 @dataclass(frozen=True, slots=True)
 class Remove:
-    """Take a voter or a learner out."""
+    """A request to remove a voter or a learner."""
 
     node: str
 
 
 @dataclass(frozen=True, slots=True)
 class Readdress:
-    """Reach a member elsewhere."""
+    """A request to change the address of a member."""
 
     node: str
     address: str
@@ -54,7 +56,7 @@ Change = AddLearner | Promote | Remove | Readdress
 
 
 def planned(now_in: Configuration, change: Change, bounds: Bounds) -> Configuration:
-    """The configuration after a change; the same object when nothing would change.
+    """Return the configuration after `change`, or `current` itself if nothing changes.
 
     Raises MemberExists, MemberRemoved, UnknownMember, LastVoter or LimitExceeded.
     """
@@ -79,15 +81,15 @@ def planned(now_in: Configuration, change: Change, bounds: Bounds) -> Configurat
 
 
 def refuse_without_majority(planned: Configuration, alive: Collection[str]) -> None:
-    """Raise QuorumAtRisk unless more than half of the new voters are alive."""
+    """Raise QuorumAtRisk unless a majority of the voters in `proposed` is alive."""
     up = [voter for voter in planned.voter_ids if voter in alive]
     if len(up) * 2 > len(planned.voters):
         return
     silent = [voter for voter in planned.voter_ids if voter not in alive]
     raise QuorumAtRisk(
-        f"of the voters that would be left, {', '.join(silent)} do not answer and"
-        f" {', '.join(up) or 'none'} would be no majority."
-        " Bring those back that do not answer, or remove one of them first",
+        "the change would leave no live majority of voters (not responding: "
+        f"{', '.join(silent)}; responding: {', '.join(up) or 'none'}). Restore the voters "
+        "that are not responding, or remove one of them first",
         silent=silent,
         alive=up,
     )
@@ -99,14 +101,14 @@ def _with_learner(now_in: Configuration, learner: Member, bounds: Bounds) -> Con
         return now_in
     if known is not None:
         raise MemberExists(
-            f"{learner.node} is a member already, with another data folder or address."
-            " Remove it first, or give the newcomer another name",
+            f"{learner.node} is already a member, with a different data directory or "
+            "address. Remove it first, or give the joining node another name",
             node=learner.node,
         )
     if now_in.is_removed(learner.node, learner.birth):
         raise MemberRemoved(
-            f"{learner.node} was removed with the data folder that it has."
-            " Give it an empty one, then let it join again",
+            f"{learner.node} was removed from the cluster and cannot rejoin with the same "
+            "data directory. Give it an empty data directory, then join it again",
             node=learner.node,
         )
     _refuse_taken(now_in, learner.node, learner.address)
@@ -120,8 +122,8 @@ def _without(now_in: Configuration, node: str, bounds: Bounds) -> Configuration:
     _known(now_in, node)
     if now_in.voter_ids == (node,):
         raise LastVoter(
-            f"{node} is the only voter: without it nothing could be committed any more."
-            " Let another node join first",
+            f"{node} is the only voter, and nothing could be committed without it. Join "
+            "another node first",
             node=node,
         )
     return now_in.without(node, removed_kept=bounds.removed_kept)
@@ -131,7 +133,7 @@ def _known(now_in: Configuration, node: str) -> Member:
     member = now_in.member(node)
     if member is None:
         names = ", ".join(sorted(now_in.addresses))
-        raise UnknownMember(f"{node} is no member; the members are {names}", node=node)
+        raise UnknownMember(f"{node} is not a member; the members are {names}", node=node)
     return member
 
 
@@ -139,7 +141,7 @@ def _refuse_taken(now_in: Configuration, node: str, address: str) -> None:
     for member in now_in.members:
         if address and member.address == address and member.node != node:
             raise MemberExists(
-                f"{address} is the address of {member.node} already", node=member.node
+                f"{address} is already the address of {member.node}", node=member.node
             )
 
 

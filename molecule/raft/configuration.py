@@ -1,8 +1,8 @@
-"""Who takes part in consensus: a frozen value, how it changes, and its bytes.
+"""The Raft cluster configuration: an immutable list of members, and its encoding.
 
-Leaves to `changes.py` when a change may be proposed, and to the log which one is in force. Each
-change adds, promotes or removes one member only: then any majority before and any majority after
-share a voter.
+`membership_changes.py` decides which changes are valid, and the log decides which configuration is
+in effect. Each change adds, promotes or removes only one member, so any majority before a change
+overlaps any majority after it.
 """
 
 from collections.abc import Iterable, Mapping
@@ -17,7 +17,7 @@ from molecule.wire.v1 import raft_configuration_pb2 as wire
 
 @dataclass(frozen=True, slots=True, order=True)
 class Member:
-    """A node that takes part, where it is reached, and the random name of its data folder."""
+    """A cluster member: its name, its address and its random data directory ID (`birth`)."""
 
     node: str
     address: str = ""
@@ -26,7 +26,7 @@ class Member:
 
 @dataclass(frozen=True, slots=True, order=True)
 class Removed:
-    """A node with a data folder that takes part no more. The node may return with another one."""
+    """A removed member. The node may rejoin, but not with this data directory ID (`birth`)."""
 
     node: str
     birth: str
@@ -34,7 +34,10 @@ class Removed:
 
 @dataclass(frozen=True, slots=True)
 class Configuration:
-    """Voters count, learners only listen. `index` is its entry in the log; 0: from the file."""
+    """The voters, the non-voting learners and the recently removed members of the cluster.
+
+    `index` is the log index of this configuration, or 0 if it comes from the configuration file.
+    """
 
     voters: tuple[Member, ...] = ()
     learners: tuple[Member, ...] = ()
@@ -49,7 +52,7 @@ class Configuration:
         addresses: Mapping[str, str] | None = None,
         births: Mapping[str, str] | None = None,
     ) -> Self:
-        """What a new cluster begins with."""
+        """Return the initial configuration of a new cluster."""
         told, born = addresses or {}, births or {}
         return cls(
             tuple(Member(node, told.get(node, ""), born.get(node, "")) for node in sorted(voters))
@@ -57,50 +60,50 @@ class Configuration:
 
     @property
     def voter_ids(self) -> tuple[str, ...]:
-        """Sorted."""
+        """The names of the voters, sorted."""
         return tuple(member.node for member in self.voters)
 
     @property
     def learner_ids(self) -> tuple[str, ...]:
-        """Sorted."""
+        """The names of the learners, sorted."""
         return tuple(member.node for member in self.learners)
 
     @property
     def members(self) -> tuple[Member, ...]:
-        """Voters, then learners."""
+        """All members: the voters first, then the learners."""
         return self.voters + self.learners
 
     @property
     def addresses(self) -> dict[str, str]:
-        """Where each member is reached."""
+        """The address of each member, by name."""
         return {member.node: member.address for member in self.members}
 
     def member(self, node: str) -> Member | None:
-        """The voter or learner of this name."""
+        """Return the voter or learner named `node`, or None."""
         return next((member for member in self.members if member.node == node), None)
 
     def is_voter(self, node: str) -> bool:
-        """Whether this node counts."""
+        """Return whether `node` is a voter."""
         return any(member.node == node for member in self.voters)
 
     def is_removed(self, node: str, birth: str) -> bool:
-        """Whether this node, with this data folder, was removed."""
+        """Return whether `node` was removed while it had the data directory ID `birth`."""
         return Removed(node, birth) in self.removed
 
     # --- changes ------------------------------------------------------------------------------
 
     def with_learner(self, learner: Member) -> Self:
-        """One more learner."""
+        """Return a copy with `learner` added."""
         return replace(self, learners=_sorted(*self.learners, learner))
 
     def with_voter(self, node: str) -> Self:
-        """A learner becomes a voter."""
+        """Return a copy in which the learner `node` is a voter."""
         promoted = [member for member in self.learners if member.node == node]
         others = [member for member in self.learners if member.node != node]
         return replace(self, voters=_sorted(*self.voters, *promoted), learners=tuple(others))
 
     def without(self, node: str, *, removed_kept: int) -> Self:
-        """One member less; the last ones that left are remembered."""
+        """Return a copy without `node`, remembering the last `removed_kept` removed members."""
         gone = [
             Removed(member.node, member.birth) for member in self.members if member.node == node
         ]
@@ -112,7 +115,7 @@ class Configuration:
         )
 
     def with_address(self, node: str, address: str) -> Self:
-        """The same members, one of them reached elsewhere."""
+        """Return a copy in which `node` has the given address."""
 
         def moved(members: tuple[Member, ...]) -> tuple[Member, ...]:
             return tuple(replace(m, address=address) if m.node == node else m for m in members)
@@ -120,30 +123,33 @@ class Configuration:
         return replace(self, voters=moved(self.voters), learners=moved(self.learners))
 
     def with_births(self, births: Mapping[str, str]) -> Self:
-        """The same members, whose data folders are known now."""
+        """Return a copy in which the voters have the given data directory IDs."""
         voters = tuple(replace(m, birth=births.get(m.node, m.birth)) for m in self.voters)
         return replace(self, voters=voters)
 
-    # --- bytes --------------------------------------------------------------------------------
+    # --- encoding -----------------------------------------------------------------------------
 
     def encode(self) -> bytes:
-        """What an entry of the log holds; equal configurations have equal bytes."""
+        """Encode the configuration for a log entry. Equal configurations give equal bytes."""
         return _message(self).SerializeToString(deterministic=True)
 
     def encode_placed(self) -> bytes:
-        """With its index, for a snapshot."""
+        """Encode the configuration together with its log index, for a snapshot."""
         return _placed(self).SerializeToString(deterministic=True)
 
 
 def decode(data: bytes, index: int) -> Configuration:
-    """The configuration in an entry. Raises DamagedData."""
+    """Decode the configuration in the log entry at `index`. Raises DamagedData."""
     message = wire.Configuration()
     _parse(message, data)
     return _from_wire(message, index)
 
 
 def decode_placed(data: bytes) -> Configuration | None:
-    """The configuration of a snapshot; None when it has none. Raises DamagedData."""
+    """Decode the configuration of a snapshot, or return None if it has none.
+
+    Raises DamagedData.
+    """
     if not data:
         return None
     placed = wire.PlacedConfiguration()
@@ -152,7 +158,7 @@ def decode_placed(data: bytes) -> Configuration | None:
 
 
 def is_well_formed(data: bytes) -> bool:
-    """Whether these bytes of an entry are a configuration."""
+    """Return whether `data` decodes to a configuration with at least one voter."""
     try:
         return bool(decode(data, 0).voters)
     except DamagedData:
@@ -160,13 +166,13 @@ def is_well_formed(data: bytes) -> bool:
 
 
 def encode_all(configurations: Iterable[Configuration]) -> bytes:
-    """What a journal segment begins with."""
+    """Encode the list of configurations that starts a journal segment."""
     placed = [_placed(configuration) for configuration in configurations]
     return wire.JournalConfigurations(configurations=placed).SerializeToString(deterministic=True)
 
 
 def decode_all(data: bytes) -> list[Configuration]:
-    """In order of index. Raises DamagedData."""
+    """Decode a list of configurations, in index order. Raises DamagedData."""
     message = wire.JournalConfigurations()
     _parse(message, data)
     return [_from_wire(placed.configuration, placed.index) for placed in message.configurations]
@@ -176,7 +182,7 @@ def _parse(message: Message, data: bytes) -> None:
     try:
         message.ParseFromString(data)
     except DecodeError as error:
-        raise DamagedData(f"a configuration of the cluster cannot be read: {error}") from None
+        raise DamagedData(f"cannot decode a cluster configuration: {error}") from None
 
 
 def _message(configuration: Configuration) -> wire.Configuration:

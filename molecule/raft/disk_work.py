@@ -1,6 +1,6 @@
-"""What the driver's threads do to the disk: writes, room in the journal, the identity.
+"""Run the driver's disk I/O in threads: journal writes, segment allocation and identity saves.
 
-Each kind at most once at a time; results come back to the replica on the loop.
+At most one task of each kind runs at a time. Results are passed to the replica on the event loop.
 """
 
 import asyncio
@@ -16,12 +16,15 @@ from molecule.raft.replica import Replica
 from molecule.raft.threads import Done, Threads
 
 _ROOM_SECONDS: Final = 5.0
-"""A proposal waits so long for the next segment of the journal."""
+"""How long a proposal waits for the next journal segment to be allocated."""
 
 
 @dataclass(frozen=True, slots=True)
 class DiskWork:
-    """Belongs to one driver; `back` lets a result in unless the driver stopped."""
+    """The disk tasks of one driver.
+
+    `wrap_callback` wraps each completion callback so that it is skipped if the driver has stopped.
+    """
 
     replica: Replica
     folder: DataFolder
@@ -32,12 +35,13 @@ class DiskWork:
     die: Callable[[str], None]
     refuse_when_stopped: Callable[[], None]
     room: asyncio.Event = field(default_factory=asyncio.Event)
-    """Set for a moment when there may be room again, or no hope of it."""
+    """Set briefly when an allocation ends or the driver stops, to wake waiting proposals."""
 
     async def propose(self, data: bytes, ticket: int) -> None:
-        """Put a command into the log as soon as there is room. Raises what the replica raises.
+        """Propose a command, waiting for journal space if necessary.
 
-        Entries may fill the journal faster than the disk takes the next segment: it is not full.
+        Entries can fill the journal faster than the next segment is allocated, which does not mean
+        that the disk is full. Raises the same errors as `Replica.propose`.
         """
         until = self.now() + _ROOM_SECONDS
         while True:
@@ -55,7 +59,7 @@ class DiskWork:
                     await self.room.wait()
 
     def write(self) -> None:
-        """Make durable what the journal holds."""
+        """Write and sync the journal's pending records in a thread."""
         write = self.replica.journal.take_write()
         if write is None:
             return
@@ -70,7 +74,7 @@ class DiskWork:
         self.threads.sync(write.run, self.back(done))
 
     def make_room(self) -> None:
-        """Remove old segments, allocate the next one."""
+        """Delete old segments and allocate the next one in a thread."""
         allocation = self.replica.journal.take_allocation()
         if allocation is None:
             return
@@ -85,17 +89,17 @@ class DiskWork:
         self.threads.make_room(allocation.run, self.back(done))
 
     def tell_of_room(self) -> None:
-        """Let those who wait for room look again."""
+        """Wake the proposals that are waiting for journal space."""
         self.room.set()
         self.room.clear()
 
     def save_formation(self) -> None:
-        """Keep what this node promised, or that it was admitted."""
+        """Persist this node's cluster formation promise, or its admission to the cluster."""
         record = self.replica.formation_record()
 
         def done(error: BaseException | None, _took: float) -> None:
             if error is not None:
-                self.die(f"the identity of the data folder could not be saved: {error}")
+                self.die(f"cannot save the identity file of the data directory: {error}")
                 return
             self.replica.formation_saved(self.now())
 

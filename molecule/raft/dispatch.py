@@ -1,7 +1,8 @@
-"""Frames to the duty they belong to, and what the core says to frames.
+"""Route incoming frames to the replica's components, and the core's messages to peers.
 
-Holds no rule of consensus of its own except which frames are stale, and when a lost tail is made
-good. The replica calls `core_said` after everything that may have made the core speak.
+The only consensus rules here are which frames are stale, and when a log that lost entries counts as
+repaired. The replica calls `send_core_messages` after every call that may have made the core send a
+message.
 """
 
 from dataclasses import dataclass, field
@@ -20,12 +21,12 @@ from molecule.wire.v1.raft_pb2 import Append, KeepAlive, RaftFrame, TermTooLow
 _ANSWERS: Final = frozenset(
     {"append_answer", "keep_alive_answer", "vote_answer", "pre_vote_answer"}
 )
-"""What counts: heard from members only."""
+"""Responses that count towards a majority, and are therefore accepted only from members."""
 
 
 @dataclass(slots=True)
 class Dispatch:
-    """The switchboard of one replica."""
+    """Routes the incoming and outgoing messages of one replica."""
 
     parts: Parts
     appends: Appends
@@ -34,12 +35,12 @@ class Dispatch:
     membership: Membership
     freshness: Freshness = field(default_factory=Freshness)
     _core_hears: str | None = None
-    """The leader whose append the core was given and has yet to answer."""
+    """The leader whose append the core has received and not yet answered."""
 
     # --- frames -------------------------------------------------------------------------------
 
     def read(self, peer: str, connection: int, data: bytes) -> RaftFrame | None:
-        """The frame in these bytes; None when it is malformed, stale or repeated."""
+        """Parse a frame, or return None if it is malformed, stale or a duplicate."""
         frame = RaftFrame()
         try:
             frame.ParseFromString(data)
@@ -48,7 +49,7 @@ class Dispatch:
         return frame if self.parts.links.accepts(peer, connection, frame) else None
 
     def hear(self, now: float, peer: str, frame: RaftFrame) -> None:
-        """Hear a frame that is not stale."""
+        """Pass a frame that `parse` accepted to the component that handles it."""
         elections = self.elections
         body = frame.WhichOneof("body")
         if body == "formation":
@@ -86,9 +87,10 @@ class Dispatch:
                 pass
 
     def is_news(self, frame: RaftFrame) -> bool:
-        """Whether a round has anything to do because of this frame, once it was heard.
+        """Return whether the replica needs a tick after it has handled `frame`.
 
-        That a follower still follows is remembered until the next one that is due.
+        A keep-alive response can wait for the next scheduled tick, unless a read barrier depends on
+        it.
         """
         is_sign_of_life = frame.HasField("keep_alive_answer")
         return not is_sign_of_life or self.keep_alives.wants_answers
@@ -118,9 +120,9 @@ class Dispatch:
             self._hear_commit(peer, term, keep_alive.leader_commit_index)
 
     def _is_stale(self, peer: str, term: int) -> bool:
-        """Tell a leader of an older term so, or it would never learn it.
+        """Return whether `term` is outdated, and if so reply with `TermTooLow`.
 
-        The library says nothing.
+        The library does not reply, so a deposed leader would never learn of the newer term.
         """
         if term >= self.parts.core.term:
             return False
@@ -129,9 +131,9 @@ class Dispatch:
         return True
 
     def _hear_commit(self, leader: str, term: int, commit_index: int) -> None:
-        """A leader has committed this entry of its own term, so it is on the leader's disk.
+        """Handle the commit of an entry of the leader's own term, which is thus on its disk.
 
-        A lost tail is made good once this node holds all up to there.
+        A log that lost entries is repaired once it matches the leader's up to that entry.
         """
         self.appends.holdings.note(leader, term=term, index=commit_index)
         journal = self.parts.journal
@@ -139,12 +141,12 @@ class Dispatch:
             journal.trust()
 
     def hear_formation(self, now: float, peer: str, frame: RaftFrame) -> None:
-        """The only frame that a node hears before it takes part."""
+        """Handle a formation frame and ignore any other, before this node is part of a cluster."""
         if frame.WhichOneof("body") == "formation":
             self.membership.hear(now, peer, frame.formation)
 
     def core_said(self, now: float) -> None:
-        """Make frames of what the core said since the last call."""
+        """Convert the messages that the core produced since the last call into frames."""
         for peer, message in self.parts.core.sent():
             match message["type"]:
                 case "append_entries" if "serialized" not in message:

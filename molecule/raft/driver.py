@@ -1,7 +1,8 @@
-"""The asyncio shell of a replica: feeds it messages, time and syncs, and carries out its outbox.
+"""The asyncio shell that gives a replica messages, time and syncs, and executes its outbox.
 
-Decides nothing about consensus. Files are touched by two threads only, one that writes and syncs
-and one that makes room; the loop is woken by inputs and deadlines, never by a short tick.
+The driver makes no consensus decisions. Only two threads touch the journal's files: one writes and
+syncs, the other allocates and deletes segments. The loop wakes on inputs and deadlines instead of
+polling.
 """
 
 import asyncio
@@ -32,7 +33,7 @@ from molecule.raft.waiting import Waiting
 
 
 class RaftDriver(MembershipCalls):
-    """One voter or learner on one asyncio loop. All methods belong to that loop."""
+    """Runs one voter or learner on an asyncio loop. Call all methods from that loop."""
 
     def __init__(
         self,
@@ -53,9 +54,10 @@ class RaftDriver(MembershipCalls):
         apply_slice_seconds: float = 0.005,
         addresses: Mapping[str, str] | None = None,
     ) -> None:
-        """`addresses`: where the founders are, or those that a newcomer knows.
+        """Create a driver that is not running yet.
 
-        Of no use once the log holds a configuration.
+        `addresses` holds the addresses of the founding voters or, for a joining node, of the
+        members it was configured with. It is ignored once the log contains a configuration.
         """
         self._folder = folder
         self._timing, self._snapshot = timing, snapshot
@@ -63,7 +65,7 @@ class RaftDriver(MembershipCalls):
         self._transfers = SnapshotTransfers(folder, snapshot_sender, snapshot_store)
         self._on_fatal = on_fatal
         self._on_refused = on_refused or on_fatal
-        """Told instead of `on_fatal` when starting again would end the same way."""
+        """Called instead of `on_fatal` when a restart would fail in the same way."""
         self._on_installed = on_installed
         self._metrics = metrics or NoMetrics()
         self._bounds = bounds or Bounds()
@@ -80,10 +82,13 @@ class RaftDriver(MembershipCalls):
         self._timer: asyncio.TimerHandle | None = None
         self._timer_at = float("inf")
 
-    # --- life ---------------------------------------------------------------------------------
+    # --- lifecycle ----------------------------------------------------------------------------
 
     async def start(self) -> None:
-        """Read the journal and begin. Raises DamagedData. Links may be reported from now on."""
+        """Recover the journal and start the replica. Links may be reported afterwards.
+
+        Raises DamagedData.
+        """
         self._loop = asyncio.get_running_loop()
         self._threads = Threads(self._loop)
         journal, self._files = await asyncio.to_thread(self._folder.open_journal, self._bounds)
@@ -112,7 +117,7 @@ class RaftDriver(MembershipCalls):
         )
         self._applier.applied_index, self.past = journal.head.index, journal.past
         self._is_started = self._is_running = True
-        # Lives until stop(): transfers outlast any one call.
+        # This task runs until stop(), because snapshot transfers outlast any single call.
         self._sender = self._loop.create_task(
             self._transfers.send_all(journal.log.configuration_at, self._snapshot_ended),
             name="raft-snapshots",
@@ -120,7 +125,7 @@ class RaftDriver(MembershipCalls):
         self._wake()
 
     async def stop(self) -> None:
-        """End at once; hand leadership over before, if that is wanted. Twice is no error."""
+        """Stop immediately, without transferring leadership. Calling it twice is safe."""
         if not self._is_started:
             return
         self._is_started = False
@@ -142,67 +147,71 @@ class RaftDriver(MembershipCalls):
             self._end()
             (self._on_refused if is_refused else self._on_fatal)(message)
 
-    # --- what it knows ------------------------------------------------------------------------
+    # --- status -------------------------------------------------------------------------------
 
     @property
     def term(self) -> int:
-        """Raft's term; for logs and metrics only."""
+        """The current Raft term. Use it only in logs and metrics."""
         return self._replica.term
 
     @property
     def is_leader(self) -> bool:
-        """Whether this node won the newest election it knows of."""
+        """Whether this node won the latest election that it knows of."""
         return self._replica.is_leader
 
     @property
     def leader_id(self) -> str | None:
-        """The node that did, if known."""
+        """The leader of the current term, or None if it is not known."""
         return self._replica.leader_id
 
     def hears_leader(self) -> bool:
-        """Whether that node still gives signs of life; one that died keeps its name here."""
+        """Return whether the leader was heard from recently. `leader_id` may name a dead node."""
         return self._replica.hears_leader(self._loop.time())
 
     @property
     def commit_index(self) -> int:
-        """The last index known to be committed."""
+        """The highest index known to be committed."""
         return self._replica.commit_index
 
     @property
     def applied_index(self) -> int:
-        """The last index the state machine has applied."""
+        """The highest index that the state machine has applied."""
         return self._applier.applied_index
 
     def age_s(self) -> float | None:
-        """How old what was applied may be; None when no leader was heard yet."""
+        """Return the maximum staleness of the applied state in seconds.
+
+        Return None if no leader has been heard from yet.
+        """
         return self._replica.age(self._loop.time(), self.applied_index)
 
     @property
     def is_formed(self) -> bool:
-        """Whether this node takes part: the founders agreed, or the newcomer was admitted."""
+        """Whether this node is part of a cluster, either as a founder or as an admitted member."""
         return self._folder.identity.formation.is_formed
 
     @property
     def waits_because(self) -> str | None:
-        """Why a newcomer is not admitted yet, by the last member that it heard."""
+        """Why this joining node is not admitted yet, according to the last member it heard from."""
         return self._formation.waits_because
 
     def on_role(self, callback: Callable[[Role], None]) -> None:
-        """Call this, on the loop, after every change of term or leader."""
+        """Register `callback` to run on the loop after every change of term or leader."""
         self._role_callbacks.append(callback)
 
-    # --- callers ------------------------------------------------------------------------------
+    # --- client calls -------------------------------------------------------------------------
 
     async def propose(self, data: bytes) -> object:
-        """What `apply` returned for this entry here.
+        """Commit `data` and return the result of applying it to the local state machine.
 
-        Raises NoLeader, Overloaded, StorageFull or OutcomeUnknown.
-
-        Only the last one leaves open whether it was, or will be, committed.
+        Raises NoLeader, Overloaded, StorageFull or OutcomeUnknown. Only after OutcomeUnknown may
+        the entry have been committed, or be committed later.
         """
         self._refuse_when_stopped()
         if self._waiting.count >= self._proposals_max:
-            raise Overloaded("too many proposals wait for their commit", limit=self._proposals_max)
+            raise Overloaded(
+                "too many proposals are waiting to be committed", limit=self._proposals_max
+            )
         ticket = self._waiting.next_ticket()
         await self._disk.propose(data, ticket)
         future: asyncio.Future[object] = self._loop.create_future()
@@ -211,9 +220,10 @@ class RaftDriver(MembershipCalls):
         return await future
 
     async def barrier(self, *, at_once: bool = True) -> int:
-        """An index that is applied here and at least as new as every commit before this call.
+        """Return a locally applied index that covers every commit before this call (ReadIndex).
 
-        Not `at_once`: a keep-alive later, without a message for it. Raises NoLeader.
+        If `at_once` is false, wait for the next scheduled keep-alive round instead of starting one.
+        Raises NoLeader.
         """
         self._refuse_when_stopped()
         ticket = self._waiting.next_ticket()
@@ -225,7 +235,7 @@ class RaftDriver(MembershipCalls):
         return await future
 
     async def until_applied(self, index: int) -> None:
-        """Return when the state here contains this entry; NoLeader when the node stops."""
+        """Wait until the entry at `index` is applied locally. Raises NoLeader if the node stops."""
         self._refuse_when_stopped()
         if index > self.applied_index:
             future: asyncio.Future[int] = self._loop.create_future()
@@ -233,50 +243,51 @@ class RaftDriver(MembershipCalls):
             await future
 
     def transfer(self, to: str | None = None) -> None:
-        """As leader: ask this voter, or the most advanced one, to take over, soon.
+        """Start a leadership transfer to the voter `to`, or to the most up-to-date voter.
 
-        `on_role` tells when it did. Raises UnknownMember.
+        Only a leader does anything. `on_role` callbacks report the result. Raises UnknownMember.
         """
         self._replica.transfer(self._loop.time(), to)
         self._wake()
 
     def saved(self, mark: SnapshotMark) -> None:
-        """The state at this index is durable; the journal below it may go."""
+        """Report that the state at `mark` is durable, so that the journal can be compacted."""
         self._replica.snapshot_saved(mark, self._loop.time())
         self._wake()
 
     def _refuse_when_stopped(self) -> None:
         if not self._is_running:
-            raise NoLeader("this node's part in consensus is not running")
+            raise NoLeader("Raft is not running on this node")
 
     # --- links --------------------------------------------------------------------------------
 
     def link_up(self, peer: str, connection: int) -> None:
-        """A link to a voter is open; numbers of one peer grow."""
+        """Report that a link to `peer` opened. Connection numbers increase for each peer."""
         if self._is_running:
             self._replica.link_up(peer, connection, self._loop.time())
             self._wake()
 
     def link_down(self, peer: str, connection: int) -> None:
-        """That link is closed."""
+        """Report that a link to `peer` closed."""
         if self._is_running:
             self._replica.link_down(peer, connection, self._loop.time())
             self._wake()
 
     def receive(self, peer: str, connection: int, frame: bytes) -> None:
-        """A frame of an authenticated voter arrived on this link."""
+        """Handle a frame that arrived from an authenticated peer on the given connection."""
         if not self._is_running:
             return
         try:
             if self._replica.receive(peer, connection, frame, self._loop.time()):
                 self._wake()
-        except (Exception, BrokenInvariant) as error:  # noqa: BLE001  # a half-done step of the core
-            self._die(f"consensus failed on a frame of {peer}: {error!r}")
+        # the core may be left inconsistent
+        except (Exception, BrokenInvariant) as error:  # noqa: BLE001
+            self._die(f"Raft failed while handling a frame from {peer}: {error!r}")
 
-    # --- the round ----------------------------------------------------------------------------
+    # --- ticks --------------------------------------------------------------------------------
 
     def _wake(self) -> None:
-        """One round for all that comes in during this turn of the loop."""
+        """Schedule one tick for all inputs that arrive in this iteration of the event loop."""
         if not self._round_is_due and self._is_running:
             self._round_is_due = True
             self._loop.call_soon(self._round)
@@ -287,8 +298,9 @@ class RaftDriver(MembershipCalls):
             return
         try:
             self._carry_out(self._replica.round(self._loop.time()))
-        except (Exception, BrokenInvariant) as error:  # noqa: BLE001  # nothing may go on after it
-            self._die(f"consensus failed: {error!r}")
+        # it is unsafe to continue
+        except (Exception, BrokenInvariant) as error:  # noqa: BLE001
+            self._die(f"Raft failed: {error!r}")
 
     def _carry_out(self, out: Outbox) -> None:
         if out.fatal is not None:
@@ -323,13 +335,16 @@ class RaftDriver(MembershipCalls):
         self._set_timer(out.wake_at)
 
     def _tell(self, configuration: Configuration) -> None:
-        # A newcomer knows of nobody by the log yet, only whom it was told of.
+        # A joining node has no members in its log yet, so it uses its configured peers.
         self._transport.follow(configuration.addresses or self._addresses)
         for callback in self._configuration_callbacks:
             callback(configuration)
 
     def _set_timer(self, wake_at: float) -> None:
-        """Keep an earlier timer: an early round costs less than a timer for each message."""
+        """Schedule the next tick, but keep an earlier timer.
+
+        An early tick costs less than resetting the timer for every message.
+        """
         if wake_at >= self._timer_at and self._timer_at > self._loop.time():
             return
         if self._timer is not None:
@@ -343,14 +358,15 @@ class RaftDriver(MembershipCalls):
         self._wake()
 
     def _apply_slice(self) -> None:
-        """Apply for a few milliseconds, then let the loop turn."""
+        """Apply entries for a few milliseconds, then yield to the event loop."""
         self._slice_is_due = False
         if not self._is_running:
             return
         try:
             self._slice_is_due = self._applier.apply_slice()
-        except (Exception, BrokenInvariant) as error:  # noqa: BLE001  # replicas would differ
-            self._die(f"entry {self.applied_index + 1} could not be applied: {error!r}")
+        # replicas would diverge
+        except (Exception, BrokenInvariant) as error:  # noqa: BLE001
+            self._die(f"cannot apply log entry {self.applied_index + 1}: {error!r}")
             return
         self._waiting.reached(self.applied_index)
         if self._slice_is_due:
@@ -359,7 +375,7 @@ class RaftDriver(MembershipCalls):
     # --- threads ------------------------------------------------------------------------------
 
     def _back(self, done: Done) -> Done:
-        """Let a thread's result in, unless the driver stopped meanwhile."""
+        """Wrap a thread's completion callback so that it is skipped if the driver has stopped."""
 
         def came_back(error: BaseException | None, took: float) -> None:
             if self._is_running:
@@ -370,7 +386,8 @@ class RaftDriver(MembershipCalls):
 
     # --- snapshots ----------------------------------------------------------------------------
 
-    def _snapshot_ended(self, peer: str, arrived: bool) -> None:  # noqa: FBT001  # the answer
+    # the transfer's result
+    def _snapshot_ended(self, peer: str, arrived: bool) -> None:  # noqa: FBT001
         if self._is_running:
             self._replica.snapshot_sent(peer, arrived, self._loop.time())
             self._wake()
@@ -378,10 +395,10 @@ class RaftDriver(MembershipCalls):
     async def receive_snapshot(
         self, peer: str, mark: SnapshotMark, chunks: AsyncIterator[bytes]
     ) -> bool:
-        """Take a snapshot that a peer offers; True when this node has that state, durably.
+        """Receive a snapshot from `peer`. Return True if this node durably has that state.
 
-        After an install the driver stands still and `on_installed` was called: the process must
-        start again. Raises what the chunks raise; then nothing was changed.
+        After an installation the driver stops and calls `on_installed`, and the process must
+        restart. An error raised by `chunks` propagates and leaves everything unchanged.
         """
         if not self._is_running:
             return False
@@ -390,7 +407,7 @@ class RaftDriver(MembershipCalls):
 
         def installed(error: BaseException | None) -> None:
             if error is not None:
-                self._die(f"the snapshot of {peer} at {mark.index} could not be installed: {error}")
+                self._die(f"cannot install the snapshot at index {mark.index} from {peer}: {error}")
             elif self._is_running:
                 self._end()
                 self._on_installed(mark)

@@ -1,7 +1,7 @@
-"""The duties of one replica, built and wired to each other. Holds no rule.
+"""Construct the components of a replica and wire them together.
 
-Each knows the parts they share and those duties that it tells something; only the replica calls
-them all.
+Each component knows the shared context and the components that it notifies. Only the replica calls
+all of them. This module contains no consensus rules.
 """
 
 from dataclasses import dataclass
@@ -22,7 +22,7 @@ from molecule.raft.snapshots import SnapshotNeeds
 
 @dataclass(frozen=True, slots=True)
 class Duties:
-    """Built once by the replica."""
+    """The components of one replica, which builds them once."""
 
     appends: Appends
     elections: Elections
@@ -34,7 +34,7 @@ class Duties:
 
     @classmethod
     def of(cls, parts: Parts, formation: Formation | None, now: float) -> Self:
-        """All duties around these parts."""
+        """Build all components around the shared `context`."""
         appends = Appends(parts, Holdings(parts.links))
         elections = Elections(parts, deadline=now)
         elections.restart_timer(now)

@@ -1,7 +1,8 @@
-"""Who may campaign, who gets a vote, and when (rows 5 and 6, and votes in doubt).
+"""Leader election: the election timer, pre-vote, and the filtering of votes.
 
-The core counts and remembers votes. This file decides when it campaigns (after a majority said in
-a pre-vote that it would be heard), which requests reach it, and which answers count.
+The core counts and persists votes. This module decides when the core campaigns (only after winning
+a pre-vote), which vote requests reach it, and which responses count. See docs/consensus.md,
+findings 1, 5 and 6.
 """
 
 from dataclasses import dataclass, field
@@ -20,16 +21,16 @@ from molecule.wire.v1.raft_pb2 import (
 
 _FADING: Final = 0.9
 _MISSED_ELECTIONS: Final = 3
-"""Of the longest time-out each: by then a majority would have elected somebody."""
+"""After this many maximum election timeouts, a majority would have elected a new leader."""
 
 
 @dataclass(slots=True)
 class Ballot:
-    """Grants of one election or pre-vote, each voter once.
+    """The votes granted in one election or pre-vote, counting each voter once.
 
-    A voter that lost its tail may have acknowledged what it no longer has. Its vote, or its own
-    candidacy, is safe only if all voters grant: then whoever still holds an entry has compared
-    logs with the candidate.
+    A voter that lost the tail of its log may have acknowledged entries that it no longer has. Its
+    vote, or its own candidacy, is safe only in a unanimous election, because then every node that
+    still holds such an entry has compared its log with the candidate's.
     """
 
     me: str
@@ -41,11 +42,11 @@ class Ballot:
     _counted: set[str] = field(default_factory=set)
 
     def hears(self, peer: str, term: int) -> bool:
-        """Whether an answer of this peer in this term belongs to it."""
+        """Return whether a response from `peer` in `term` belongs to this ballot."""
         return term == self.term and peer in self.voters
 
     def grant(self, peer: str, *, only_if_unanimous: bool) -> list[str]:
-        """Count a grant; the peers whose grants count from now on."""
+        """Record a vote and return the peers whose votes have just become countable."""
         (self._conditional if only_if_unanimous else self._firm).add(peer)
         countable = self._countable() - self._counted
         self._counted |= countable
@@ -53,7 +54,7 @@ class Ballot:
 
     @property
     def is_won(self) -> bool:
-        """More than half of the voters, the candidate included, count."""
+        """Whether the countable votes, including the candidate's own, win the election."""
         if self.in_doubt and len(self._counted) + 1 < len(self.voters):
             return False
         return (len(self._counted) + 1) * 2 > len(self.voters)
@@ -67,7 +68,7 @@ class Ballot:
 
 @dataclass(slots=True)
 class Elections:
-    """One voter's election timer, pre-vote and votes."""
+    """The election timer, pre-vote and voting logic of one node."""
 
     parts: Parts
     deadline: float
@@ -77,30 +78,32 @@ class Elections:
     _vote: Ballot | None = None
     _is_announced: bool = False
     _slowest_sync: float = 0.0
-    """Of the last syncs, fading: a campaign waits for two of them, here and at the voters."""
+    """A decaying maximum of recent sync times. An election waits for two syncs: the candidate's and
+    each voter's.
+    """
     _yielded_to: set[str] = field(default_factory=set)
-    """Peers that were given time to campaign since a leader was heard."""
+    """Peers that were given time to campaign since this node last heard from a leader."""
 
     # --- the timer ----------------------------------------------------------------------------
 
     def restart_timer(self, now: float) -> None:
-        """Wait a whole election timeout, chosen anew so that voters seldom campaign together."""
+        """Restart the election timer with a random timeout, which makes split votes rare."""
         timing = self.parts.timing
         spread = timing.election_max - timing.election_min
         self.deadline = now + timing.election_min + spread * self.parts.chance.random()
 
     def sync_took(self, seconds: float) -> None:
-        """A write of the journal became durable after this time."""
+        """Record how long a journal sync took."""
         bounded = min(seconds, self.parts.timing.election_max)
         self._slowest_sync = max(bounded, self._slowest_sync * _FADING)
 
     def _wait_for_votes(self, now: float) -> None:
-        """Restart the timer so late that votes, which wait for disks, can arrive before."""
+        """Restart the timer with extra time for the disk syncs that votes must wait for."""
         self.restart_timer(now)
         self.deadline += 2 * self._slowest_sync
 
     def wake_at(self) -> float:
-        """When this node wants to campaign unless it hears a leader; never if it does not count."""
+        """Return when the election timer expires, or infinity if this node is not a voter."""
         if not self.parts.is_voter:
             return float("inf")
         if self.parts.guards.pre_vote:
@@ -108,20 +111,20 @@ class Elections:
         return self.parts.core.election_deadline
 
     def heard_leader(self, now: float, leader: str) -> None:
-        """A leader of the current term gave a sign of life."""
+        """Record contact from the leader of the current term and restart the timer."""
         self._heard_at, self._heard_from = now, leader
         self._pre_vote = self._vote = None
         self._yielded_to.clear()
         self.restart_timer(now)
 
     def link_broke(self, now: float, peer: str) -> None:
-        """The leader's link broke: suspect it soon, but ask the others before doing anything."""
+        """Shorten the election timer if the link to the leader broke. A pre-vote still follows."""
         if peer == self._heard_from and not self.parts.core.is_leader:
             soon = now + self.parts.timing.election_min / 3 * self.parts.chance.random()
             self.deadline = min(self.deadline, soon)
 
     def is_quiet(self, now: float) -> bool:
-        """Whether this voter has no reason to believe in a living leader."""
+        """Return whether this node has no evidence of a live leader."""
         if self.parts.core.is_leader:
             return False
         leader = self._heard_from
@@ -130,16 +133,17 @@ class Elections:
         return now - self._heard_at >= self.parts.timing.election_min
 
     def hears_one(self, now: float) -> bool:
-        """Whether a leader was heard so lately that another one can hardly be elected yet."""
+        """Return whether a leader was heard from so recently that a successor is unlikely."""
         return now - self._heard_at < _MISSED_ELECTIONS * self.parts.timing.election_max
 
     def round(self, now: float, *, disk_hangs: bool) -> None:
-        """Start a pre-vote when the time has come."""
+        """Start a pre-vote if the election timer has expired."""
         parts = self.parts
         if not parts.guards.pre_vote or parts.core.is_leader or not parts.is_voter:
             return
         if parts.core.is_candidate and not disk_hangs and not self._own_vote_is_durable():
-            # Nobody was asked yet. Another campaign now would only begin the same wait again.
+            # No vote request has been sent yet. A new campaign would only restart the wait for the
+            # disk.
             self._wait_for_votes(now)
         if now < self.deadline:
             return
@@ -150,7 +154,7 @@ class Elections:
             self._campaign(now, announced=False)
             return
         journal = parts.journal
-        # Votes that are still on their way count until the next campaign begins.
+        # Votes that are still in flight count until the next campaign starts.
         self._pre_vote = self._ballot(parts.core.term + 1)
         for peer in parts.other_voters:
             request = PreVoteRequest(
@@ -165,7 +169,7 @@ class Elections:
         return journal.durable_position >= journal.term_position
 
     def _may_lead(self) -> bool:
-        # A leader that cannot write its first entry helps nobody.
+        # A leader that has no space for its first entry could not commit anything.
         return self.parts.is_voter and self.parts.journal.has_room(
             self.parts.bounds.reserve_bytes, 1
         )
@@ -187,7 +191,7 @@ class Elections:
     # --- pre-votes ----------------------------------------------------------------------------
 
     def pre_vote_requested(self, now: float, peer: str, request: PreVoteRequest) -> None:
-        """Tell `peer` if this voter would vote for it."""
+        """Grant a pre-vote to `peer` if this node would vote for it."""
         core, journal = self.parts.core, self.parts.journal
         if request.term <= core.term:
             self.parts.say(peer, RaftFrame(term_too_low=TermTooLow()))
@@ -199,16 +203,17 @@ class Elections:
             self._yield_to(now, peer)
 
     def _yield_to(self, now: float, peer: str) -> None:
-        """Give `peer` time for its campaign before starting one here.
+        """Give `peer` time to campaign before this node starts its own campaign.
 
-        Once only: a peer that is not heard by others must not keep this voter waiting for ever.
+        Each peer gets this only once, so that a peer the others cannot reach does not delay this
+        node indefinitely.
         """
         if peer not in self._yielded_to:
             self._yielded_to.add(peer)
             self._wait_for_votes(now)
 
     def pre_vote_answered(self, now: float, peer: str, answer: PreVoteAnswer) -> None:
-        """`peer` would vote for this node."""
+        """Count a pre-vote from `peer`, and campaign if the pre-vote is won."""
         ballot = self._pre_vote
         if ballot is None or not ballot.hears(peer, answer.term):
             return
@@ -221,7 +226,7 @@ class Elections:
     # --- votes --------------------------------------------------------------------------------
 
     def request(self, peer: str, term: int, last_index: int, last_term: int) -> None:
-        """The core asks `peer` for its vote."""
+        """Send the core's RequestVote message to `peer`."""
         if not self.parts.guards.pre_vote and (self._vote is None or self._vote.term != term):
             self._vote = self._ballot(term)
         request = VoteRequest(
@@ -230,7 +235,10 @@ class Elections:
         self.parts.say(peer, RaftFrame(vote_request=request))
 
     def requested(self, now: float, peer: str, request: VoteRequest) -> None:
-        """`peer` asks for a vote. A learner answers too: it may be a voter without knowing yet."""
+        """Handle a RequestVote from `peer`.
+
+        A learner also responds, because it may have been promoted without knowing it yet.
+        """
         core, guards = self.parts.core, self.parts.guards
         if guards.pre_vote:
             if request.term < core.term:
@@ -247,14 +255,14 @@ class Elections:
         core.receive(now, peer, message)
 
     def grant(self, now: float, peer: str, term: int) -> None:
-        """The core gives `peer` its vote."""
+        """Send the vote that the core granted to `peer`."""
         self._pre_vote = self._vote = None
         self._wait_for_votes(now)
         answer = VoteAnswer(term=term, only_if_unanimous=self._is_in_doubt())
         self.parts.say(peer, RaftFrame(vote_answer=answer))
 
     def answered(self, now: float, peer: str, answer: VoteAnswer, reachable: list[str]) -> None:
-        """`peer` gave this node its vote."""
+        """Handle a vote that `peer` granted to this node."""
         core = self.parts.core
         if not self.parts.guards.check_sender:
             message = {"type": "response_vote", "term": answer.term}
@@ -272,17 +280,17 @@ class Elections:
     # --- terms --------------------------------------------------------------------------------
 
     def term_too_low(self, now: float, peer: str, term: int) -> None:
-        """`peer` is in a later term; enter it, so that an election can be won above it."""
+        """Adopt the later term of `peer`, so that the next election uses a term above it."""
         if self.parts.guards.pre_vote and term > self.parts.core.term:
             self.parts.core.adopt_term(now, term, peer)
             self._pre_vote = self._vote = None
 
     def transfer_requested(self, now: float, peer: str) -> None:
-        """The leader asks this node to take over."""
+        """Campaign immediately because the leader is transferring leadership to this node."""
         core = self.parts.core
         if peer == core.leader_id and not core.is_leader and self._may_lead():
             self._campaign(now, announced=True)
 
     def hand_over(self, peer: str) -> None:
-        """As leader: ask `peer`, which has every entry, to take over."""
+        """Ask `peer`, which has every entry, to take over as leader (TimeoutNow)."""
         self.parts.say(peer, RaftFrame(transfer_leadership=TransferLeadership()))

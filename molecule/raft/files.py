@@ -1,8 +1,8 @@
-"""The journal's folder on a real disk.
+"""The journal directory on a real disk, and helpers for durable file operations.
 
-Implements `ports.Files`; used by the driver's threads, one thread for each file at a time. A
-segment appears under its name only when it is complete, and every name is durable before it is
-relied on.
+`DiskFiles` implements `ports.Files`. The driver's threads use it, with at most one thread per file
+at a time. A segment gets its final name only when it is fully allocated, and every directory entry
+is synced before anything relies on it.
 """
 
 import contextlib
@@ -15,7 +15,7 @@ _UNFINISHED: Final = ".new"
 
 
 class DiskFiles:
-    """One flat folder. Keeps its files open until `close`."""
+    """A flat directory of journal files, which stay open until `close` is called."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -24,19 +24,19 @@ class DiskFiles:
             left_over.unlink()
 
     def names(self) -> list[str]:
-        """Names of all finished files, sorted; durable on return.
+        """Sync the directory and return the sorted names of all fully allocated files.
 
-        An earlier life may have been killed before it synced one that it had just given.
+        A previous process may have been killed between naming a file and syncing the directory.
         """
         sync_folder(self._folder)
         return sorted(path.name for path in self._folder.iterdir())
 
     def read(self, name: str) -> bytes:
-        """The whole file."""
+        """Return the contents of a file."""
         return (self._folder / name).read_bytes()
 
     def allocate(self, name: str, size_bytes: int) -> None:
-        """Write zeros, so that later writes change data only and their syncs are cheap."""
+        """Create a zero-filled file, so that later writes need only a cheap data sync."""
         unfinished = self._folder / f"{name}{_UNFINISHED}"
         zeros = bytes(_CHUNK_BYTES)
         try:
@@ -52,7 +52,7 @@ class DiskFiles:
         sync_folder(self._folder)
 
     def write(self, name: str, offset: int, data: bytes) -> None:
-        """Overwrite; the kernel may take less at a time."""
+        """Overwrite the bytes at `offset`, continuing after partial writes."""
         file = self._file(name)
         rest = memoryview(data)
         while rest:
@@ -60,11 +60,11 @@ class DiskFiles:
             rest, offset = rest[written:], offset + written
 
     def sync(self, name: str) -> None:
-        """Data only: the size never changes after allocation."""
+        """Sync only the file's data, because its size never changes after allocation."""
         os.fdatasync(self._file(name))
 
     def remove(self, name: str) -> None:
-        """Close and delete."""
+        """Close and durably delete a file."""
         file = self._open.pop(name, None)
         if file is not None:
             os.close(file)
@@ -85,7 +85,7 @@ class DiskFiles:
 
 
 def sync_folder(folder: Path) -> None:
-    """Make the names in a folder durable."""
+    """Make the entries of a directory durable."""
     handle = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         os.fsync(handle)
@@ -94,22 +94,23 @@ def sync_folder(folder: Path) -> None:
 
 
 def make_folder(path: Path) -> None:
-    """The folder, with those above it that are missing; its name is durable on return.
+    """Create a directory and its missing parents, and make its name durable.
 
-    Also when an earlier life made it and was killed before it could sync.
+    The parent is synced even if the directory exists, because a previous process may have been
+    killed before it could sync.
     """
     missing = [folder for folder in (path, *path.parents) if not folder.exists()]
     for folder in reversed(missing):
         folder.mkdir(exist_ok=True)
         sync_folder(folder.parent)
     if not missing:
-        # Who may not even look into the folder above has not made this one.
+        # A process that cannot read the parent directory did not create this one.
         with contextlib.suppress(PermissionError):
             sync_folder(path.parent)
 
 
 def replace_file(path: Path, content: bytes) -> None:
-    """Durable on return: after a crash the file holds the old content or all of the new."""
+    """Atomically and durably replace the contents of a file."""
     new = path.with_name(path.name + _UNFINISHED)
     with new.open("wb") as file:
         file.write(content)

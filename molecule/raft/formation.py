@@ -1,14 +1,17 @@
-"""How empty voters form a cluster once, and how one that was emptied later is found out.
+"""Form a new cluster from empty voters, and detect a voter whose disk was wiped later.
 
-Each data folder gets a random *birth* when it is first used. Voters tell each other their births;
-one that has heard all promises, durably, to form with exactly these; once every voter has promised
-the same, the cluster is formed. A folder whose birth is not the promised one was emptied since: it
-has forgotten votes and entries that the others count on, and must not take part. Nobody votes
-before the cluster is formed, so nothing can be lost before. Forming needs all voters; everything
-after needs a majority.
+Each data directory gets a random ID (`birth`) when it is first used. The founding voters exchange
+their IDs. A voter that knows all of them durably promises to form a cluster with exactly those IDs.
+The cluster is formed once every voter has made the same promise. Forming needs all voters;
+everything afterwards needs only a majority. No node votes before the cluster is formed, so nothing
+can be lost before then.
 
-A newcomer never forms a cluster. It takes part once a member tells it that the configuration holds
-it with the birth of its folder. Whoever hears that it was removed, with its birth, is out for good.
+If a voter's ID differs from the promised one, its data directory was wiped. It has lost votes and
+entries that the others rely on, and must not take part.
+
+A joining node never forms a cluster. It takes part once a member reports that the configuration
+contains it with its data directory ID. A node that learns that it was removed with its current ID
+stops permanently.
 """
 
 from collections.abc import Mapping
@@ -24,20 +27,21 @@ _NOBODY: Final = Configuration()
 
 @dataclass(frozen=True, slots=True)
 class FormationRecord:
-    """What a voter keeps about forming.
+    """The persisted formation state of a node.
 
-    The births it promised to form with, and whether all agreed.
+    `births` holds the data directory IDs that it promised to form a cluster with. `is_formed` is
+    true once all founders agreed, or the node was admitted.
     """
 
     births: Mapping[str, str]
     is_formed: bool
     generation: int = 0
-    """Of the cluster since it was restored; 0: it never was."""
+    """The generation of the cluster since it was restored, or 0 if it was never restored."""
 
 
 @dataclass(slots=True)
 class Formation:
-    """One voter's view until the cluster is formed, and its answer to those who ask afterwards."""
+    """One node's side of the formation protocol. It keeps answering peers after formation."""
 
     cluster: str
     me: str
@@ -47,13 +51,13 @@ class Formation:
     is_formed: bool = False
     generation: int = 0
     refusal: str | None = None
-    """Why this node must not go on."""
+    """Why this node must not continue, or None."""
     is_out: bool = False
-    """The refusal is for good, even if this node takes part already."""
+    """Whether the refusal is permanent and applies even if this node is already a member."""
     waits_because: str | None = None
-    """What the last member said why this newcomer is not admitted."""
+    """Why this joining node is not admitted yet, according to the last member it heard from."""
     _contradicted_by: set[str] = field(default_factory=set)
-    """Peers that know this node with another folder."""
+    """Peers that know this node by a different data directory ID."""
     _heard: dict[str, str] = field(default_factory=dict)
     _agreed: set[str] = field(default_factory=set)
     _saving: FormationRecord | None = None
@@ -64,16 +68,16 @@ class Formation:
         self._conclude()
 
     def record(self) -> FormationRecord:
-        """What must be durable now."""
+        """Return the formation state that must be persisted."""
         return self._saving or FormationRecord(dict(self.promised), self.is_formed, self.generation)
 
     def take_unsaved(self) -> bool:
-        """Whether `record()` must be saved; True once for each change. Answer with `saved`."""
+        """Return True once for each change of `record()`. Save the record, then call `saved`."""
         unsaved, self._is_unsaved = self._is_unsaved, False
         return unsaved
 
     def saved(self) -> None:
-        """The record is durable: from now on it may be told."""
+        """Report that the record is durable, so that it may be sent to peers."""
         if self._saving is not None:
             self.promised, self.is_formed = dict(self._saving.births), self._saving.is_formed
             self.generation = self._saving.generation
@@ -82,17 +86,18 @@ class Formation:
 
     @property
     def is_newcomer(self) -> bool:
-        """Whether this node joins a cluster that others formed."""
+        """Whether this node joins a cluster that other nodes formed."""
         return self.me not in self.voters
 
     @property
     def binding_refusal(self) -> str | None:
-        """Why this node must stop now."""
+        """Why this node must stop now, or None."""
         return self.refusal if self.is_out or not self.is_formed else None
 
     def frame(self, in_force: Configuration, committed: Configuration) -> RaftFrame:
-        """What to tell each peer on a new link and after each change."""
-        # Once a configuration was set, it says who is in; before, the births of the founders do.
+        """Return the formation frame to send on each new link and after each change."""
+        # Once the log has a configuration, it defines the members. Until then, the founders' data
+        # directory IDs do.
         members = in_force.members if in_force.index else ()
         return RaftFrame(
             formation=raft_pb2.Formation(
@@ -110,31 +115,32 @@ class Formation:
         )
 
     def hear(self, peer: str, told: raft_pb2.Formation, in_force: Configuration = _NOBODY) -> None:
-        """What a peer told; sets `refusal` if this node must not go on."""
+        """Handle a peer's formation message. Set `refusal` if this node must not continue."""
         self._contradicted_by.discard(peer)
         if told.cluster != self.cluster:
             self.refusal = (
-                f"{peer} belongs to the cluster {told.cluster!r}, this node to {self.cluster!r}."
-                " Correct the addresses of the peers or the name of the cluster"
+                f"{peer} belongs to cluster {told.cluster!r}, but this node belongs to "
+                f"{self.cluster!r}. Correct the peer addresses or the cluster name"
             )
         elif self.is_formed and told.generation < self.generation:
-            # It was left behind, and what it knows of others with it.
+            # The peer predates a restore, so what it knows about other nodes is outdated.
             return
         elif self.is_formed and told.generation > self.generation:
             self.is_out = True
             self.refusal = (
-                f"the cluster was restored without {self.me}, says {peer}: this data folder is of"
-                " the time before. Keep it for examination, give this node an empty one"
-                " and let it join again"
+                f"{peer} reports that the cluster was restored without {self.me}, so this "
+                "data directory predates the restore. Keep it for inspection, give this "
+                "node an empty data directory and join it again"
             )
         elif any((gone.node, gone.birth) == (self.me, self.birth) for gone in told.removed):
             self.is_out = True
             self.refusal = (
-                f"{self.me} was removed from the cluster, says {peer}. To let it join again,"
-                " give it an empty data folder: it counts as a new member"
+                f"{peer} reports that {self.me} was removed from the cluster. To rejoin "
+                "it as a new member, give it an empty data directory"
             )
         elif not self.is_newcomer and self._is_known_otherwise(told):
-            # Whoever formed a cluster of one again, on an empty folder, must hear of it too.
+            # This also applies to a node that formed a new single-voter cluster on an empty
+            # directory.
             self._contradicted_by.add(peer)
             if self.is_as_known(peer, told, in_force) or self._most_contradict(in_force):
                 self.is_out = True
@@ -146,10 +152,10 @@ class Formation:
                 self._hear_as_founder(peer, told)
 
     def is_as_known(self, peer: str, told: raft_pb2.Formation, in_force: Configuration) -> bool:
-        """Whether a peer is the member that is known here, or none that is known.
+        """Return whether `peer` has its expected data directory ID, or none is expected.
 
-        One with another folder may have that of another cluster: then it is the one that is wrong,
-        and its word alone must not end a voter that all others know.
+        A peer with a different ID may be using the directory of another cluster. In that case the
+        peer is wrong, and its message alone must not stop a voter that all other nodes know.
         """
         known = in_force.member(peer)
         birth = self.promised.get(peer) if known is None else known.birth
@@ -164,10 +170,10 @@ class Formation:
 
     def _emptied(self, peer: str) -> str:
         return (
-            f"this voter was emptied: {peer} knows {self.me} with another data folder."
-            " A voter without its journal could undo what was acknowledged."
-            " Put the old data folder back,"
-            " or remove this node from the cluster and let it join again"
+            f"this voter's data directory was emptied: {peer} knows {self.me} by a "
+            "different data directory ID. A voter without its journal could lose "
+            "acknowledged writes. Restore the old data directory, or remove this node "
+            "from the cluster and join it again"
         )
 
     def _hear_as_newcomer(self, peer: str, told: raft_pb2.Formation) -> None:
@@ -177,11 +183,11 @@ class Formation:
             if self._saving is None:
                 self._save({}, is_formed=True, generation=told.generation)
         elif birth is None:
-            self.waits_because = f"{peer} does not know it as a member yet"
+            self.waits_because = f"{peer} does not list this node as a member yet"
         else:
-            # No refusal: this peer may not have heard yet that the old member was replaced.
+            # Keep waiting, because this peer may not know yet that the old member was replaced.
             self.waits_because = (
-                f"{peer} knows {self.me} with another data folder; remove that member first"
+                f"{peer} knows {self.me} by a different data directory ID; remove that member first"
             )
 
     def _hear_as_founder(self, peer: str, told: raft_pb2.Formation) -> None:
@@ -189,15 +195,16 @@ class Formation:
         is_left_out = bool(known) and self.me not in known
         if told.formed and (is_left_out or not (told.births or self.promised)):
             self.refusal = (
-                f"the cluster of {peer} does not know {self.me}, which is to be one of its founders"
-                " here: a node that joins a cluster has `join: true` and the members as `peers`"
+                f"{self.me} is configured as a founding voter, but the existing cluster "
+                f"of {peer} does not know it. To join an existing cluster, set `join: "
+                "true` and list its members in `peers`"
             )
             return
         if is_left_out:
             self.refusal = (
-                f"{peer} forms a cluster of {', '.join(sorted(known))}, without {self.me}: name the"
-                " same `peers` on all nodes that form it. Nothing was accepted yet: empty their"
-                " data folders and start again"
+                f"{peer} is forming a cluster of {', '.join(sorted(known))}, without "
+                f"{self.me}. Set the same `peers` on all founding nodes. No work has been "
+                "accepted yet, so empty their data directories and start them again"
             )
             return
         if told.formed:
@@ -206,12 +213,13 @@ class Formation:
         expected = self.promised.get(peer)
         if expected is not None and expected != told.birth:
             self.refusal = (
-                f"{peer} was emptied while the cluster was being formed."
-                " Nothing was accepted yet: empty the data folders of all voters and start again"
+                f"the data directory of {peer} was emptied while the cluster was forming. "
+                "No work has been accepted yet, so empty the data directories of all "
+                "voters and start them again"
             )
             return
         if peer not in self.voters:
-            # A newcomer that was started too early: it waits until there is a cluster.
+            # The peer is a joining node that started early. It waits until the cluster exists.
             return
         self._heard[peer] = told.birth
         if self.promised and dict(told.births) == self.promised:

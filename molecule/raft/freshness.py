@@ -1,7 +1,9 @@
-"""How old the state of this node may be, for those who read it without asking the leader.
+"""Estimate how stale the local state is, for reads that do not go through the leader.
 
-A leader's word tells what it knew to be committed, and how long ago a majority followed it. What
-must stay true: the age is never told too small, but for the time that the word was on its way.
+Each keep-alive carries the leader's commit index and the time since a majority last confirmed its
+leadership.
+
+Invariant: staleness is never underestimated by more than the keep-alive's transit time.
 """
 
 from collections import deque
@@ -10,33 +12,37 @@ from dataclasses import dataclass, field
 _KEPT_MAX = 128
 _EXACT_MAX = 8
 _APART_S = 0.05
-"""Beyond the exact ones, words are kept this far apart: so half of all reach back 3 s."""
+"""Beyond the first `_EXACT_MAX`, samples are kept this far apart, so that half of the buffer covers
+3 s.
+"""
 
 
 @dataclass(slots=True)
 class Freshness:
-    """Of one replica; only its dispatch and the replica itself call it."""
+    """Tracks the staleness of one replica. Only the replica and its dispatcher call it."""
 
     _heard: deque[tuple[int, float]] = field(default_factory=deque)
-    """Commit indexes, and by when each was all that was committed; those not known as applied."""
+    """Commit indexes not yet known to be applied, each with a time at which it was the highest."""
     _as_of: float | None = None
-    """Everything that was committed by then is applied here."""
+    """Everything that was committed by this time is applied locally."""
 
     def heard(self, commit_index: int, *, as_of: float) -> None:
-        """By `as_of`, no entry behind `commit_index` was committed anywhere."""
+        """Record that no entry after `commit_index` was committed anywhere by the time `as_of`."""
         if self._heard and self._heard[-1][0] == commit_index:
             as_of = max(as_of, self._heard.pop()[1])
         elif len(self._heard) > _EXACT_MAX and self._heard[-1][1] - self._heard[-2][1] < _APART_S:
-            # Else a copy that stays `_KEPT_MAX` words behind, a moment under load, reaches none.
+            # Under load the buffer would otherwise cover only a moment, and a replica that stays
+            # `_KEPT_MAX` samples behind would never reach a sample.
             self._heard.pop()
         elif len(self._heard) >= _KEPT_MAX:
-            # The older half is thinned, not let go: a copy that far behind would reach none.
+            # Thin out the older half instead of dropping it, so that a replica that is far behind
+            # still reaches a sample.
             older = [self._heard.popleft() for _ in range(_KEPT_MAX // 2)]
             self._heard.extendleft(reversed(older[::2]))
         self._heard.append((commit_index, as_of))
 
     def age(self, now: float, applied_index: int) -> float | None:
-        """Seconds; None when no leader has been heard yet."""
+        """Return the staleness in seconds, or None if no leader has been heard from yet."""
         while self._heard and self._heard[0][0] <= applied_index:
             _, as_of = self._heard.popleft()
             self._as_of = as_of if self._as_of is None else max(as_of, self._as_of)

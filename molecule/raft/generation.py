@@ -1,13 +1,13 @@
-"""The data folder of a voter: identity, lock, and generations of journal and state.
+"""A voter's data directory: its identity, its lock, and generations of journal and state.
 
-    DATA/lock                         held while a process uses the folder
-    DATA/identity.json                cluster, node, founders, birth
-    DATA/CURRENT                      the number of the generation in use
-    DATA/generations/<n>/journal/     segments, and in `owner` whose they are
-    DATA/generations/<n>/state.db     the state machine's, not opened here
+    DATA/lock                         held while a process uses the directory
+    DATA/identity.json                cluster, node, founding voters, data directory ID
+    DATA/CURRENT                      the number of the active generation
+    DATA/generations/<n>/journal/     journal segments, and an `owner` file naming their node
+    DATA/generations/<n>/state.db     the state machine's database, not opened here
 
-A received snapshot fills a new generation beside the old one; replacing CURRENT by one rename puts
-state and journal in use together, so no crash can leave one without the other.
+A received snapshot is written to a new generation next to the old one. One rename of CURRENT
+activates its state and journal together, so a crash cannot leave one without the other.
 """
 
 import errno
@@ -45,24 +45,24 @@ _TOLERATED: Final = frozenset({LOCK, "lost+found"})
 
 @dataclass(frozen=True, slots=True)
 class Generation:
-    """One folder of journal and state."""
+    """A directory that holds one journal and the state that goes with it."""
 
     number: int
     folder: Path
 
     @property
     def journal(self) -> Path:
-        """Folder of the segments."""
+        """The directory of the journal segments."""
         return self.folder / "journal"
 
     @property
     def state(self) -> Path:
-        """The state machine's file."""
+        """The state machine's database file."""
         return self.folder / "state.db"
 
 
 class DataFolder:
-    """A folder that this process has locked. Built by `open_data_folder`."""
+    """A data directory that this process has locked. Create it with `open_data_directory`."""
 
     def __init__(self, path: Path, lock: int, who: Identity, generation: Generation) -> None:
         self.path = path
@@ -71,43 +71,43 @@ class DataFolder:
         self._lock = lock
 
     def open_journal(self, bounds: Bounds) -> tuple[Journal, DiskFiles]:
-        """The journal of the generation in use. Raises DamagedData."""
+        """Open the journal of the active generation. Raises DamagedData."""
         where = self.generation.journal
         with _usable(where):
             files = DiskFiles(where)
             journal = open_journal(files, bounds=bounds, where=str(where))
         if journal.is_doubtful:
-            # Without a leader that makes it good, nobody else would see why none is elected.
+            # Until a leader repairs the log, this warning is the only hint why elections may fail.
             _log.warning("journal_end_lost", last_index=journal.last_index)
         return journal, files
 
     def save_formation(self, record: FormationRecord) -> None:
-        """Durable on return."""
+        """Durably save the formation state in the identity file."""
         self.identity = self.identity.with_formation(record)
         self.identity.save(self.path)
 
     def begin_install(self) -> Generation:
-        """An empty generation beside the one in use; nothing refers to it yet."""
+        """Create an empty, inactive generation next to the active one."""
         generation = _generation(self.path, self.generation.number + 1)
         shutil.rmtree(generation.folder, ignore_errors=True)
         generation.journal.mkdir(parents=True)
         return generation
 
     def discard(self, generation: Generation) -> None:
-        """Remove a generation that was not put in use."""
+        """Delete a generation that was never activated."""
         shutil.rmtree(generation.folder, ignore_errors=True)
 
     def put_in_use(self, generation: Generation) -> None:
-        """Make this generation the one that the next start opens.
+        """Make `generation` the one that the next start opens.
 
-        Its files must be durable already.
+        Its files must already be durable.
         """
         sync_folder(generation.folder)
         sync_folder(generation.folder.parent)
         replace_file(self.path / CURRENT, f"{generation.number}\n".encode())
 
     def close(self) -> None:
-        """Let another process have the folder."""
+        """Release the lock on the directory."""
         os.close(self._lock)
 
 
@@ -120,16 +120,16 @@ def open_data_folder(
     new_birth: str,
     bounds: Bounds | None = None,
 ) -> DataFolder:
-    """Lock and check a voter's folder; prepare it when it is empty.
+    """Lock and validate a voter's data directory, and initialize it if it is empty.
 
-    Raises DamagedData, says what to do.
-
-    `new_birth` is a random name for the case that the folder is empty.
+    `new_birth` is the random data directory ID to use for an empty directory. Raises DamagedData
+    with advice for the operator.
     """
     lock = lock_folder(path)
     try:
         with _usable(path):
-            # A life that was killed behind a renaming left names that a power loss would take back.
+            # A process that was killed just after a rename may have left names that a power loss
+            # would revert.
             sync_folder(path)
             who = _identity(path, cluster=cluster, node=node, voters=voters, new_birth=new_birth)
             if not (path / CURRENT).exists():
@@ -145,18 +145,24 @@ def open_data_folder(
 
 @contextmanager
 def _usable(path: Path) -> Iterator[None]:
-    """A file that cannot be read is for a person, as damage is; a full disk may pass by itself."""
+    """Convert an OSError into StorageFull, DiskFailed or DamagedData.
+
+    A full disk may resolve itself, whereas an unreadable file needs an operator.
+    """
     try:
         yield
     except OSError as error:
         if error.errno in _FULL:
-            message = f"the disk of {path} is full; free some of it: the node tries again by itself"
+            message = (
+                f"the disk that holds {path} is full. Free some space; the node retries "
+                "automatically"
+            )
             raise StorageFull(message, path=str(path)) from error
         file = error.filename or path
-        # An answer that failed once may come at the next start, which looks at all of it.
+        # An I/O error may be transient, and the next start checks everything again.
         kind = DiskFailed if error.errno == errno.EIO else DamagedData
         raise kind(
-            f"{file} cannot be used: {error.strerror}. Check its owner, its rights and its disk",
+            f"cannot use {file}: {error.strerror}. Check its owner, its permissions and its disk",
             file=str(file),
             errno=error.errno,
         ) from error
@@ -169,7 +175,7 @@ def _identity(
         who = Identity.load(path)
         formation = who.formation
         if node not in voters and not (formation.births or formation.is_formed):
-            # A founder that has promised nothing: it may still join a cluster that exists.
+            # A founding voter that has made no promise yet may still join an existing cluster.
             who = replace(who, voters=voters)
             who.save(path)
         who.refuse_other(path, cluster=cluster, node=node, voters=voters)
@@ -181,17 +187,20 @@ def _identity(
 
 
 def lock_folder(path: Path) -> int:
-    """Have the folder alone until this descriptor is closed. `DamagedData`: who has it."""
+    """Lock the directory exclusively until the returned file descriptor is closed.
+
+    Raises DamagedData, naming the process, if another process holds the lock.
+    """
     try:
         make_folder(path)
         handle = os.open(path / LOCK, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
     except OSError as error:
         if error.errno in (*_FULL, errno.EIO):
             with _usable(path):
-                raise  # it may pass, as anywhere else in the folder
+                raise  # possibly transient, as elsewhere in the directory
         raise DamagedData(
-            f"the data folder {path} cannot be written: {error.strerror}."
-            " Check its owner, its rights and whether the file system is mounted read-only",
+            f"cannot write to the data directory {path}: {error.strerror}. Check its "
+            "owner, its permissions and whether the file system is mounted read-only",
             file=str(path),
             errno=error.errno,
         ) from error
@@ -201,13 +210,13 @@ def lock_folder(path: Path) -> int:
         holder = os.pread(handle, 32, 0).decode(errors="replace").strip() or "unknown"
         os.close(handle)
         raise DamagedData(
-            f"the data folder {path} is in use by another process (process id {holder})."
-            " Stop that one first, or give this node a folder of its own",
+            f"the data directory {path} is in use by another process (process id "
+            f"{holder}). Stop that process first, or give this node its own data directory",
             file=str(path),
             holder=holder,
         ) from None
-    # For people and `pod drain`: the lock holds also when a full disk takes no word of it. In this
-    # order, for a file that is cut first needs a new block.
+    # The process ID is for operators and `pod drain`; the lock holds even if a full disk rejects
+    # the write. Write before truncating, because a truncated file would need a new block.
     with suppress(OSError):
         written = os.pwrite(handle, f"{os.getpid()}\n".encode(), 0)
         os.ftruncate(handle, written)
@@ -222,9 +231,9 @@ def _refuse_strangers(path: Path) -> None:
     )
     if strangers:
         raise DamagedData(
-            f"{path} has no {identity.FILE} but holds {', '.join(strangers[:5])}."
-            " It is not started empty."
-            f" Put {identity.FILE} back from a backup, or give this node an empty folder",
+            f"{path} has no {identity.FILE} but is not empty: it contains "
+            f"{', '.join(strangers[:5])}. Restore {identity.FILE} from a backup, or give "
+            "this node an empty data directory",
             file=str(path / identity.FILE),
         )
 
@@ -232,12 +241,13 @@ def _refuse_strangers(path: Path) -> None:
 def _prepare_first(path: Path, who: Identity, bounds: Bounds | None) -> None:
     if who.formation.births or who.formation.is_formed:
         raise DamagedData(
-            f"{path / CURRENT} is missing although this node is part of a formed cluster:"
-            " its journal is lost. Put the folder back, or remove this node from the cluster"
-            " and let it join again with an empty one",
+            f"{path / CURRENT} is missing although this node is part of a formed cluster, "
+            "so its journal is lost. Restore the data directory, or remove this node "
+            "from the cluster and join it again with an empty data directory",
             file=str(path / CURRENT),
         )
-    # It never promised to take part, so whatever a broken first start left behind is worth nothing.
+    # This node never promised to take part, so leftovers of a failed first start are safe to
+    # delete.
     shutil.rmtree(path / GENERATIONS, ignore_errors=True)
     (path / GENERATIONS).mkdir(mode=0o700, exist_ok=True)
     first = _generation(path, 1)
@@ -254,26 +264,27 @@ def _current(path: Path) -> Generation:
     text = (path / CURRENT).read_text(errors="replace").strip()
     if not (text.isascii() and text.isdigit()):
         raise DamagedData(
-            f"{path / CURRENT} is damaged: it holds {text[:40]!r} instead of a number."
-            f" If {path / GENERATIONS} holds one folder only, write its name there;"
-            " otherwise let this node join again",
+            f"{path / CURRENT} is corrupt: it contains {text[:40]!r} instead of a number. "
+            f"If {path / GENERATIONS} contains only one directory, write that directory's "
+            "name to the file; otherwise join this node again",
             file=str(path / CURRENT),
         )
     generation = _generation(path, int(text))
     if not generation.journal.is_dir():
         raise DamagedData(
-            f"{path / CURRENT} names generation {text}, but {generation.journal} is missing."
-            " Put it back, or remove this node from the cluster, empty its data folder"
-            " and let it join again",
+            f"{path / CURRENT} refers to generation {text}, but {generation.journal} is "
+            "missing. Restore it, or remove this node from the cluster, empty its data "
+            "directory and join it again",
             file=str(generation.journal),
         )
     return generation
 
 
 def _claim_journal(generation: Generation, who: Identity) -> None:
-    """Refuse the journal of another voter, whose votes would pass for this one's.
+    """Reject the journal of another voter, whose votes would be mistaken for this node's.
 
-    One that names nobody, as a new one or one of an earlier version, is this voter's from now on.
+    A journal with no owner, such as a new one or one from an earlier version, is marked as this
+    node's.
     """
     file = generation.journal / OWNER
     mine = f"node {who.node!r} of cluster {who.cluster!r}"
@@ -281,15 +292,16 @@ def _claim_journal(generation: Generation, who: Identity) -> None:
     if named == mine:
         return
     if not _NAMES_AN_OWNER.fullmatch(named):
-        # A full disk must not keep a node from starting for this; the next start tries again.
+        # A full disk must not prevent the node from starting. The next start tries again.
         with suppress(StorageFull), _usable(file):
             replace_file(file, f"{mine}\n".encode())
         return
     raise DamagedData(
-        f"{generation.journal} belongs to {named}, but {identity.FILE} is that of {mine}."
-        " A voter cannot go on with a copy of another one's journal: put its own back, or remove"
-        " this node from the cluster, empty its data folder and let it join again."
-        f" If nobody copied it and that name is garbled, delete {file} alone",
+        f"{generation.journal} belongs to {named}, but {identity.FILE} belongs to {mine}. "
+        "A voter cannot run with a copy of another voter's journal. Restore its own "
+        "journal, or remove this node from the cluster, empty its data directory and "
+        "join it again. If the journal was not copied and the owner name is garbled, "
+        f"delete only {file}",
         file=str(file),
     )
 
@@ -299,7 +311,7 @@ def _generation(path: Path, number: int) -> Generation:
 
 
 def _remove_others(path: Path, current: Generation) -> None:
-    """Generations that were never put in use, or no longer are."""
+    """Delete every generation except the active one."""
     for folder in (path / GENERATIONS).iterdir():
         if folder != current.folder:
             shutil.rmtree(folder, ignore_errors=True)

@@ -1,4 +1,4 @@
-"""Committed entries on their way out of a replica, in order, each index once."""
+"""Deliver committed entries from the log in order, each index exactly once."""
 
 from dataclasses import dataclass
 
@@ -8,12 +8,12 @@ from molecule.raft.outbox import Committed
 
 @dataclass(slots=True)
 class HandingOut:
-    """Remembers how far it came; `index` begins at the head of the log."""
+    """The position of the last delivered entry. `index` starts at the head of the log."""
 
     index: int
 
     def take(self, log: Log, until: int) -> list[Committed]:
-        """The entries that became committed; what is not a command has no data."""
+        """Return the entries up to index `until` that have not been delivered yet."""
         if until <= self.index:
             return []
         first = log.head.index
@@ -23,7 +23,7 @@ class HandingOut:
 
 
 def committed(entries: list[Entry]) -> list[Committed]:
-    """Entries of the log as a state machine takes them."""
+    """Convert log entries for the state machine. Entries other than commands get empty data."""
     return [
         Committed(index, term, command[1:] if command[:1] == COMMAND else b"")
         for command, index, term in entries

@@ -1,7 +1,9 @@
-"""What the other voters were heard to have on their disks, to be told when one comes back.
+"""Remember the latest entry that each peer reported as durable, to detect a rolled-back disk.
 
-A follower says so by accepting entries, a leader by calling one committed. What must stay true: no
-entry is kept here that an honest disk of that data folder may lack.
+A follower reports an entry by accepting it, and a leader by announcing it as committed. The entry
+is sent back to the peer when it reconnects.
+
+Invariant: an entry is recorded only if an intact disk with that data directory ID must have it.
 """
 
 from dataclasses import dataclass, field
@@ -12,14 +14,14 @@ from molecule.wire.v1.raft_pb2 import HeldEntry
 
 @dataclass(slots=True)
 class Holdings:
-    """Of one replica; outlives links and leaderships, and not its process."""
+    """The latest durable entry of each peer. It survives reconnects and terms, but not restarts."""
 
     links: Links
     _newest: dict[str, tuple[str, int, int]] = field(default_factory=dict)
-    """By peer: the birth of its data folder, and term and index of an entry."""
+    """For each peer, its data directory ID and the term and index of the entry."""
 
     def note(self, peer: str, *, term: int, index: int) -> None:
-        """The peer on the open link says that this entry is on its disk."""
+        """Record that the currently connected `peer` has this entry on disk."""
         birth = self.links.birth(peer)
         if birth is None:
             return
@@ -28,6 +30,6 @@ class Holdings:
             self._newest[peer] = told
 
     def of(self, peer: str) -> HeldEntry:
-        """The newest entry that this peer told here to be on its disk; without a term: none."""
+        """Return the latest entry that `peer` reported as durable, with term 0 if none."""
         birth, term, index = self._newest.get(peer, ("", 0, 0))
         return HeldEntry(birth=birth, term=term, index=index)

@@ -1,7 +1,7 @@
-"""Who a data folder belongs to: `identity.json`.
+"""Read and write `identity.json`, which records the node that a data directory belongs to.
 
-Read and written by `generation.py`. A folder of another cluster, node or set of voters, or of a
-newer format, is never opened: a voter with somebody else's memory is worse than none.
+Used by `data_directory.py`. A directory of another cluster, node or set of voters, or in a newer
+format, is never opened, because a voter with another node's votes and log is unsafe.
 """
 
 import json
@@ -21,9 +21,11 @@ FILE: Final = "identity.json"
 
 @dataclass(frozen=True, slots=True)
 class Identity:
-    """Written when a folder is first used, changed only until the node takes part.
+    """The contents of `identity.json`.
 
-    `voters`: those that form the cluster; of a newcomer, whom it was told of.
+    It is written when a directory is first used, and changes only until the node is part of a
+    cluster. `voters` lists the founding voters or, for a joining node, its configured peers.
+    `birth` is the data directory ID.
     """
 
     cluster: str
@@ -33,7 +35,7 @@ class Identity:
     formation: FormationRecord
 
     def save(self, folder: Path) -> None:
-        """Durable on return."""
+        """Durably write the identity file into `directory`."""
         content: dict[str, Any] = {
             "format": FORMAT_VERSION,
             "cluster": self.cluster,
@@ -49,7 +51,7 @@ class Identity:
 
     @classmethod
     def load(cls, folder: Path) -> Self:
-        """The identity of a folder that has one. Raises DamagedData."""
+        """Read the existing identity file in `directory`. Raises DamagedData."""
         path = folder / FILE
         try:
             content: dict[str, Any] = json.loads(path.read_bytes())
@@ -58,8 +60,9 @@ class Identity:
             raise _damaged(path, error) from None
         if not isinstance(version, int) or version > FORMAT_VERSION:
             raise DamagedData(
-                f"{path} has format {version}, this version reads up to {FORMAT_VERSION}."
-                " Start the version of the product that wrote it, or a later one",
+                f"{path} has format {version}, but this version of Molecule reads only "
+                f"formats up to {FORMAT_VERSION}. Run the version that wrote it, or a "
+                "later one",
                 file=str(path),
                 format=version,
             )
@@ -81,9 +84,10 @@ class Identity:
     def refuse_other(
         self, folder: Path, *, cluster: str, node: str, voters: tuple[str, ...]
     ) -> None:
-        """Raise DamagedData unless the folder is this cluster's and node's, with these voters.
+        """Raise DamagedData unless the directory belongs to this cluster, node and set of voters.
 
-        Voters matter only to those that form a cluster: afterwards the log knows who takes part.
+        Voters are compared only while a founding voter is forming the cluster. Afterwards the log
+        defines the members.
         """
         told: dict[str, object] = {
             "cluster": cluster,
@@ -97,27 +101,27 @@ class Identity:
         for fact, value in told.items():
             if kept[fact] != value:
                 raise DamagedData(
-                    f"{folder} belongs to {fact} {_text(kept[fact])}, but this node is"
-                    f" configured as {fact} {_text(value)}."
-                    " Correct the configuration or the path of the data folder",
+                    f"{folder} belongs to {fact} {_text(kept[fact])}, but this node is "
+                    f"configured with {fact} {_text(value)}. Correct the configuration or "
+                    "the path of the data directory",
                     file=str(folder / FILE),
                     kept=kept[fact],
                     configured=value,
                 )
 
     def with_formation(self, record: FormationRecord) -> Self:
-        """The same folder, further on its way into a cluster."""
+        """Return a copy with the given formation state."""
         return replace(self, formation=record)
 
     def formed_with(self, addresses: Mapping[str, str]) -> Configuration:
-        """What is in force while the log holds no configuration; a newcomer knows of none."""
+        """Return the configuration to use while the log has none; empty for a joining node."""
         if self.node not in self.voters:
             return Configuration()
         births = self.formation.births
         return Configuration.formed_of(self.voters, addresses=addresses, births=births)
 
     def formation_of(self) -> Formation:
-        """The machine that continues from what is kept."""
+        """Return a `Formation` that resumes from the persisted state."""
         return Formation(
             cluster=self.cluster,
             me=self.node,
@@ -131,8 +135,8 @@ class Identity:
 
 def _damaged(path: Path, error: Exception) -> DamagedData:
     return DamagedData(
-        f"{path} is damaged ({error}). Do not delete it: put it back from a backup,"
-        " or remove this node from the cluster, empty its data folder and let it join again",
+        f"{path} is corrupt ({error}). Do not delete it. Restore it from a backup, or "
+        "remove this node from the cluster, empty its data directory and join it again",
         file=str(path),
     )
 

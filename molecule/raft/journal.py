@@ -1,8 +1,8 @@
-"""The journal: log entries, terms and votes on disk, appended only, synced outside.
+"""The journal: an append-only, segmented write-ahead log of entries, terms and votes.
 
-Reading it back is `recovery.py`, bytes are `records.py`, threads belong to the driver. What it
-says is durable was synced; memory runs ahead of the disk and everything that depends on it waits
-for `durable_position`.
+`recovery.py` reads it back, `record_format.py` defines its bytes, and the driver's threads write
+and sync it. A position is a byte offset across all segments. The in-memory state runs ahead of the
+disk, so anything that depends on a record must wait for `durable_position` to pass it.
 """
 
 from dataclasses import dataclass, replace
@@ -25,34 +25,41 @@ BEGINNING = SnapshotMark(index=1, term=0)
 
 @dataclass(slots=True)
 class Segment:
-    """A segment in use: its place among the positions and the index below its first entry."""
+    """A journal segment in use, with its start position and the index before its first entry."""
 
     number: int
     base_position: int
     base_index: int
     size_bytes: int
     begun: int = 0
-    """Once durable up to here it can be read without the segments before it."""
+    """Once the journal is durable up to this position, the segment can be read without its
+    predecessors.
+    """
 
     @property
     def name(self) -> str:
-        """Its file; names sort like positions."""
+        """The segment's file name. Names sort in position order."""
         return segment_name(self.number)
 
 
 def segment_name(number: int) -> str:
-    """The file of a segment."""
+    """Return the file name of the segment with this number."""
     return f"{number:010d}.segment"
 
 
 def segment_number(name: str) -> int | None:
-    """The number in a segment's name; None for any other file."""
+    """Return the number in a segment's file name, or None for any other file."""
     stem, _, suffix = name.partition(".")
     return int(stem) if suffix == "segment" and stem.isdigit() else None
 
 
 class Journal:
-    """One voter's durable memory. Not safe for threads, except the values it hands out."""
+    """The persistent Raft state of one node.
+
+    `needs_repair` is true if the journal may have lost acknowledged entries and no leader has
+    resent them yet. The class is not thread-safe, but the `Write` and `Allocation` objects that it
+    returns may run in other threads.
+    """
 
     def __init__(
         self, files: Files, bounds: Bounds, *, log: Log, segments: list[Segment], end: int
@@ -67,7 +74,9 @@ class Journal:
         self.voted_for: str | None = None
         self.is_doubtful = False
         self.term_position = 0
-        """Where the newest term or vote ends: whatever speaks of this term waits for it."""
+        """The end of the latest term or vote record. Messages of this term wait until it is
+        durable.
+        """
         self._spare: int | None = None
         self._allocating: Allocation | None = None
         self._removable: list[str] = []
@@ -76,7 +85,7 @@ class Journal:
         self._write_is_out = False
         self.past = Past(log, bounds)
         self.needed_above: int | None = None
-        """A follower is on its way with a snapshot of this index or a later one."""
+        """Entries above this index are retained for a follower that is loading a snapshot."""
 
     @classmethod
     def create(
@@ -89,10 +98,7 @@ class Journal:
         is_doubtful: bool = False,
         bounds: Bounds | None = None,
     ) -> Self:
-        """A new journal in an empty folder, beginning at `base`; durable on return.
-
-        Raises OSError.
-        """
+        """Durably create a journal that starts at `base` in an empty directory. Raises OSError."""
         bounds = bounds or Bounds()
         header = SegmentHeader(
             base_position=0,
@@ -118,39 +124,39 @@ class Journal:
 
     @property
     def position(self) -> int:
-        """The end of everything added, durable or not."""
+        """The end position of all appended records, durable or not."""
         return self._end
 
     @property
     def last_index(self) -> int:
-        """Index of the last entry in memory."""
+        """The index of the last entry in memory."""
         return self.log.last_index
 
     @property
     def last_term(self) -> int:
-        """Term of the last entry in memory."""
+        """The term of the last entry in memory."""
         return self.log.last_term
 
     @property
     def head(self) -> SnapshotMark:
-        """The entry below the first one held."""
+        """The index and term of the entry just before the first retained entry."""
         return self.log.head
 
     @property
     def durable_index(self) -> int:
-        """The last entry that is on disk."""
+        """The index of the last entry that is synced to disk."""
         return self.log.durable_index(self.durable_position)
 
     def entry(self, index: int) -> tuple[int, bytes]:
-        """Term and command of an entry that is held."""
+        """Return the term and command of a retained entry."""
         term = self.log.term_at(index)
-        invariant(term is not None, "an entry is not held", index=index)
+        invariant(term is not None, "the requested entry is not in the log", index=index)
         return term or 0, self.log.command_at(index)
 
-    # --- adding -------------------------------------------------------------------------------
+    # --- appending ----------------------------------------------------------------------------
 
     def has_room(self, size_bytes: int, entries: int) -> bool:
-        """Whether entries of this total size fit, without the reserve kept for terms and marks."""
+        """Return whether the entries fit without using the space reserved for terms and marks."""
         needed = size_bytes + entries * (records.record_bytes(16) + 8) + records.record_bytes(0)
         needed += self._bounds.reserve_bytes
         current = self.segments[-1]
@@ -163,56 +169,56 @@ class Journal:
 
     @property
     def has_spare(self) -> bool:
-        """Whether the next segment is there already."""
+        """Whether the next segment is already allocated."""
         return self._spare is not None
 
     @property
     def is_crowded(self) -> bool:
-        """Whether the configurations since the last snapshot fill half of a new segment."""
+        """Whether the configurations since the last snapshot would fill half of a new segment."""
         return 2 * len(opening_of(self.log.configurations, 0)) > self._bounds.segment_bytes
 
     @property
     def is_at_end(self) -> bool:
-        """Whether not even a mark, a doubt and the configurations fit into the segment in use."""
+        """Whether the current segment cannot fit a MARK, a DOUBT and a CONFIGURATIONS record."""
         current = self.segments[-1]
         rest = current.base_position + current.size_bytes - self._end
         return rest < 2 * records.record_bytes(0) + len(opening_of(self.log.configurations, 0))
 
     def add(self, entry: Entry) -> None:
-        """Append an entry; `has_room` must have said yes."""
+        """Append an entry. The caller must have checked `has_space`."""
         command, index, term = entry
         end = self._append(Kind.ENTRY, records.encode_entry(index, term, command))
         self.log.add(entry, end)
 
     def cut_from(self, index: int) -> None:
-        """Take the entries from `index` on out of the log."""
+        """Remove the entry at `index` and all later entries from the log."""
         self._append(Kind.CUT, records.encode_index(index))
         self.log.cut_from(index)
 
     def set_term(self, term: int, voted_for: str | None) -> None:
-        """Record the term and the vote in it."""
+        """Record the current term and the vote cast in it."""
         if (term, voted_for) == (self.term, self.voted_for):
             return
         self.term_position = self._append(Kind.TERM, records.encode_term(term, voted_for))
         self.term, self.voted_for = term, voted_for
 
     def doubt(self) -> None:
-        """Record that a tail was lost, so that a restart does not forget it."""
+        """Record that entries may have been lost, so that a restart does not forget it."""
         self._append(Kind.DOUBT, b"")
         self.is_doubtful = True
 
     def trust(self) -> None:
-        """Record that everything lost has been sent again."""
+        """Record that a leader has resent all entries that may have been lost."""
         self._append(Kind.TRUST, b"")
         self.is_doubtful = False
 
     def state_configurations(self) -> None:
-        """Record which configurations stand here, in a segment whose beginning lost them."""
+        """Record the current configurations in a segment whose opening record was lost."""
         self._append(Kind.CONFIGURATIONS, configuration.encode_all(self.log.configurations))
 
     def _append(self, kind: Kind, payload: bytes) -> int:
         if not self._batch_is_open:
-            # Written only after the write before it was synced, so by then the mark is true.
+            # A batch is written only after the previous one was synced, which is what MARK asserts.
             self._batch_is_open = True
             self._append(Kind.MARK, b"")
         size = records.record_bytes(len(payload))
@@ -225,7 +231,7 @@ class Journal:
         return self._end
 
     def _begin_segment(self) -> Segment:
-        invariant(self._spare is not None, "the journal has no room for terms and marks")
+        invariant(self._spare is not None, "the journal has no space left for terms and marks")
         before = self.segments[-1]
         segment = Segment(
             self._spare or 0,
@@ -251,17 +257,17 @@ class Journal:
         self._spare = None
         return segment
 
-    # --- work for a thread --------------------------------------------------------------------
+    # --- work for the I/O threads -------------------------------------------------------------
 
     @property
     def wants_write(self) -> bool:
-        """Something was added since the last write was taken, and none is out."""
+        """Whether there are unwritten records and no write is in progress."""
         return bool(self._pieces) and not self._write_is_out
 
     def take_write(self) -> Write | None:
-        """Everything added so far, as one write; None while another is out.
+        """Return all unwritten records as one write, or None if there is nothing to start.
 
-        Answer it with `synced`.
+        Only one write runs at a time. Call `synced` when it completes.
         """
         if not self.wants_write:
             return None
@@ -271,19 +277,19 @@ class Journal:
         return Write(self._files, pieces, self._end)
 
     def synced(self, position: int) -> None:
-        """The write that ends at `position` is durable."""
+        """Report that the write that ends at `position` is durable."""
         self._write_is_out = False
         self.durable_position = max(self.durable_position, position)
 
     @property
     def wants_allocation(self) -> bool:
-        """A spare segment is missing or old ones may go, and nobody is at it."""
+        """Whether a segment must be allocated or deleted, and no such work is in progress."""
         return self._allocating is None and (self._spare is None or bool(self._removable))
 
     def take_allocation(self) -> Allocation | None:
-        """Work that makes room; None while other is out.
+        """Return the pending segment allocation and deletions, or None if none can start.
 
-        Answer it with `allocated` or `allocation_failed`.
+        Only one allocation runs at a time. Call `allocated` or `allocation_failed` when it ends.
         """
         if not self.wants_allocation:
             return None
@@ -293,17 +299,17 @@ class Journal:
         return self._allocating
 
     def adopt_spare(self, number: int) -> None:
-        """A blank segment that was allocated in an earlier life."""
+        """Use a blank segment that a previous process allocated as the spare."""
         self._spare = number
 
     def allocated(self) -> None:
-        """The allocation taken last was carried out."""
+        """Report that the allocation in progress succeeded."""
         done, self._allocating = self._allocating, None
         if done is not None and done.name is not None:
             self._spare = self.segments[-1].number + 1
 
     def allocation_failed(self) -> None:
-        """The allocation taken last was not carried out; it may be taken again."""
+        """Report that the allocation in progress failed, so that it can be retried."""
         failed, self._allocating = self._allocating, None
         if failed is not None:
             self._removable = [*failed.removals, *self._removable]
@@ -311,9 +317,9 @@ class Journal:
     # --- snapshots ----------------------------------------------------------------------------
 
     def begin_at(self, mark: SnapshotMark) -> bool:
-        """Present the log from a snapshot on, keeping all entries above it.
+        """Move the head of the log to a snapshot, keeping all later entries.
 
-        False: they cannot be joined.
+        Return False if the log does not contain the snapshot's last entry.
         """
         held = self.log.term_at(mark.index)
         if held is None or (held not in (mark.term, 0)):
@@ -323,15 +329,15 @@ class Journal:
         return True
 
     def forget_all_above(self, mark: SnapshotMark) -> None:
-        """What the library does unless its journal begins exactly at the snapshot.
+        """Discard all entries after `mark`. Simulator only.
 
-        Simulator only.
+        The unmodified library does this unless its journal starts exactly at the snapshot.
         """
         self._append(Kind.CUT, records.encode_index(mark.index + 1))
         self.log.restart_at(mark)
 
     def cut_below(self, mark: SnapshotMark) -> None:
-        """A snapshot of `mark` is durable: forget what no follower is likely to need any more."""
+        """Compact the log below the durable snapshot `mark`, keeping what followers may need."""
         saved = min(mark.index, self.last_index)
         index = self.log.first_within(saved, self._bounds.bytes_kept)
         index = max(index, saved - self._bounds.entries_kept)
@@ -342,23 +348,24 @@ class Journal:
         term = self.log.term_at(index)
         if term is not None and index > self.head.index:
             self.log.move_head(SnapshotMark(index, term))
-        # A segment is needed until the next one begins at or below the snapshot, and durably so:
-        # a journal whose first header was never synced could not be read after a power loss.
+        # A segment is needed until its successor starts at or below the snapshot and that start is
+        # durable. A journal whose first header was never synced would be unreadable after a power
+        # loss.
         needed_above = self.past.needed_above(mark.index)
         while len(self.segments) > 1 and self._is_needless(self.segments[1], needed_above):
             self._removable.append(self.segments.pop(0).name)
 
     def _is_needless(self, following: Segment, index: int) -> bool:
-        """Whether nothing before this segment is needed to read the log from there on."""
+        """Return whether the log after `index` is readable from the segment `following` on."""
         return following.base_index <= index and self.durable_position >= following.begun
 
     def install(
         self, files: Files, mark: SnapshotMark, *, bounds: Bounds | None = None
     ) -> "Journal":
-        """The journal of a new generation whose state stands at `mark`; durable on return.
+        """Durably create the journal of a new generation whose state is the snapshot `mark`.
 
-        Keeps term, vote and doubt, and the entries above the mark if this log agrees with it: they
-        may have been acknowledged.
+        The new journal keeps the term, the vote and `needs_repair`. If this log matches the
+        snapshot, it also keeps the later entries, because they may have been acknowledged.
         """
         agrees = self.log.term_at(mark.index) == mark.term
         if agrees and mark.configuration is None:
@@ -376,7 +383,10 @@ class Journal:
         for entry in self.log.entries[mark.index - self.head.index + 1 :]:
             if not journal.has_room(len(entry[0]), 1):
                 allocation = journal.take_allocation()
-                invariant(allocation is not None, "a second allocation while one is out")
+                invariant(
+                    allocation is not None,
+                    "an allocation was requested while another was in progress",
+                )
                 if allocation is not None:
                     allocation.run()
                 journal.allocated()
@@ -389,7 +399,10 @@ class Journal:
 
 
 def opening_of(configurations: list[Configuration], position: int) -> bytes:
-    """The first record of a segment, which later may be the first one there is."""
+    """Encode the first record of a segment, which lists the current configurations.
+
+    Every segment needs this record, because the segments before it may be deleted.
+    """
     if not configurations:
         return b""
     payload = configuration.encode_all(configurations)

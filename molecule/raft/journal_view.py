@@ -1,8 +1,8 @@
-# ruff: noqa: N802  # the names are the core's
-"""Our journal under the names and habits of the core.
+# ruff: noqa: N802  # PySyncObj dictates the method names
+"""Adapt Molecule's journal to the interface that PySyncObj expects.
 
-Knows nothing of the library but what it calls. Slices are bounded to one append, so that no call of
-the core touches the whole log; compaction is never the core's.
+Slices are limited to the size of one append, so that no call from the core touches the whole log.
+The core never compacts the log.
 """
 
 from typing import overload
@@ -14,7 +14,7 @@ from molecule.raft.settings import Bounds
 
 
 class JournalView:
-    """Our journal under the names the core calls."""
+    """Exposes a `Journal` through the methods that PySyncObj calls."""
 
     def __init__(self, journal: Journal, bounds: Bounds) -> None:
         self._journal = journal
@@ -39,48 +39,49 @@ class JournalView:
         size = 0
         for count, entry in enumerate(chosen, start=1):
             size += len(entry[0])
-            # Two at least: the core asks for all behind an entry to see whether there is anything.
+            # Return at least two entries, because the core slices from an entry to the end to see
+            # whether anything follows it.
             if count > 1 and size >= self._bounds.append_bytes_max:
                 return chosen[:count]
         return chosen
 
     def add(self, command: bytes, index: int, term: int) -> None:
-        """Put an entry behind the last one."""
+        """Append an entry."""
         self._journal.add((command, index, term))
 
     def deleteEntriesFrom(self, place: int) -> None:
-        """Cut the entries from a place in the list on."""
+        """Truncate the log from the given list offset onwards."""
         self._journal.cut_from(self._log.entries[0][1] + place)
 
     def deleteEntriesTo(self, _place: int) -> None:
-        """Never done by the core."""
-        raise BrokenInvariant("the core tried to compact the journal")
+        """Raise BrokenInvariant, because the core must never compact the journal."""
+        raise BrokenInvariant("PySyncObj tried to compact the journal")
 
     def clear(self) -> None:
-        """Never done by the core."""
-        raise BrokenInvariant("the core tried to clear the journal")
+        """Raise BrokenInvariant, because the core must never clear the journal."""
+        raise BrokenInvariant("PySyncObj tried to clear the journal")
 
     def setCurrentTerm(self, term: int, voted_for: str | None) -> None:
-        """Record a term and the vote in it."""
+        """Record the current term and the vote cast in it."""
         self._journal.set_term(term, voted_for)
 
     def getCurrentTerm(self) -> int:
-        """The term of the last life."""
+        """Return the persisted term."""
         return self._journal.term
 
     def getVotedForNodeId(self) -> str | None:
-        """The vote in that term."""
+        """Return the node that this node voted for in the persisted term."""
         return self._journal.voted_for
 
     def setRaftCommitIndex(self, index: int) -> None:
-        """Not kept: after a restart the leader tells it."""
+        """Do nothing. After a restart, the leader supplies the commit index."""
 
     def getRaftCommitIndex(self) -> int:
-        """What is surely committed: the head."""
+        """Return the index of the head, which is certain to be committed."""
         return self._journal.head.index
 
     def onOneSecondTimer(self) -> None:
-        """Nothing is saved by time."""
+        """Do nothing, because the journal is not flushed on a timer."""
 
     def _destroy(self) -> None:
-        """Nothing to close."""
+        """Do nothing, because there is nothing to close."""

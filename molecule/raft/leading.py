@@ -1,7 +1,7 @@
-"""What a leader does in a round besides the core: whom to send to, what to tell, handing over.
+"""The leader's work in each tick: choosing recipients, announcing commits and transfers.
 
-Leaves counting and matching to the core. The replica starts it when an election is won and ends it
-when leadership is lost.
+Log matching and advancing the commit index are left to the core. The replica starts the role when
+it wins an election, and ends it when it loses leadership.
 """
 
 from dataclasses import dataclass
@@ -15,12 +15,12 @@ from molecule.raft.parts import Parts
 from molecule.raft.snapshots import SnapshotNeeds
 
 _UNANSWERED: Final = 10
-"""Of the longest election time-outs: who takes entries at all lets no append wait so long."""
+"""A working follower answers every append within this many maximum election timeouts."""
 
 
 @dataclass(slots=True)
 class Leading:
-    """The leader's half of a round."""
+    """The part of a replica's tick that runs only on the leader."""
 
     parts: Parts
     appends: Appends
@@ -33,21 +33,22 @@ class Leading:
     _is_asked: bool = False
 
     def begin(self, now: float) -> None:
-        """An election was won."""
+        """Start leading after winning an election."""
         self.appends.lead()
         self.keep_alives.lead(now)
         self.log_grew = True
 
     def end(self) -> None:
-        """Leadership is lost."""
+        """Clean up after losing leadership."""
         self._hand_over_until = None
         self.parts.journal.needed_above = None
 
     def must_step_down(self, now: float) -> bool:
-        """No majority follows, or one does and answers no append: alive, and without a future.
+        """Return whether a majority has stopped answering either keep-alives or appends.
 
-        A follower whose disk hangs answers nothing, and one whose disk is full refuses: neither is
-        meant here, since another leader would fare no better.
+        A leader whose appends go unanswered cannot commit anything. A follower with a full disk
+        rejects appends, which counts as an answer, because another leader would do no better. A
+        follower with a hung disk answers nothing at all.
         """
         if self.keep_alives.must_step_down(now):
             return True
@@ -60,13 +61,13 @@ class Leading:
 
     @property
     def is_handing_over(self) -> bool:
-        """Whether a follower is being made ready to take over; nothing new is taken meanwhile."""
+        """Whether a leadership transfer is in progress. New proposals are rejected meanwhile."""
         return self._hand_over_until is not None
 
     def hand_over(self, now: float, to: str | None = None) -> None:
-        """Ask a voter to take over as soon as it has everything, within an election timeout.
+        """Start a leadership transfer to `to`, or to the first voter that has the whole log.
 
-        The named one, or the first that is ready.
+        The transfer is abandoned after one election timeout.
         """
         if self.parts.other_voters and self._hand_over_until is None:
             self._hand_over_until = now + self.parts.timing.election_max
@@ -74,7 +75,10 @@ class Leading:
             self._is_asked = False
 
     def receivers(self, now: float) -> tuple[bool | None, list[str]]:
-        """Whether the core shall send appends now (None: by its own clock), and to whom."""
+        """Return whether the core should send appends now, and to which peers.
+
+        None instead of a boolean leaves the decision to the core's own timer.
+        """
         guards, grew = self.parts.guards, self.log_grew
         self.log_grew = False
         if not guards.one_append_in_flight:
@@ -82,23 +86,24 @@ class Leading:
             return grew or None, [p for p in self.parts.links.peers_up() if p not in behind]
         receivers = self.appends.lacking(now)
         if not guards.keepalives and now >= self.keep_alives.next_at:
-            # Then appends are the only sign of life, as they are for the library.
+            # Without keep-alives, appends are the only heartbeat, as in the unmodified library.
             receivers = self.appends.free_peers()
         return bool(receivers), receivers
 
     def has_to_count(self) -> bool:
-        """Whether the core may find more committed, or too few that answer it."""
+        """Return whether a core tick could advance the commit index or detect a lost quorum."""
         is_behind = self.parts.core.commit_index < self.parts.journal.last_index
         return is_behind or not self.parts.guards.majority_rounds
 
     def round(self, now: float, out: Outbox) -> None:
-        """After the core counted and sent: tell commits, keep alive, ask for snapshots."""
+        """Announce commits, request snapshots and send keep-alives after the core has ticked."""
         if self.parts.guards.keepalives:
             self._tell_commit(now)
         behind = self.appends.behind_journal()
         journal = self.parts.journal
         if journal.is_doubtful and self.parts.commit_is_complete():
-            # All voters compared their logs with this one, and no other leader will lift the doubt.
+            # All voters compared their logs with this one in the election, and no other leader will
+            # mark it as repaired.
             journal.trust()
         if behind:
             out.snapshots_wanted += self.snapshots.wanted(now, behind, head=journal.head.index)
@@ -107,17 +112,20 @@ class Leading:
         self._ask_to_take_over(now)
 
     def wake_at(self, now: float) -> float:
-        """When there is something to do without any input."""
+        """Return the next time at which the leader has work to do without any input."""
         wake_at = min(self.keep_alives.wake_at(now), self.appends.wake_at(now))
         return wake_at if self._hand_over_until is None else min(wake_at, self._hand_over_until)
 
     def _has_nearly_all(self, peer: str) -> bool:
-        """Whether the entries that are kept anyway reach back to what this follower has."""
+        """Return whether normal log retention covers all entries that `peer` still needs."""
         last, kept = self.parts.journal.last_index, self.parts.bounds.entries_kept
         return peer not in self.parts.others or self.parts.core.match_index(peer) + kept >= last
 
     def _tell_commit(self, now: float) -> None:
-        """Tell a commit at once to all who can use it and were not told by an append (row 13)."""
+        """Send the commit index to peers that can use it and did not get it in an append.
+
+        See docs/consensus.md, finding 13.
+        """
         for peer in self.parts.others:
             index = self.appends.commit_to_tell(peer)
             if index is not None:

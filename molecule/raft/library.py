@@ -1,8 +1,9 @@
-# ruff: noqa: SLF001, N802  # the core has no public seam for what must be guarded; its names are camel case
-"""The one file that imports PySyncObj: the Raft core, used as a state machine that we tick.
+# ruff: noqa: SLF001, N802  # the workarounds need PySyncObj's private, camel-case names
+"""Run PySyncObj's Raft core as a passive state machine. No other module imports PySyncObj.
 
-Clock, chance, journal and transport are replaced; its snapshots, membership, pickle and sockets
-are never reached. It refuses to run on any other version, because it relies on private names.
+The library's clock, random source, journal and transport are replaced. Its snapshots, membership
+changes, pickling and sockets are never used. This module relies on private names, so it refuses to
+run with any other version of the library.
 """
 
 import _socket
@@ -26,7 +27,7 @@ from molecule.raft.settings import Bounds, Guards, Timing
 
 SUPPORTED_VERSION: Final = "0.3.17"
 Message = dict[str, Any]
-"""What the core says to another core."""
+"""A Raft message in PySyncObj's own format."""
 
 _NEVER: Final = 1e18
 _CANDIDATE: Final = 1
@@ -63,15 +64,15 @@ _ATTRIBUTES: Final = (
 
 
 class UnsupportedLibrary(RuntimeError):
-    """The installed PySyncObj is not the one this boundary was written for."""
+    """The installed PySyncObj is not the version that this adapter was written for."""
 
 
 def verify_library(version: str = VERSION, module: Any = syncobj) -> None:
-    """Raise UnsupportedLibrary unless version and private names are those this file relies on."""
+    """Raise UnsupportedLibrary unless PySyncObj has the expected version and private names."""
     if version != SUPPORTED_VERSION:
         raise UnsupportedLibrary(
-            f"pysyncobj {version} is installed, but exactly {SUPPORTED_VERSION} is needed;"
-            f" run: pip install pysyncobj=={SUPPORTED_VERSION}"
+            f"pysyncobj {version} is installed, but exactly {SUPPORTED_VERSION} is "
+            f"required; run: pip install pysyncobj=={SUPPORTED_VERSION}"
         )
     missing = [name for name in _REPLACED if not hasattr(module, name)]
     missing += [name for name in _METHODS if not hasattr(module.SyncObj, name)]
@@ -81,14 +82,14 @@ def verify_library(version: str = VERSION, module: Any = syncobj) -> None:
 def _refuse_missing(missing: list[str]) -> None:
     if missing:
         raise UnsupportedLibrary(
-            f"the installed pysyncobj calls itself {SUPPORTED_VERSION}"
-            f" but lacks {', '.join(missing)}; reinstall it from its released package"
+            f"the installed pysyncobj reports version {SUPPORTED_VERSION} but lacks "
+            f"{', '.join(missing)}; reinstall it from the official release"
         )
 
 
 @dataclass(slots=True)
 class _World:
-    """The clock, chance and journal of the core that is running; set before each call into it."""
+    """The clock, random source and journal of the running core, set before each call into it."""
 
     now: float = 0.0
     chance: random.Random = field(default_factory=random.Random)
@@ -99,17 +100,17 @@ _world = _World()
 
 
 class _NoPoller:
-    """The core polls its sockets; there are none."""
+    """Replaces the library's socket poller, because there are no sockets."""
 
     def poll(self, _timeout: float) -> None:
-        """Return at once."""
+        """Return immediately."""
 
 
 class _NoPickle:
-    """No pickle is ever loaded or made."""
+    """Replaces the library's `pickle` module so that any use of it fails."""
 
     def __getattr__(self, name: str) -> Any:
-        raise BrokenInvariant(f"the core reached for pickle.{name}")
+        raise BrokenInvariant(f"PySyncObj tried to use pickle.{name}")
 
 
 def _replace_globals() -> None:
@@ -118,7 +119,8 @@ def _replace_globals() -> None:
     syncobj.createPoller = lambda _kind: _NoPoller()
     syncobj.createJournal = lambda _file: _world.journal
     syncobj.pickle = _NoPickle()
-    # It puts one for Windows in its place, on every system and for the whole process.
+    # Importing PySyncObj replaces this function process-wide with a Windows version, on every
+    # platform.
     socket.inet_ntop = _socket.inet_ntop
 
 
@@ -127,7 +129,7 @@ _replace_globals()
 
 
 class _Voter(Node):  # type: ignore[misc]  # the library has no types
-    """A member whose hash is the same in every process, so that sets of members keep one order."""
+    """A node whose hash is the same in every process, which makes set order deterministic."""
 
     def __init__(self, name: str) -> None:
         super().__init__(name)
@@ -141,7 +143,11 @@ class _Voter(Node):  # type: ignore[misc]  # the library has no types
 
 
 class _Wire(Transport):  # type: ignore[misc]  # the library has no types
-    """Collects what the core says; a peer just sent an append is out of reach until it answers."""
+    """A transport that collects the core's outgoing messages instead of sending them.
+
+    A peer that was just sent an append is marked unreachable, so that the core sends it no second
+    one.
+    """
 
     ready = True
 
@@ -161,17 +167,17 @@ class _Wire(Transport):  # type: ignore[misc]  # the library has no types
         self._onMessageReceived(node, message)
 
     def addNode(self, _node: Node) -> None:
-        raise BrokenInvariant("the core tried to add a voter")
+        raise BrokenInvariant("PySyncObj tried to add a voter")
 
     def dropNode(self, _node: Node) -> None:
-        raise BrokenInvariant("the core tried to remove a voter")
+        raise BrokenInvariant("PySyncObj tried to remove a voter")
 
     def destroy(self) -> None:
-        """Nothing to close."""
+        """Do nothing, because there is nothing to close."""
 
 
 class _Machine(syncobj.SyncObj):  # type: ignore[misc]  # the library has no types
-    """The library's class with the few private steps replaced that must not be its own."""
+    """PySyncObj's main class, with the private methods overridden that Molecule must control."""
 
     def __init__(self, me: Node, others: list[Node], conf: SyncObjConf, *, own_timer: bool) -> None:
         self.log_cap: int | None = None
@@ -179,7 +185,7 @@ class _Machine(syncobj.SyncObj):  # type: ignore[misc]  # the library has no typ
         super().__init__(me, others, conf=conf, nodeClass=_Voter, transport=_Wire())
 
     def _SyncObj__generateRaftTimeout(self) -> float:
-        # With pre-votes the core never campaigns by its own clock.
+        # With pre-vote enabled, the core must never campaign on its own timer.
         if self.own_timer:
             return _NEVER
         timeout: float = super()._SyncObj__generateRaftTimeout()
@@ -190,32 +196,33 @@ class _Machine(syncobj.SyncObj):  # type: ignore[misc]  # the library has no typ
         return last if self.log_cap is None else min(last, self.log_cap)
 
     def _SyncObj__applyLogEntries(self) -> bool:
-        # Comes right behind the counting of acknowledgements, the only place that the cap is for.
+        # This runs right after acknowledgements are counted, the only step that the cap is for.
         self.log_cap = None
         self._SyncObj__raftLastApplied = self._SyncObj__raftCommitIndex
         return False
 
     def _SyncObj__tryLogCompaction(self) -> None:
-        """Snapshots are ours."""
+        """Do nothing, because Molecule takes its own snapshots."""
 
 
 class Core:
-    """One voter's elections, terms, log matching and commit; `sent()` is what it wants to send.
+    """The Raft core of one node: elections, terms, log matching and the commit index.
 
-    Knows of nobody before `reconfigure`. What it is stands in plain attributes, because everybody
-    asks for it many times a round; only the steps here change them.
+    `take_messages()` returns what the core wants to send. The core knows no members until
+    `reconfigure` is called. Its status is cached in plain attributes, because it is read many times
+    per tick; only the methods of this class update them.
     """
 
     term: int
     """The current term."""
     is_leader: bool
-    """It won the election of its term and did not step down."""
+    """Whether this node won the election of the current term and has not stepped down."""
     is_candidate: bool
-    """It asked for votes in its term."""
+    """Whether this node is requesting votes in the current term."""
     leader_id: str | None
-    """The leader of its term, if it heard of one."""
+    """The leader of the current term, or None if it is not known."""
     commit_index: int
-    """The last index it knows to be committed."""
+    """The highest index known to be committed."""
 
     def __init__(
         self,
@@ -232,7 +239,7 @@ class Core:
         self._nodes = {me: self._me}
         self._journal = journal
         self._guards = guards
-        self._chance = random.Random(seed)  # noqa: S311  # spreads timeouts, guards nothing
+        self._chance = random.Random(seed)  # noqa: S311  # timeout jitter, not security
         self._enter(now)
         _world.journal = JournalView(journal, bounds)
         self._machine = _Machine(
@@ -247,9 +254,9 @@ class Core:
         self._note()
 
     def reconfigure(self, now: float, *, voters: Iterable[str], learners: Iterable[str]) -> None:
-        """Count these voters and send to these learners too, from now on.
+        """Set the voters that count towards a majority, and the learners that receive entries.
 
-        One that is no voter itself never campaigns; it still grants votes to those who ask.
+        A node that is not a voter never campaigns, but still grants votes.
         """
         self._enter(now)
         machine = self._machine
@@ -279,10 +286,10 @@ class Core:
         _world.now = now
         _world.chance = self._chance
 
-    # --- what it knows ------------------------------------------------------------------------
+    # --- status -------------------------------------------------------------------------------
 
     def _note(self) -> None:
-        """See what the step that just ended made of it."""
+        """Copy the library's current status into the cached attributes."""
         machine = self._machine
         state, leader = machine._SyncObj__raftState, machine._SyncObj__raftLeader
         self.is_leader, self.is_candidate = state == _LEADER, state == _CANDIDATE
@@ -292,33 +299,33 @@ class Core:
 
     @property
     def election_deadline(self) -> float:
-        """When it campaigns by itself; never with pre-votes."""
+        """When the core would campaign on its own timer. With pre-vote enabled, it never does."""
         deadline: float = self._machine._SyncObj__raftElectionDeadline
         return deadline
 
     def next_index(self, peer: str) -> int:
-        """As leader: the first entry it would send to this peer."""
+        """Return the index of the next entry to send to `peer` (nextIndex). Leader only."""
         index: int = self._machine._SyncObj__raftNextIndex[self._nodes[peer]]
         return index
 
     def match_index(self, peer: str) -> int:
-        """As leader: the last entry this peer acknowledged."""
+        """Return the highest index that `peer` acknowledged (matchIndex). Leader only."""
         index: int = self._machine._SyncObj__raftMatchIndex.get(self._node(peer), 0)
         return index
 
     def sent(self) -> list[tuple[str, Message]]:
-        """What it said since the last call, in order."""
+        """Return the messages that the core produced since the last call, in order."""
         sent, self._wire.sent = self._wire.sent, []
         return sent
 
-    # --- what happens to it -------------------------------------------------------------------
+    # --- inputs -------------------------------------------------------------------------------
 
     def receive(
         self, now: float, peer: str, message: Message, reachable: Iterable[str] = ()
     ) -> None:
-        """Hear a message of a peer.
+        """Deliver a message from `peer` to the core.
 
-        Only a vote can make it send appends at once, to those `reachable`.
+        Only a vote can make the core send appends immediately, and only to the `reachable` peers.
         """
         self._enter(now)
         self._reach(reachable)
@@ -328,9 +335,9 @@ class Core:
     def tick(
         self, now: float, *, reachable: Iterable[str], send: bool | None, durable_index: int
     ) -> None:
-        """Count acknowledgements.
+        """Count acknowledgements, and send appends to the `reachable` peers if `send` is true.
 
-        Send appends to `reachable` if `send`, by the library's own clock if None.
+        If `send` is None, the library's own timer decides.
         """
         self._enter(now)
         self._reach(reachable)
@@ -342,37 +349,37 @@ class Core:
         self._note()
 
     def campaign(self, now: float, reachable: Iterable[str]) -> None:
-        """Enter the next term and ask for votes."""
+        """Start the next term and request votes."""
         self._machine._SyncObj__raftElectionDeadline = -_NEVER
         self.tick(now, reachable=reachable, send=False, durable_index=0)
 
     def adopt_term(self, now: float, term: int, peer: str) -> None:
-        """Enter a later term as a follower without voting."""
-        # The core leaves a term only by messages; this is a request for a vote that cannot win.
+        """Become a follower in a later term without voting."""
+        # Only a message can change the core's term, so deliver a vote request that cannot win.
         message = {"type": "request_vote", "term": term, "last_log_index": 0, "last_log_term": -1}
         self.receive(now, peer, message)
 
     def step_down(self, now: float) -> None:
-        """As leader of more than one voter: become a follower of nobody."""
+        """Become a follower with no known leader. Requires a cluster of more than one voter."""
         heard = self._machine._SyncObj__lastResponseTime
         for node in heard:
             heard[node] = -_NEVER
         self.tick(now, reachable=(), send=False, durable_index=0)
-        invariant(not self.is_leader, "the core did not step down")
+        invariant(not self.is_leader, "PySyncObj did not step down")
 
     def propose(self, now: float, data: bytes) -> int:
-        """As leader: put an entry into the log; its index."""
+        """Append an entry to the log and return its index. Leader only."""
         self._enter(now)
         self._machine._applyCommand(data, None)
         self._machine._checkCommandsToApply()
         return self._journal.last_index
 
     def heard(self, now: float, peer: str) -> None:
-        """As leader: a peer gave a sign of life that is no answer to an append."""
+        """Record a response from `peer` that was not a response to an append. Leader only."""
         self._machine._SyncObj__lastResponseTime[self._node(peer)] = now
 
     def forget_match(self, peer: str) -> None:
-        """As leader: what this peer acknowledged on an earlier link counts no more."""
+        """Discard what `peer` acknowledged on an earlier link. Leader only."""
         self._machine._SyncObj__raftMatchIndex[self._node(peer)] = 0
 
     def _reach(self, reachable: Iterable[str]) -> None:
@@ -384,7 +391,8 @@ def _conf(timing: Timing, guards: Guards, bounds: Bounds) -> SyncObjConf:
     return SyncObjConf(
         autoTick=False,
         appendEntriesUseBatch=True,
-        # The core cuts an entry of this size into pickled pieces, so it is above the largest entry.
+        # The core splits an entry of this size into pickled chunks, so keep it above the largest
+        # entry.
         appendEntriesBatchSizeBytes=bounds.entry_bytes_max + bounds.append_bytes_max + 2,
         appendEntriesPeriod=min(timing.keepalive, timing.election_min / 4),
         raftMinTimeout=timing.election_min,

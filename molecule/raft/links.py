@@ -1,8 +1,8 @@
-"""Links to the other voters and what waits to leave on them.
+"""Track the open link to each peer, and hold outgoing frames until they may be sent.
 
-Knows nothing of what frames mean. A frame leaves only on the link and in the term it was made for,
-once the journal is durable up to the position it depends on; what arrives on an old link or twice
-is dropped.
+This module does not interpret frames. A frame is sent only on the link and in the term it was
+created for, and only once the journal is durable up to the position it depends on. Duplicate frames
+and frames from an old link are dropped.
 """
 
 from dataclasses import dataclass, field
@@ -32,7 +32,7 @@ class _Waiting:
 
 @dataclass(slots=True)
 class Links:
-    """The open link of each peer, by this node's own growing numbers."""
+    """The open link to each peer, identified by an increasing local connection number."""
 
     me: str
     check_sender: bool
@@ -40,11 +40,11 @@ class Links:
     _waiting: list[_Waiting] = field(default_factory=list)
 
     def up(self, peer: str, connection: int) -> None:
-        """A link was opened; it replaces the one before."""
+        """Record a new link to `peer`, which replaces any earlier one."""
         self._links[peer] = _Link(connection)
 
     def down(self, peer: str, connection: int) -> bool:
-        """A link was closed; False if it was not the open one."""
+        """Record that a link closed. Return False if it was not the current link."""
         link = self._links.get(peer)
         if link is None or link.connection != connection:
             return False
@@ -52,20 +52,20 @@ class Links:
         return True
 
     def is_up(self, peer: str) -> bool:
-        """Whether frames can be sent to this peer."""
+        """Return whether there is an open link to `peer`."""
         return peer in self._links
 
     def peers_up(self) -> list[str]:
-        """Peers with an open link, in a fixed order."""
+        """Return the peers that have an open link, sorted."""
         return sorted(self._links)
 
     def connection(self, peer: str) -> int:
-        """The number of the open link; 0 if there is none."""
+        """Return the connection number of the open link to `peer`, or 0."""
         link = self._links.get(peer)
         return 0 if link is None else link.connection
 
     def accepts(self, peer: str, connection: int, frame: RaftFrame) -> bool:
-        """Whether a frame is of this peer, of the open link, and new."""
+        """Return whether `frame` is new, is from `peer` and arrived on the current link."""
         link = self._links.get(peer)
         if link is None or frame.sender != peer:
             return False
@@ -81,37 +81,40 @@ class Links:
         return True
 
     def introduced(self, peer: str, birth: str, *, is_part: bool) -> None:
-        """The peer said on the open link which data folder it has, and whether it takes part."""
+        """Record the data directory ID of `peer`, and whether it is part of a cluster."""
         link = self._links.get(peer)
         if link is not None:
             link.birth, link.is_part = birth, is_part
 
     def birth(self, peer: str) -> str | None:
-        """The data folder of the peer on the open link; None before it said so."""
+        """Return the data directory ID of the connected `peer`, or None if not yet reported."""
         link = self._links.get(peer)
         return None if link is None else link.birth
 
     def birth_in_part(self, peer: str) -> str | None:
-        """The same; None also before the peer said there that it hears entries and votes."""
+        """Return the data directory ID of `peer` if it reported being part of a cluster, else None.
+
+        Only such a peer processes appends and votes.
+        """
         link = self._links.get(peer)
         return link.birth if link is not None and link.is_part else None
 
     def introduce(self, peer: str, frame: RaftFrame) -> None:
-        """Let a frame leave that belongs to no term and depends on no disk."""
+        """Queue a frame that belongs to no term and does not wait for the disk."""
         link = self._links.get(peer)
         if link is not None:
             self._waiting.append(_Waiting(peer, link.connection, None, 0, frame))
 
     def say(self, peer: str, frame: RaftFrame, *, term: int, depends_on: int) -> None:
-        """Let a frame leave once `depends_on` is durable; dropped without a link."""
+        """Queue a frame until position `depends_on` is durable. Drop it if there is no link."""
         link = self._links.get(peer)
         if link is not None:
             self._waiting.append(_Waiting(peer, link.connection, term, depends_on, frame))
 
     def leaving(self, term: int, durable_position: int) -> list[Frame]:
-        """What may leave now, in the order it was said.
+        """Remove and return the frames that may be sent now, in the order they were queued.
 
-        What was said in another term is dropped.
+        Frames that were queued in another term or for an earlier link are dropped.
         """
         if not self._waiting:
             return []

@@ -1,7 +1,7 @@
-"""The log in memory: entries above a head, and where in the journal each one ends.
+"""The in-memory Raft log, with the journal position at which each entry ends.
 
-Leaves bytes and files to `journal.py`, and what is committed to the core. Positions of entries
-grow with their index, so "durable up to a position" is also "durable up to an index".
+`journal.py` handles bytes and files, and the core decides what is committed. Positions increase
+with the index, so a durable position also determines a durable index.
 """
 
 from bisect import bisect_left, bisect_right
@@ -12,7 +12,7 @@ from molecule.raft.configuration import Configuration, decode
 from molecule.raft.outbox import SnapshotMark
 
 Entry = tuple[bytes, int, int]
-"""Command, index, term: the tuple the core works with."""
+"""A log entry in the core's format: (command, index, term)."""
 
 NO_OPERATION: Final = b"\x01"
 COMMAND: Final = b"\x00"
@@ -20,26 +20,26 @@ CONFIGURATION: Final = b"\x02"
 
 
 class Log:
-    """Entries from the head on; the head itself is only an index and a term.
+    """The retained log entries. Only the owning journal modifies it.
 
-    Changed by its journal only.
+    The head is the entry just before the first retained one. Only its index and term are kept.
     """
 
     def __init__(self, head: SnapshotMark) -> None:
         self.head = SnapshotMark(head.index, head.term)
-        """The entry below the first one kept; `entries` begins with it."""
+        """The entry just before the first retained one. `entries[0]` is a placeholder for it."""
         self.entries: list[Entry] = [(NO_OPERATION, head.index, head.term)]
         self._ends: list[int] = [0]
         self.configurations: list[Configuration] = []
-        """In order of index: the newest at or below the head, then those above it."""
+        """The latest configuration at or below the head, then all later ones, in index order."""
 
     @property
     def configuration(self) -> Configuration | None:
-        """The newest, committed or not; None while the cluster stands as it was formed."""
+        """The latest configuration, committed or not, or None if membership has never changed."""
         return self.configurations[-1] if self.configurations else None
 
     def configuration_at(self, index: int) -> Configuration | None:
-        """The newest at or below an index that is not below the head."""
+        """Return the latest configuration at or below `index`, which must not be below the head."""
         for known in reversed(self.configurations):
             if known.index <= index:
                 return known
@@ -47,25 +47,25 @@ class Log:
 
     @property
     def last_index(self) -> int:
-        """Index of the last entry, or of the head."""
+        """The index of the last entry, or of the head if there are no entries."""
         return self.entries[-1][1]
 
     @property
     def last_term(self) -> int:
-        """Term of the last entry, or of the head."""
+        """The term of the last entry, or of the head if there are no entries."""
         return self.entries[-1][2]
 
     def term_at(self, index: int) -> int | None:
-        """The term of an entry or of the head; None when it is not held."""
+        """Return the term of the entry or head at `index`, or None if it is not in the log."""
         place = index - self.entries[0][1]
         return self.entries[place][2] if 0 <= place < len(self.entries) else None
 
     def command_at(self, index: int) -> bytes:
-        """The command of an entry that is held."""
+        """Return the command of the retained entry at `index`."""
         return self.entries[index - self.entries[0][1]][0]
 
     def first_of_term(self, index: int) -> int:
-        """Where the run of entries of one term that ends at `index` begins, above the head."""
+        """Return the first index above the head that has the same term as the entry at `index`."""
         place = index - self.entries[0][1]
         term = self.entries[place][2]
         while place > 1 and self.entries[place - 1][2] == term:
@@ -73,15 +73,15 @@ class Log:
         return self.entries[place][1]
 
     def durable_index(self, position: int) -> int:
-        """The last index that ends at or before `position`."""
+        """Return the last index whose entry ends at or before `position`."""
         if self._ends[-1] <= position:
             return self.entries[-1][1]
         return self.entries[bisect_right(self._ends, position) - 1][1]
 
     def first_within(self, index: int, size_bytes: int) -> int:
-        """The lowest index above which the entries up to `index` take about so many bytes.
+        """Return the lowest index after which the entries up to `index` fit in about `size_bytes`.
 
-        The first entry above the head is not counted: where it begins is forgotten.
+        The first entry after the head is not counted, because its start position is not known.
         """
         place = index - self.entries[0][1]
         if place <= 0:
@@ -90,15 +90,15 @@ class Log:
         return self.entries[lowest if lowest > 1 else 0][1]
 
     def size_behind(self, index: int) -> int:
-        """About how many bytes the entries behind this one take."""
+        """Return the approximate size in bytes of the entries after `index`."""
         place = max(index - self.entries[0][1], 1)
         return self._ends[-1] - self._ends[place] if place < len(self._ends) else 0
 
     def add(self, entry: Entry, end: int) -> None:
-        """Put an entry behind the last one."""
+        """Append an entry whose journal record ends at position `end`."""
         invariant(
             entry[1] == self.entries[-1][1] + 1,
-            "an entry does not follow the log",
+            "the entry's index does not follow the last index of the log",
             index=entry[1],
             last=self.entries[-1][1],
         )
@@ -108,9 +108,9 @@ class Log:
             self.configurations.append(decode(entry[0][1:], entry[1]))
 
     def cut_from(self, index: int) -> None:
-        """Forget the entries from `index` on.
+        """Remove the entry at `index` and all later entries.
 
-        Below the head the head moves down, its term unknown (0).
+        If `index` is at or below the head, the head moves down and its term becomes unknown (0).
         """
         self.configurations = [known for known in self.configurations if known.index < index]
         place = index - self.entries[0][1]
@@ -121,9 +121,9 @@ class Log:
         del self._ends[place:]
 
     def move_head(self, head: SnapshotMark) -> None:
-        """Forget the entries up to `head`, which must be held."""
+        """Discard the entries up to `head`, which must be in the log."""
         place = head.index - self.entries[0][1]
-        invariant(0 <= place < len(self.entries), "the head is not in the log", head=head.index)
+        invariant(0 <= place < len(self.entries), "the new head is not in the log", head=head.index)
         base = self.configuration_at(head.index)
         above = [known for known in self.configurations if known.index > head.index]
         self.configurations = [base, *above] if base is not None else above
@@ -132,7 +132,7 @@ class Log:
         self._ends[: place + 1] = [0]
 
     def restart_at(self, head: SnapshotMark) -> None:
-        """Forget all entries and begin behind `head`."""
+        """Discard all entries and continue the log after `head`."""
         base = self.configuration_at(head.index)
         self.configurations = [] if base is None else [base]
         self._begin_at(head)

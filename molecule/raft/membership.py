@@ -1,7 +1,7 @@
-"""A replica's part in who belongs to the cluster: follow the configuration, propose changes of it.
+"""Track the current cluster configuration in a replica, and validate changes on the leader.
 
-What a change means is `changes.py`, what the core counts `library.py`. The replica calls `follow`
-after everything that may have changed the log.
+`membership_changes.py` defines the changes, and the core counts majorities. The replica calls
+`refresh_configuration` after anything that may have changed the log.
 """
 
 from dataclasses import dataclass
@@ -24,7 +24,7 @@ _log = structlog.get_logger()
 
 @dataclass(slots=True)
 class Membership:
-    """One node's view of the configuration."""
+    """The membership logic of one replica."""
 
     parts: Parts
     appends: Appends
@@ -37,7 +37,7 @@ class Membership:
     # --- any node -----------------------------------------------------------------------------
 
     def follow(self, now: float) -> Configuration | None:
-        """Count by the configuration in force; it, if it is another one than before."""
+        """Adopt the latest configuration in the log. Return it if it changed, otherwise None."""
         before = self.parts.others
         if not self.parts.follow_configuration(now):
             return None
@@ -47,7 +47,7 @@ class Membership:
         return parts.configuration
 
     def introduce_when_changed(self) -> None:
-        """Tell all who is in and who is out, when that is news."""
+        """Send a handshake to all peers if the latest or the committed configuration changed."""
         news = (self.parts.configuration, self.parts.committed_configuration)
         if self._told is not None and self._told[0] is news[0] and self._told[1] is news[1]:
             return
@@ -55,12 +55,12 @@ class Membership:
         self.introduce_to_all()
 
     def introduce_to_all(self) -> None:
-        """Tell every peer."""
+        """Send a handshake to every connected peer."""
         for peer in self.parts.links.peers_up():
             self.introduce_to(peer)
 
     def introduce_to(self, peer: str) -> None:
-        """Tell one peer which data folder this is and who belongs to the cluster."""
+        """Send this node's data directory ID and its view of the membership to `peer`."""
         if self.formation is not None:
             parts = self.parts
             frame = self.formation.frame(parts.configuration, parts.committed_configuration)
@@ -68,7 +68,7 @@ class Membership:
             parts.links.introduce(peer, frame)
 
     def hear(self, now: float, peer: str, told: raft_pb2.Formation) -> None:
-        """A peer told the same of itself."""
+        """Handle the handshake of `peer`."""
         if self.formation is None:
             return
         was_member, in_force = self.parts.is_member(peer), self.parts.configuration
@@ -82,9 +82,10 @@ class Membership:
             self.appends.probe(now, peer)
 
     def _doubt_older_disk(self, peer: str, held: raft_pb2.HeldEntry) -> None:
-        """A disk that was put back to an older copy lacks what others count on.
+        """Mark the log as needing repair if it lacks an entry that this node reported as durable.
 
-        Its vote then counts as that of a journal that lost its end: only beside all others.
+        This happens when a disk is restored from an older copy. As with a lost log tail, this
+        node's vote then counts only in a unanimous election.
         """
         journal = self.parts.journal
         told, here = (held.term, held.index), (journal.last_term, journal.last_index)
@@ -96,10 +97,10 @@ class Membership:
     # --- leader -------------------------------------------------------------------------------
 
     def plan(self, now: float, change: Change) -> Configuration | None:
-        """The configuration to propose now; None when the one in force is that already.
+        """Return the configuration to propose for `change`, or None if it is already in effect.
 
-        Raises what `changes.planned` raises, ChangeInProgress, LearnerBehind, QuorumAtRisk, and
-        LeadershipMoving, after which another leader must be asked.
+        Raises the errors of `apply_change`, ChangeInProgress, LearnerBehind, QuorumAtRisk, or
+        LeadershipMoving. After LeadershipMoving, retry on the new leader.
         """
         parts = self.parts
         configuration = planned(parts.configuration, change, parts.bounds)
@@ -108,8 +109,8 @@ class Membership:
         is_settled = parts.committed_configuration is parts.configuration
         if not is_settled or not parts.commit_is_complete():
             raise ChangeInProgress(
-                "the change of members before this one is not committed yet, or this leader was"
-                " elected a moment ago; ask again soon"
+                "the previous membership change is not committed yet, or the leader was "
+                "only just elected; retry shortly"
             )
         if configuration is parts.configuration:
             return None
@@ -118,19 +119,20 @@ class Membership:
         if isinstance(change, Remove) and change.node == parts.me:
             self.leading.hand_over(now)
             raise LeadershipMoving(
-                f"{parts.me} leads and cannot remove itself; it is handing over, ask again soon"
+                f"{parts.me} is the leader and cannot remove itself. It is transferring "
+                "leadership; retry shortly"
             )
         refuse_without_majority(configuration, self.alive(now))
         return configuration
 
     def alive(self, now: float) -> tuple[str, ...]:
-        """As leader: this node and the members that were heard a moment ago."""
+        """Return this node and the members that responded recently. Leader only."""
         alive = [self.parts.me]
         alive += [peer for peer in self.parts.others if self._is_alive(now, peer)]
         return tuple(sorted(alive))
 
     def learners(self, now: float) -> tuple[LearnerProgress, ...]:
-        """As leader: how far each learner is."""
+        """Return the replication progress of each learner. Leader only."""
         core, journal = self.parts.core, self.parts.journal
         return tuple(
             LearnerProgress(
@@ -144,21 +146,22 @@ class Membership:
         )
 
     def refuse_no_voter(self, node: str) -> None:
-        """Raise UnknownMember unless leadership can be handed to this node."""
+        """Raise UnknownMember unless `node` is a voter and can therefore become leader."""
         if node not in self.parts.voters:
             voters = ", ".join(self.parts.voters)
-            raise UnknownMember(f"{node} is no voter; the voters are {voters}", node=node)
+            raise UnknownMember(f"{node} is not a voter; the voters are {voters}", node=node)
 
     def begin(self) -> None:
-        """A leadership begins."""
+        """Reset learner progress after winning an election."""
         self.catching_up.begin()
 
     def round(self, now: float) -> None:
-        """As leader: see how far the learners are."""
+        """Update the progress of the learners. Leader only."""
         configuration = self.parts.configuration
         if configuration.learners:
             learners, core = configuration.learner_ids, self.parts.core
-            # What is not committed they do not get. A new leader does not know yet what is.
+            # Learners receive only committed entries, but a new leader does not know the commit
+            # index yet.
             is_known = self.parts.commit_is_complete()
             goal = core.commit_index if is_known else self.parts.journal.last_index
             self.catching_up.round(now, learners, core.match_index, goal)
@@ -166,8 +169,8 @@ class Membership:
     def _refuse_behind(self, now: float, learner: str) -> None:
         if not self._answers_in_time(now, learner):
             raise LearnerBehind(
-                f"{learner} has not the whole log yet, or does not answer within an election"
-                " timeout; it goes on receiving, ask again soon",
+                f"{learner} does not have the whole log yet, or does not respond within "
+                "an election timeout. It is still catching up; retry shortly",
                 node=learner,
             )
 

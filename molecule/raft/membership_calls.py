@@ -1,4 +1,4 @@
-"""The driver's calls about who belongs to the cluster. Only translates; the replica decides."""
+"""The driver's membership methods. They only delegate; the replica makes the decisions."""
 
 import asyncio
 import time
@@ -13,11 +13,11 @@ from molecule.raft.waiting import Waiting
 
 
 class MembershipCalls(ABC):
-    """The part of a driver that callers use to change the configuration, on its loop.
+    """The driver's methods for reading and changing the configuration. Call them on its loop.
 
-    Every change returns the configuration that holds it once it is committed, raises a definite
-    error when nothing was proposed, and OutcomeUnknown when leadership was lost meanwhile.
-    Repeating a change that is done is no error.
+    Each change returns the resulting configuration once it is committed. It raises a definite error
+    if nothing was proposed, and OutcomeUnknown if leadership was lost meanwhile. Repeating a
+    completed change is not an error.
     """
 
     _replica: Replica
@@ -27,49 +27,53 @@ class MembershipCalls(ABC):
 
     @property
     def configuration(self) -> Configuration:
-        """The one in force here: the newest in the journal, committed or not."""
+        """The configuration in effect on this node: the latest in the log, committed or not."""
         return self._replica.configuration
 
     @property
     def is_change_committed(self) -> bool:
-        """Whether that one is known to be committed."""
+        """Whether the latest configuration is known to be committed."""
         return self._replica.is_change_committed
 
     def links(self) -> dict[str, bool]:
-        """The other members, and whether there is an open link to each."""
+        """Return, for each other member, whether a link to it is open."""
         return self._replica.linked()
 
     def on_configuration(self, callback: Callable[[Configuration], None]) -> None:
-        """Call this, on the loop, at the start and after every change of what is in force."""
+        """Register `callback` to run on the loop at startup and after each configuration change."""
         self._configuration_callbacks.append(callback)
 
     def learners(self) -> tuple[LearnerProgress, ...]:
-        """As leader: how far each learner is; nothing otherwise."""
+        """Return the progress of each learner, or nothing if this node is not the leader."""
         return self._replica.learners(self._loop.time())
 
     def voters_alive(self) -> tuple[str, ...]:
-        """As leader: the voters that were heard a moment ago, this one included."""
+        """Return the voters that responded recently, including this node. Leader only."""
         return self._replica.voters_alive(self._loop.time())
 
     def lags(self) -> dict[str, int]:
-        """As leader: how many entries each other member lacks; nothing otherwise."""
+        """Return how many entries each other member lacks; empty unless this node leads."""
         return self._replica.lags()
 
     @property
     def journal_bytes(self) -> int:
-        """What the journal of this node takes."""
+        """The disk space used by this node's journal segments, in bytes."""
         return sum(segment.size_bytes for segment in self._replica.journal.segments)
 
     async def add_learner(self, learner: Member) -> Configuration:
-        """Let a newcomer receive everything without counting."""
+        """Add a joining node as a learner, which receives the log but does not vote."""
         return await self._change(AddLearner(learner))
 
     async def promote(self, node: str) -> Configuration:
-        """Let a learner vote. Ask only for one that has every live document."""
+        """Promote a learner to a voter. The caller must check that it has every live document."""
         return await self._change(Promote(node))
 
     async def remove(self, node: str) -> Configuration:
-        """Take a voter or learner out. The leader hands over instead: LeadershipMoving."""
+        """Remove a voter or a learner.
+
+        If `node` is the leader, it starts a leadership transfer and raises LeadershipMoving
+        instead.
+        """
         return await self._change(Remove(node))
 
     async def _change(self, change: Change) -> Configuration:
@@ -78,7 +82,7 @@ class MembershipCalls(ABC):
         try:
             is_proposed = self._replica.change(change, ticket, self._loop.time())
         finally:
-            # A refused removal of the leader began a transfer.
+            # A rejected removal of the leader starts a leadership transfer, which needs a tick.
             self._wake()
         if is_proposed:
             future: asyncio.Future[object] = self._loop.create_future()
@@ -88,8 +92,8 @@ class MembershipCalls(ABC):
 
     @abstractmethod
     def _refuse_when_stopped(self) -> None:
-        """Raise NoLeader when the driver does not run."""
+        """Raise NoLeader if the driver is not running."""
 
     @abstractmethod
     def _wake(self) -> None:
-        """Have a round done soon."""
+        """Schedule a tick."""

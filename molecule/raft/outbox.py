@@ -1,7 +1,7 @@
-"""What a replica wants done: plain values, carried out by a shell.
+"""The output of a replica: plain values that describe what its shell must do.
 
-The replica decides, `driver.py` and the simulator act. Everything here is durable enough to leave
-the process at the moment it is handed out.
+The replica decides, and the driver or the simulator acts. Everything in an outbox may leave the
+process immediately, because the journal records it depends on are already durable.
 """
 
 from dataclasses import dataclass, field
@@ -12,19 +12,19 @@ from molecule.raft.configuration import Configuration
 
 @dataclass(frozen=True, slots=True, order=True)
 class SnapshotMark:
-    """The state after the entry `index`, which was written in `term`."""
+    """Identifies a snapshot by the index and term of the last entry that it includes."""
 
     index: int
     term: int
     configuration: Configuration | None = field(default=None, compare=False)
-    """The newest at or below the index; None while the cluster stands as it was formed."""
+    """The latest configuration at or below `index`, or None if membership has never changed."""
 
 
 @dataclass(frozen=True, slots=True)
 class Committed:
-    """An entry that is committed and durable here, in order, each index once.
+    """A committed, locally durable entry. Entries are delivered in order, each index once.
 
-    Empty data: nothing for the state machine.
+    Empty `data` means that the entry has nothing for the state machine.
     """
 
     index: int
@@ -34,7 +34,7 @@ class Committed:
 
 @dataclass(frozen=True, slots=True)
 class Role:
-    """Who leads, as far as this voter knows."""
+    """The current term and leader, as far as this node knows."""
 
     term: int
     leader: str | None
@@ -43,9 +43,9 @@ class Role:
 
 @dataclass(frozen=True, slots=True)
 class Frame:
-    """One serialized `RaftFrame` for a peer.
+    """A serialized `RaftFrame` to send to a peer.
 
-    Drop it when `connection` is no longer the peer's link.
+    Drop it if `connection` is no longer the current link to that peer.
     """
 
     peer: str
@@ -54,12 +54,14 @@ class Frame:
 
 
 Failure = Literal["definite", "indefinite"]
-"""`definite`: it will never be committed. `indefinite`: it may have been, or may still be."""
+"""How a proposal failed. `definite`: it will never be committed. `indefinite`: it may have been
+committed, or may be committed later.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class Settled:
-    """The end of a proposal: its index, or how it failed."""
+    """The result of a proposal: its log index, or how it failed."""
 
     ticket: int
     index: int | None
@@ -68,9 +70,9 @@ class Settled:
 
 @dataclass(frozen=True, slots=True)
 class BarrierAnswer:
-    """The end of a barrier: read once `index` is applied here.
+    """The result of a read barrier: the read may proceed once `index` is applied locally.
 
-    None: this node does not lead (any more).
+    `index` is None if this node is not, or is no longer, the leader.
     """
 
     ticket: int
@@ -79,26 +81,26 @@ class BarrierAnswer:
 
 @dataclass(slots=True)
 class Outbox:
-    """The result of one round. The shell does everything in it, in any order, then waits."""
+    """The output of one tick. The shell does everything in it, in any order, and then waits."""
 
     frames: list[Frame] = field(default_factory=list)
     committed: list[Committed] = field(default_factory=list)
     settled: list[Settled] = field(default_factory=list)
     barriers: list[BarrierAnswer] = field(default_factory=list)
     role: Role | None = None
-    """Set when it changed."""
+    """The new role, if it changed."""
     configuration: Configuration | None = None
-    """The one in force, committed or not; set when it changed."""
+    """The configuration in effect, committed or not, if it changed."""
     sync_to: int | None = None
-    """Take `journal.take_write()`, carry it out off the loop, then call `synced`."""
+    """If set, run `journal.take_write()` off the event loop, then call `synced`."""
     allocate: bool = False
-    """Take `journal.take_allocation()`, carry it out off the loop, then call `allocated`."""
+    """If true, run `journal.take_allocation()` off the event loop, then call `allocated`."""
     snapshots_wanted: list[str] = field(default_factory=list)
-    """Peers that need a snapshot; call `snapshot_sent` when each ended."""
+    """Peers that need a snapshot. Call `snapshot_sent` when each transfer ends."""
     save_formation: bool = False
-    """Save `formation.record()` durably, then call `formation_saved`."""
+    """If true, durably save `formation.record()`, then call `formation_saved`."""
     wake_at: float = 0.0
     is_refused: bool = False
-    """With `fatal`: the others refuse this node, and starting again would end the same way."""
+    """Whether `fatal` is set because peers rejected this node, so that a restart would not help."""
     fatal: str | None = None
-    """The node must stop and must not be called again."""
+    """If set, the reason why the node must stop. The replica must not be called again."""

@@ -1,7 +1,6 @@
-"""What the duties of a replica share: core, journal, links, configuration and settings.
+"""The state that a replica's components share: core, journal, links and settings.
 
-Holds no decision. Duties never call each other through it; the replica tells each what it needs to
-know.
+The context makes no decisions, and components never call each other through it.
 """
 
 import random
@@ -17,11 +16,11 @@ from molecule.wire.v1.raft_pb2 import RaftFrame
 
 @dataclass(slots=True)
 class Parts:
-    """Built once by the replica, which alone may change `configuration`."""
+    """The shared state of one replica. Only the replica may change `configuration`."""
 
     me: str
     formed: Configuration
-    """What the cluster was formed with; in force until the log holds a configuration."""
+    """The configuration that the cluster was formed with. It applies until the log contains one."""
     core: Core
     journal: Journal
     links: Links
@@ -30,34 +29,34 @@ class Parts:
     bounds: Bounds
     chance: random.Random
     counted: Configuration | None = None
-    """The configuration that core and duties count by, since the last `follow_configuration`."""
+    """The configuration that the last `refresh_configuration` call gave to the core."""
     voters: tuple[str, ...] = ()
-    """All that count."""
+    """All voters, including this node if it is one."""
     other_voters: tuple[str, ...] = ()
     others: tuple[str, ...] = ()
-    """All that are sent entries: voters and learners without this node."""
+    """All replication targets: every voter and learner except this node."""
     is_voter: bool = False
-    """Whether this node counts."""
+    """Whether this node is a voter."""
     birth: str | None = None
-    """Of this node's data folder; None: nobody tells births, names are enough."""
+    """This node's data directory ID. If None, members are identified by name alone."""
     _births: dict[str, str] = field(default_factory=dict)
 
     @property
     def configuration(self) -> Configuration:
-        """The one in force: the newest in the log, committed or not."""
+        """The configuration in effect: the latest in the log, committed or not."""
         changed = self.journal.log.configurations
         return changed[-1] if changed else self.formed
 
     @property
     def committed_configuration(self) -> Configuration:
-        """The newest that is known to be committed."""
+        """The latest configuration that is known to be committed."""
         if not self.journal.log.configurations:
             return self.formed
         index = min(self.core.commit_index, self.journal.durable_index)
         return self.journal.log.configuration_at(index) or self.formed
 
     def follow_configuration(self, now: float) -> bool:
-        """Count by the configuration in force; whether it is another one than before."""
+        """Give the configuration in effect to the core, and return whether it changed."""
         configuration = self.configuration
         if configuration is self.counted:
             return False
@@ -65,7 +64,7 @@ class Parts:
         self._births = {member.node: member.birth for member in configuration.members}
         voters, learners = configuration.voter_ids, configuration.learner_ids
         self.voters = voters
-        # An old configuration may name this node with the folder that it had then.
+        # An old configuration may list this node with the ID of a previous data directory.
         self.is_voter = self.me in voters and self._is_of(self.me, self.birth)
         counted = [voter for voter in voters if voter != self.me or self.is_voter]
         self.core.reconfigure(now, voters=counted, learners=learners)
@@ -77,10 +76,10 @@ class Parts:
         return self.birth is None or self._births[node] in ("", birth)
 
     def is_member(self, peer: str) -> bool:
-        """Whether the peer on the open link is the member of that name, and takes part.
+        """Return whether the connected `peer` is the member of that name and is taking part.
 
-        The same node with another data folder has forgotten what the member promised: its word
-        must not count for the member's.
+        The same node with a different data directory has forgotten the member's votes and entries,
+        so its messages must not count.
         """
         if peer not in self._births:
             return False
@@ -90,14 +89,14 @@ class Parts:
         return birth is not None and self._births[peer] in ("", birth)
 
     def is_removed(self, peer: str) -> bool:
-        """Whether the peer on the open link is known to be removed for good."""
+        """Return whether the removal of the connected `peer` is known to be committed."""
         birth = self.links.birth(peer)
         if birth is None or not self.configuration.removed:
             return False
         return self.committed_configuration.is_removed(peer, birth)
 
     def say(self, peer: str, frame: RaftFrame, *, depends_on: int | None = None) -> None:
-        """Send a frame once the current term, or more if said, is durable."""
+        """Send a frame once position `depends_on` (by default, the current term) is durable."""
         if depends_on is None:
             depends_on = self.journal.term_position
         if not self.guards.durable_before_sending:
@@ -105,9 +104,9 @@ class Parts:
         self.links.say(peer, frame, term=self.core.term, depends_on=depends_on)
 
     def commit_is_complete(self) -> bool:
-        """As leader.
+        """Return whether this leader has committed an entry of its own term.
 
-        An entry of the current term is committed, so the commit index covers all before it.
+        Only then does its commit index cover all entries committed in earlier terms.
         """
         term = self.journal.log.term_at(self.core.commit_index)
         return term == self.core.term
@@ -125,7 +124,7 @@ def assemble(
     now: float,
     birth: str | None,
 ) -> Parts:
-    """The parts of a new replica, its core a follower of nobody."""
+    """Create the context of a new replica, which starts as a follower with no known leader."""
     core = Core(
         me=me,
         journal=journal,
@@ -144,7 +143,7 @@ def assemble(
         timing=timing,
         guards=guards,
         bounds=bounds,
-        chance=random.Random(seed),  # noqa: S311  # spreads timeouts, guards nothing
+        chance=random.Random(seed),  # noqa: S311  # timeout jitter, not security
         birth=birth,
     )
     parts.follow_configuration(now)

@@ -1,7 +1,9 @@
-"""Committed entries that somebody still copies elsewhere, also those below the journal's head.
+"""Retain committed entries that the log archive has not copied yet, even below the log head.
 
-The log behind a backup is made of them. What must stay true: asking for them never keeps more than
-its bound in memory, however far behind the asker is; it is told that they are gone.
+The log archive stores the entries that follow a backup.
+
+Invariant: the retained entries never exceed their memory limit. A reader that falls too far behind
+learns that the entries are gone.
 """
 
 from molecule.raft.handing_out import committed
@@ -11,34 +13,34 @@ from molecule.raft.settings import Bounds
 
 
 class Past:
-    """Of one journal, on its loop."""
+    """The entries that one journal retains for the log archive. Use it on the journal's loop."""
 
     def __init__(self, log: Log, bounds: Bounds) -> None:
         self._log, self._bounds = log, bounds
         self._before: list[Entry] = []
-        """What the journal held up to the snapshot with which this life began."""
+        """Entries that the journal held, up to the snapshot from which this process started."""
         self._wanted_above: int | None = None
 
     def want(self, above: int | None) -> None:
-        """Keep the entries behind this one, while they fit; None: nobody wants any."""
+        """Retain the entries after index `above` while they fit. None releases all of them."""
         self._wanted_above = above
         last = self._before[-1][1] if self._before else 0
-        # Before a gap they are of no use to anybody.
+        # Entries that are followed by a gap are useless to the archive.
         if above is None or last <= above or last < self._log.head.index:
             self._before = []
 
     def reaches(self, index: int) -> bool:
-        """Whether all entries behind this one are still there."""
+        """Return whether all entries after `index` are still available."""
         return index >= self._lowest()
 
     def size_behind(self, index: int) -> int:
-        """About how many bytes the entries behind this one take, as far as this life added them."""
+        """Return the approximate size in bytes of the in-memory log after `index`."""
         return self._log.size_behind(index)
 
     def behind(self, index: int, *, until: int) -> list[Committed]:
-        """The next entries behind `index`, as they were applied; as many as one append has.
+        """Return the next committed entries after `index`, at most one append's worth.
 
-        `until`: the last one that is applied here. `reaches` must have said yes.
+        `until` is the last index applied locally. The caller must have checked `has_entries_after`.
         """
         entries = self._log.entries
         if self._before and index < self._before[-1][1]:
@@ -56,21 +58,21 @@ class Past:
     # --- for the journal ----------------------------------------------------------------------
 
     def set_aside(self, index: int) -> None:
-        """The head moves up to `index` at the beginning of a life; all up to there is committed."""
-        # Within the bound, or each life would leave more to the next one than it found.
+        """Keep the committed entries up to `index` before startup moves the log head there."""
+        # Apply the limit, or each restart would retain more entries than the one before.
         lowest = self._log.first_within(index, self._bounds.bytes_kept_for_archive)
         head = self._log.entries[0][1]
         self._before = self._log.entries[lowest + 1 - head : index + 1 - head]
 
     def kept_above(self, index: int, *, saved: int) -> int:
-        """Where the head may move to, when nobody else needs what is up to `index`."""
+        """Lower the proposed new head `index` to keep the entries that the archive needs."""
         if self._wanted_above is None:
             return index
         most = self._log.first_within(saved, self._bounds.bytes_kept_for_archive)
         return min(index, max(most, self._wanted_above))
 
     def needed_above(self, saved: int) -> int:
-        """Behind which entry the files are needed, for the next life to begin with."""
+        """Return the index after which segments must stay on disk to survive a restart."""
         if self._wanted_above is None:
             return saved
         return min(saved, max(self._wanted_above, self._lowest()))

@@ -1,7 +1,8 @@
-"""What consensus needs from others, as protocols.
+"""The interfaces that the Raft package requires from its environment.
 
-`Files` is implemented by `files.py` and by the simulator's disk; the transport by `molecule.rpc`;
-the state machine and the snapshots by the node. The raft package imports none of them.
+`disk_files.py` and the simulator's disk implement `Files`. `molecule.rpc` implements the transport,
+and the node implements the state machine and the snapshots. The Raft package imports neither of
+those packages.
 """
 
 from collections.abc import AsyncIterator, Mapping
@@ -12,107 +13,101 @@ from molecule.raft.outbox import SnapshotMark
 
 
 class Files(Protocol):
-    """One flat folder of files for the journal.
+    """A flat directory of journal files.
 
-    Every method may raise OSError; only `sync` makes writes durable.
+    Every method may raise OSError. Writes are durable only after `sync`.
     """
 
     def names(self) -> list[str]:
-        """Names of all files, sorted. They are durable on return, whoever gave them."""
+        """Return the sorted names of all files, and make sure that those names are durable."""
 
     def read(self, name: str) -> bytes:
-        """The whole file."""
+        """Return the contents of a file."""
 
     def allocate(self, name: str, size_bytes: int) -> None:
-        """A new file of zeros, durable with its name.
-
-        Fails when the disk is full, leaving no file.
-        """
+        """Durably create a zero-filled file. If the disk is full, fail and leave no file."""
 
     def write(self, name: str, offset: int, data: bytes) -> None:
-        """Overwrite inside the allocated size; volatile until `sync`."""
+        """Overwrite bytes within the allocated size. The data is not durable until `sync`."""
 
     def sync(self, name: str) -> None:
-        """All earlier writes to this file are durable on return."""
+        """Make all earlier writes to this file durable."""
 
     def remove(self, name: str) -> None:
-        """Durable on return; a file that is not there is no error."""
+        """Durably delete a file. A missing file is not an error."""
 
 
 class StateMachine(Protocol):
-    """Total: never raises except to stop the node."""
+    """The replicated state machine. It accepts every entry, and raises only to stop the node."""
 
     def apply(self, index: int, term: int, data: bytes) -> object:
         """Apply one committed entry.
 
-        Called in order of index, each once in a life of the process.
+        Entries arrive in index order, each once per run of the process.
         """
 
 
 class Transport(Protocol):
-    """The links to the other members. Frames of one connection arrive in order or not at all."""
+    """The links to other members. Frames on one connection arrive in order or not at all."""
 
     def follow(self, addresses: Mapping[str, str]) -> None:
-        """Keep a link to each of these members from now on, and dial nobody else."""
+        """Maintain a link to each of these members, and dial no other node."""
 
     def send(self, peer: str, connection: int, frame: bytes) -> None:
-        """Queue a frame and return at once; silently dropped when that connection is gone."""
+        """Queue a frame without blocking. Drop it silently if that connection has closed."""
 
 
 class SnapshotSender(Protocol):
-    """Sends this node's state to a follower that is behind the journal."""
+    """Sends this node's state to a follower that needs entries which were already compacted."""
 
     async def send_snapshot(
         self, peer: str, mark: SnapshotMark, chunks: AsyncIterator[bytes]
     ) -> bool:
-        """Offer `mark`, then stream the chunks with flow control.
+        """Offer the snapshot `mark` to `peer`, then stream the chunks with flow control.
 
-        True when the peer answered that it has it.
+        Return True if the peer confirmed that it has the snapshot.
         """
 
 
 class SnapshotStore(Protocol):
-    """The durable state outside raft.
+    """Access to the state machine's durable state, which is stored outside the Raft package.
 
-    The newest snapshot of this generation, and a place for a new one.
+    It reads the latest snapshot of the active generation, and writes received snapshots.
     """
 
     def open_snapshot(
         self,
     ) -> AbstractAsyncContextManager[tuple[SnapshotMark, AsyncIterator[bytes]]]:
-        """A consistent copy of the saved state and the index it stands for.
+        """Open a consistent copy of the saved state, as its mark and a stream of chunks.
 
-        What holds it open ends with the context, whether anybody read it or not.
+        Leaving the context releases the copy, whether or not it was read.
         """
 
     async def fill(self, folder: str, mark: SnapshotMark, chunks: AsyncIterator[bytes]) -> None:
-        """Write the chunks as the state of a new generation in `folder`.
-
-        Durable and checked on return.
-        """
+        """Write the chunks as the state of a new generation in `folder`, verify it and sync it."""
 
 
 class Metrics(Protocol):
-    """Numbers of consensus."""
+    """Receives the Raft metrics."""
 
     def journal_synced(self, seconds: float) -> None:
-        """One sync of the journal ended."""
+        """Record the duration of one journal sync."""
 
     def committed(self, seconds: float) -> None:
-        """One own proposal was committed this long after it was proposed."""
+        """Record the commit latency of one proposal made by this node."""
 
     def role_changed(self, term: int, leader: str | None) -> None:
-        """The term or the leader changed."""
+        """Record a change of term or leader."""
 
 
 class NoMetrics:
-    """Counts nothing."""
+    """A `Metrics` implementation that records nothing."""
 
     def journal_synced(self, seconds: float) -> None:
-        """Drop it."""
+        """Do nothing."""
 
     def committed(self, seconds: float) -> None:
-        """Drop it."""
+        """Do nothing."""
 
     def role_changed(self, term: int, leader: str | None) -> None:
-        """Drop it."""
+        """Do nothing."""

@@ -1,7 +1,7 @@
-"""Proposals of this leader until their end is known.
+"""Track a leader's proposals until their outcome is known.
 
-Nothing here waits: what is neither committed nor overwritten when leadership is lost is told as
-unknown, because the entries stay in the log and a later leader may commit them.
+When leadership is lost, a proposal that is neither committed nor overwritten is reported as unknown
+at once, because its entry stays in the log and a later leader may commit it.
 """
 
 from collections import deque
@@ -20,16 +20,16 @@ class _Proposal:
 
 @dataclass(slots=True)
 class Proposals:
-    """In order of index."""
+    """The pending proposals of a leader, in index order."""
 
     _open: deque[_Proposal] = field(default_factory=deque)
 
     def add(self, index: int, term: int, ticket: int) -> None:
-        """A command was put into the log."""
+        """Record a command that was appended to the log."""
         self._open.append(_Proposal(index, term, ticket))
 
     def settle(self, log: Log, durable_commit_index: int) -> list[Settled]:
-        """Proposals whose index is committed and durable here: committed or overwritten."""
+        """Resolve each proposal up to `durable_commit_index` as committed or overwritten."""
         settled: list[Settled] = []
         while self._open and self._open[0].index <= durable_commit_index:
             proposal = self._open.popleft()
@@ -40,7 +40,7 @@ class Proposals:
         return settled
 
     def lose(self) -> list[Settled]:
-        """Leadership is lost: the rest may or may not be committed by others."""
+        """Resolve all remaining proposals as unknown, because leadership was lost."""
         lost = [Settled(proposal.ticket, None, "indefinite") for proposal in self._open]
         self._open.clear()
         return lost

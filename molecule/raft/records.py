@@ -1,8 +1,8 @@
-"""The bytes of the journal: records and segment headers, and how damage is told from an end.
+"""The binary format of journal records and segment headers.
 
-Leaves files, order of segments and meaning to `journal.py`. A record is whole only if its
-checksum, which covers its own position, is right: bytes that landed in a wrong place are damage
-too.
+`journal.py` handles files, the order of segments and the meaning of records. A record is valid only
+if its checksum matches. The checksum covers the record's position, so a write that landed at the
+wrong offset is also detected as corruption.
 """
 
 import struct
@@ -27,20 +27,20 @@ _ALIGNMENT: Final = 8
 
 
 class Kind(IntEnum):
-    """What a record says."""
+    """The type of a journal record."""
 
     ENTRY = 1
     TERM = 2
     CUT = 3
-    """Entries from this index on are no longer in the log."""
+    """The log was truncated from this index onwards."""
     MARK = 4
-    """Everything before this record was durable when it was written."""
+    """Everything before this record was durable when the record was written."""
     DOUBT = 5
-    """A torn tail was cut here; it may have been acknowledged."""
+    """Entries that may have been acknowledged were lost, for example in a torn write."""
     TRUST = 6
-    """A leader has since sent everything that was committed."""
+    """A leader has resent all committed entries since the last DOUBT record."""
     CONFIGURATIONS = 7
-    """All configurations that stand at this place: segments before this one may be gone."""
+    """All configurations known at this position, because earlier segments may be deleted."""
 
 
 _KINDS: Final = frozenset(int(kind) for kind in Kind)
@@ -48,7 +48,7 @@ _KINDS: Final = frozenset(int(kind) for kind in Kind)
 
 @dataclass(frozen=True, slots=True)
 class Record:
-    """A whole record; `end` is the position behind it."""
+    """A valid record. `end` is the position just after it."""
 
     kind: Kind
     payload: bytes
@@ -58,11 +58,11 @@ class Record:
 
 @dataclass(frozen=True, slots=True)
 class SegmentHeader:
-    """What was true when the segment was begun."""
+    """The state of the journal when a segment was started."""
 
     base_position: int
     previous_end: int
-    """Where the last record of the segment before ended."""
+    """The position at which the last record of the previous segment ended."""
     base_index: int
     base_term: int
     term: int
@@ -71,7 +71,7 @@ class SegmentHeader:
 
 
 class NewerFormat(Exception):
-    """The file was written by a later version of the product."""
+    """The file was written by a later version of Molecule."""
 
     def __init__(self, version: int) -> None:
         super().__init__(f"format version {version}")
@@ -79,12 +79,12 @@ class NewerFormat(Exception):
 
 
 def record_bytes(payload_size: int) -> int:
-    """Bytes a record takes in a segment."""
+    """Return the size of a record in a segment, including its header and padding."""
     return RECORD_BYTES + payload_size + -payload_size % _ALIGNMENT
 
 
 def encode_record(kind: Kind, payload: bytes, position: int) -> bytes:
-    """The record as it stands at `position`."""
+    """Encode a record that will be stored at `position`."""
     tail = _RECORD.pack(RECORD_MAGIC, 0, len(payload), kind)[8:]
     checksum: int = google_crc32c.value(_POSITION.pack(position) + tail + payload)
     padding = b"\0" * (-len(payload) % _ALIGNMENT)
@@ -92,7 +92,7 @@ def encode_record(kind: Kind, payload: bytes, position: int) -> bytes:
 
 
 def decode_record(data: bytes, offset: int, base_position: int) -> Record | None:
-    """The record at `offset` of a segment; None unless every bit of it is right."""
+    """Decode the record at `offset` in a segment, or return None if it is not valid."""
     if offset + RECORD_BYTES > len(data):
         return None
     magic, checksum, length, kind = _RECORD.unpack_from(data, offset)
@@ -108,7 +108,7 @@ def decode_record(data: bytes, offset: int, base_position: int) -> Record | None
 
 
 def records_from(data: bytes, base_position: int) -> Iterator[Record]:
-    """Whole records in order, up to the first place that holds none."""
+    """Yield the valid records of a segment in order, stopping at the first invalid one."""
     offset = HEADER_BYTES
     while (record := decode_record(data, offset, base_position)) is not None:
         yield record
@@ -116,7 +116,7 @@ def records_from(data: bytes, base_position: int) -> Iterator[Record]:
 
 
 def marks_after(data: bytes, offset: int, base_position: int) -> list[int]:
-    """Positions of all whole MARK records at or behind `offset`, whatever lies between."""
+    """Return the positions of all valid MARK records from `offset` on, skipping corrupt data."""
     found = []
     place = data.find(RECORD_MAGIC, offset)
     while place >= 0:
@@ -128,12 +128,12 @@ def marks_after(data: bytes, offset: int, base_position: int) -> list[int]:
 
 
 def is_blank(data: bytes, offset: int = 0) -> bool:
-    """Only zeros from `offset` on."""
+    """Return whether `data` contains only zeros from `offset` on."""
     return data.count(0, offset) == len(data) - offset
 
 
 def encode_header(header: SegmentHeader) -> bytes:
-    """The first bytes of a segment."""
+    """Encode a segment header."""
     vote = (header.voted_for or "").encode()
     body = (
         _HEADER.pack(
@@ -155,9 +155,10 @@ def encode_header(header: SegmentHeader) -> bytes:
 
 
 def decode_header(data: bytes) -> SegmentHeader | None:
-    """The header of a segment; None when damaged. Raises NewerFormat.
+    """Decode a segment header, or return None if it is corrupt. Raises NewerFormat.
 
-    Magic, version, checksum and size of the header are the same in every version to come.
+    The magic bytes, version field, checksum and header size must stay the same in all future
+    versions.
     """
     if len(data) < HEADER_BYTES or data[:8] != SEGMENT_MAGIC:
         return None
@@ -181,32 +182,32 @@ def decode_header(data: bytes) -> SegmentHeader | None:
 
 
 def encode_entry(index: int, term: int, command: bytes) -> bytes:
-    """Payload of an ENTRY record."""
+    """Encode the payload of an ENTRY record."""
     return _ENTRY.pack(index, term) + command
 
 
 def decode_entry(payload: bytes) -> tuple[int, int, bytes]:
-    """Index, term and command of an ENTRY record."""
+    """Return the index, term and command in the payload of an ENTRY record."""
     index, term = _ENTRY.unpack_from(payload)
     return index, term, payload[_ENTRY.size :]
 
 
 def encode_term(term: int, voted_for: str | None) -> bytes:
-    """Payload of a TERM record."""
+    """Encode the payload of a TERM record."""
     return _POSITION.pack(term) + (voted_for or "").encode()
 
 
 def decode_term(payload: bytes) -> tuple[int, str | None]:
-    """Term and vote of a TERM record."""
+    """Return the term and vote in the payload of a TERM record."""
     return _POSITION.unpack_from(payload)[0], payload[_POSITION.size :].decode() or None
 
 
 def encode_index(index: int) -> bytes:
-    """Payload of a CUT record."""
+    """Encode the payload of a CUT record."""
     return _POSITION.pack(index)
 
 
 def decode_index(payload: bytes) -> int:
-    """Index of a CUT record."""
+    """Return the index in the payload of a CUT record."""
     index: int = _POSITION.unpack_from(payload)[0]
     return index

@@ -1,9 +1,9 @@
-"""Reading a journal back: what is whole, what is a torn tail, what is damage.
+"""Recover a journal at startup, distinguishing a torn final write from corruption.
 
-A write is begun only after the one before it was synced, and begins with a MARK. So a broken place
-with a whole MARK behind it was once durable: that is damage and nobody may go on. A broken place
-behind the last MARK belongs to the last write, which may or may not have been synced: it is cut
-and the journal is doubtful.
+Each write starts with a MARK record, and starts only after the previous write was synced. Invalid
+data that is followed by a valid MARK was therefore once durable. That is corruption, and the node
+must not start. Invalid data after the last MARK belongs to the final write, which may or may not
+have been synced. It is truncated, and the journal is marked as needing repair.
 """
 
 from collections.abc import Callable
@@ -28,17 +28,17 @@ from molecule.raft.records import (
 from molecule.raft.settings import Bounds
 
 _ADVICE = (
-    "Do not edit or delete single files. If the other voters are healthy, remove this node"
-    " from the cluster, empty its data folder and let it join again"
+    "Do not edit or delete individual files. If the other voters are healthy, remove "
+    "this node from the cluster, empty its data directory and join it again"
 )
 
 _TORN = b"\xff"
-"""No header begins with it."""
+"""A byte that no valid segment header starts with."""
 
 
 @dataclass(slots=True)
 class _State:
-    """What replaying has found so far."""
+    """The journal state that replay has reconstructed so far."""
 
     log: Log
     term: int
@@ -47,13 +47,13 @@ class _State:
     end: int
     last_mark: int = 0
     is_opened: bool = False
-    """The last segment says which configurations were set in segments before it."""
+    """Whether the last segment records the configurations that were set in earlier segments."""
     segments: list[Segment] = field(default_factory=list)
 
 
 @dataclass(frozen=True, slots=True)
 class _Tear:
-    """The first place that is neither whole nor blank."""
+    """The first location that holds neither a valid record nor zeros."""
 
     segment: int
     offset: int
@@ -61,7 +61,10 @@ class _Tear:
 
 
 def open_journal(files: Files, *, bounds: Bounds | None = None, where: str = "journal") -> Journal:
-    """The journal in a folder, cut behind its last whole record. Raises DamagedData and OSError."""
+    """Open a journal and truncate it after its last valid record.
+
+    Raises DamagedData or OSError.
+    """
     bounds = bounds or Bounds()
     numbers = _numbers(files, where)
     contents = {number: files.read(segment_name(number)) for number in numbers}
@@ -77,7 +80,7 @@ def open_journal(files: Files, *, bounds: Bounds | None = None, where: str = "jo
     journal.term, journal.voted_for = max(state.term, state.log.last_term), state.voted_for
     if state.log.last_term > state.term:
         journal.voted_for = None
-    # Also for the header of a segment that begins with the record of it.
+    # This also sets the flag in the header of a new segment that starts with the DOUBT record.
     journal.is_doubtful = state.is_doubtful or tear is not None
     used = state.segments[-1].number
     is_next_kept = tear is None or tear.segment == used
@@ -90,8 +93,8 @@ def open_journal(files: Files, *, bounds: Bounds | None = None, where: str = "jo
 
 
 def _record(journal: Journal, *, doubts: bool, states: bool) -> None:
-    """That a tail was cut; what the beginning of a segment would say, had it been synced."""
-    # A full disk must not keep a node from starting if it can be helped.
+    """Record that the tail was truncated, and rewrite an opening record that was never synced."""
+    # Allocate only if necessary, so that a full disk does not prevent the node from starting.
     allocation = journal.take_allocation() if journal.is_at_end else None
     if allocation is not None:
         allocation.run()
@@ -109,7 +112,7 @@ def _record(journal: Journal, *, doubts: bool, states: bool) -> None:
 def _numbers(files: Files, where: str) -> list[int]:
     numbers = [number for name in files.names() if (number := segment_number(name)) is not None]
     if not numbers:
-        raise DamagedData(f"{where} holds no segment of the journal. {_ADVICE}.", file=where)
+        raise DamagedData(f"{where} contains no journal segments. {_ADVICE}.", file=where)
     gap = next((low for low, high in pairwise(numbers) if high != low + 1), None)
     if gap is not None:
         missing = segment_name(gap + 1)
@@ -132,8 +135,8 @@ def _replay(
         if header is None or (state is not None and not _follows(state, header, data)):
             if state is None:
                 raise DamagedData(
-                    f"{where}/{segment_name(number)} is damaged at offset 0:"
-                    f" its header is not whole. {_ADVICE}.",
+                    f"{where}/{segment_name(number)} is corrupt at offset 0: its header "
+                    f"is not valid. {_ADVICE}.",
                     file=segment_name(number),
                     offset=0,
                 )
@@ -147,7 +150,7 @@ def _replay(
                 end=0,
             )
         state.segments.append(Segment(number, header.base_position, header.base_index, len(data)))
-        # Where a cut is recorded in a new segment, its header may be all that reached the disk.
+        # If a truncation was recorded in a new segment, only its header may have reached the disk.
         state.is_doubtful = header.is_doubtful
         state.end = header.base_position + HEADER_BYTES
         state.is_opened = not state.log.configurations
@@ -158,7 +161,7 @@ def _replay(
         if not records.is_blank(data, offset):
             return state, _Tear(number, offset, state.end)
     if state is None:
-        raise DamagedData(f"{where} holds only blank segments. {_ADVICE}.", file=where)
+        raise DamagedData(f"{where} contains only blank segments. {_ADVICE}.", file=where)
     return state, None
 
 
@@ -167,9 +170,9 @@ def _header(data: bytes, name: str, where: str) -> SegmentHeader | None:
         return records.decode_header(data)
     except NewerFormat as newer:
         raise DamagedData(
-            f"{where}/{name} has journal format {newer.version},"
-            f" this version reads up to {records.FORMAT_VERSION}."
-            " Start the version of the product that wrote it, or a later one.",
+            f"{where}/{name} has journal format {newer.version}, but this version of "
+            f"Molecule reads only formats up to {records.FORMAT_VERSION}. Run the version "
+            "that wrote it, or a later one.",
             file=name,
             format=newer.version,
         ) from None
@@ -179,7 +182,7 @@ def _follows(state: _State, header: SegmentHeader, data: bytes) -> bool:
     last = state.segments[-1]
     first = records.decode_record(data, HEADER_BYTES, header.base_position)
     return (
-        # The write that begins a segment puts more there than its header.
+        # The write that starts a segment contains more than just the header.
         (first is not None or records.is_blank(data, HEADER_BYTES))
         and header.base_position == last.base_position + last.size_bytes
         and header.previous_end == state.end
@@ -188,7 +191,7 @@ def _follows(state: _State, header: SegmentHeader, data: bytes) -> bool:
 
 
 def _tear_before(state: _State, contents: dict[int, bytes]) -> _Tear:
-    """The end of what is whole, when the next segment does not join it."""
+    """Return a tear at the end of the valid records, for when the next segment does not fit."""
     last = state.segments[-1]
     offset = state.end - last.base_position
     return _Tear(last.number, min(offset, len(contents[last.number])), state.end)
@@ -197,7 +200,8 @@ def _tear_before(state: _State, contents: dict[int, bytes]) -> _Tear:
 def _refuse_damage(contents: dict[int, bytes], state: _State, tear: _Tear, where: str) -> None:
     name = segment_name(tear.segment)
     base = tear.position - tear.offset
-    # A mark that stands there belongs to the write that begins the segment, and proves all before.
+    # A MARK at this offset belongs to the write that starts the segment, and would vouch for
+    # everything before it.
     begun = HEADER_BYTES + len(opening_of(state.log.configurations, 0))
     for number in range(tear.segment, max(contents) + 1):
         data = contents[number]
@@ -207,8 +211,9 @@ def _refuse_damage(contents: dict[int, bytes], state: _State, tear: _Tear, where
             marks = [mark for mark in marks if mark != base + begun]
         if marks:
             raise DamagedData(
-                f"{where}/{name} is damaged at offset {tear.offset}: what stood there was durable"
-                f" once (a mark at position {marks[-1]} says so). {_ADVICE}.",
+                f"{where}/{name} is corrupt at offset {tear.offset}. This is not a torn "
+                f"write: a sync mark at position {marks[-1]} shows that the data was once "
+                f"durable. {_ADVICE}.",
                 file=name,
                 offset=tear.offset,
             )
@@ -216,14 +221,15 @@ def _refuse_damage(contents: dict[int, bytes], state: _State, tear: _Tear, where
 
 
 def _has_room(contents: dict[int, bytes], tear: _Tear) -> bool:
-    """Whether the segment could hold one more record, the smallest, in the place of the tear."""
+    """Return whether the smallest possible record fits in the segment at the tear."""
     return tear.offset + RECORD_BYTES <= len(contents[tear.segment])
 
 
 def _doubt_first(files: Files, contents: dict[int, bytes], state: _State, tear: _Tear) -> _Tear:
-    """Record the doubt in the place of the tear; the place behind it.
+    """Write a DOUBT record at the tear, and return the location just after it.
 
-    A life that was killed during the cut would leave a journal that looks whole.
+    This comes before truncation, because a crash during truncation would otherwise leave a journal
+    that looks intact.
     """
     if not _has_room(contents, tear):
         return tear
@@ -240,10 +246,10 @@ def _doubt_first(files: Files, contents: dict[int, bytes], state: _State, tear: 
 def _cut(
     files: Files, contents: dict[int, bytes], tear: _Tear, bounds: Bounds, *, is_recorded: bool
 ) -> None:
-    """Blank everything from the tear on. The next segment stays as a spare.
+    """Zero everything from the tear onwards, keeping the next segment as the spare.
 
-    On a full disk there would be no other, and no room for the terms and marks to come. Until the
-    doubt is recorded there, its first byte says that something was torn.
+    On a full disk, no other spare could be allocated for future terms and marks. Until a DOUBT
+    record is written, the spare's first byte marks the journal as torn.
     """
     first = b"" if is_recorded else _TORN
     for number in sorted(contents, reverse=True):
@@ -260,10 +266,10 @@ def _cut(
 
 
 def _make_durable(files: Files, contents: dict[int, bytes], state: _State) -> None:
-    """Write everything behind the last mark again, then sync.
+    """Rewrite and sync everything after the last MARK.
 
-    It was read from memory: a process that was killed may not have synced it, and after a sync
-    that failed the kernel believes that pages are clean which never reached the disk.
+    That data may have been read from the page cache. A killed process may not have synced it, and
+    after a failed sync the kernel treats pages as clean that never reached the disk.
     """
     for segment in state.segments:
         start = max(state.last_mark - segment.base_position, 0)
@@ -274,7 +280,7 @@ def _make_durable(files: Files, contents: dict[int, bytes], state: _State) -> No
 
 
 def _remove_unused(files: Files, contents: dict[int, bytes], state: _State, bounds: Bounds) -> None:
-    """Spare segments of another size, or half allocated, are of no use."""
+    """Delete unused segments, except a spare of the expected size."""
     used = state.segments[-1].number
     for number in sorted(contents, reverse=True):
         is_spare = number == used + 1 and len(contents[number]) == bounds.segment_bytes

@@ -1,8 +1,8 @@
-"""One voter, deterministic: messages, time and finished syncs in, one `Outbox` out.
+"""A deterministic Raft node that takes messages, time and syncs, and returns an `Outbox`.
 
-No thread, no asyncio, no clock, no socket: `driver.py` or the simulator supply them. What an
-`Outbox` holds may leave the process at once; everything that depends on the disk was held back
-until the disk had it.
+The replica uses no threads, asyncio, clock or sockets; the driver or the simulator supplies them.
+Everything in an `Outbox` may leave the process immediately, because output that depends on the
+journal is held back until the journal is synced.
 """
 
 from typing import Final
@@ -27,9 +27,9 @@ _ALLOCATION_PAUSE_SECONDS: Final = 1.0
 
 
 class Replica(Standing):
-    """A node's copy of the log and its part in consensus.
+    """One node's copy of the log and its side of the Raft protocol.
 
-    Call `round` after every input that does not say otherwise, and at `wake_at`.
+    Call `tick` at `Outbox.wake_at`, and after every input unless that method says otherwise.
     """
 
     def __init__(
@@ -82,11 +82,11 @@ class Replica(Standing):
     # --- inputs -------------------------------------------------------------------------------
 
     def _passes(self, now: float) -> None:
-        invariant(now >= self._now, "the monotonic clock went back", now=now, before=self._now)
+        invariant(now >= self._now, "the monotonic clock went backwards", now=now, before=self._now)
         self._now = now
 
     def link_up(self, peer: str, connection: int, now: float) -> None:
-        """A link to a peer was opened; `connection` is greater than any before with this peer."""
+        """Handle a new link to `peer`. `connection` must exceed all earlier ones for this peer."""
         self._passes(now)
         if self._frozen:
             return
@@ -98,7 +98,7 @@ class Replica(Standing):
             self._after_core(now)
 
     def link_down(self, peer: str, connection: int, now: float) -> None:
-        """That link was closed. A link that was replaced already is no news."""
+        """Handle a closed link. A link that was already replaced is ignored."""
         self._passes(now)
         if self._frozen or not self._parts.links.down(peer, connection):
             return
@@ -106,9 +106,9 @@ class Replica(Standing):
         self._elections.link_broke(now, peer)
 
     def receive(self, peer: str, connection: int, frame: bytes, now: float) -> bool:
-        """A serialized `RaftFrame` of a peer; False when no round is due because of it.
+        """Handle a serialized `RaftFrame` from `peer`, and return whether a tick is needed.
 
-        One that is malformed, stale or repeated is dropped.
+        Malformed, stale and duplicate frames are dropped.
         """
         self._passes(now)
         if self._frozen:
@@ -117,7 +117,7 @@ class Replica(Standing):
         if heard is None:
             return False
         if not self._is_formed():
-            # An empty node hears of nothing else until it is known to be new, not emptied.
+            # A node with an empty log ignores other frames until it is known to be new, not wiped.
             self._dispatch.hear_formation(now, peer, heard)
             return True
         self._dispatch.hear(now, peer, heard)
@@ -125,29 +125,30 @@ class Replica(Standing):
         return self._dispatch.is_news(heard)
 
     def synced(self, position: int, now: float) -> None:
-        """The write that ended at this position is durable."""
+        """Report that the journal write that ends at `position` is durable."""
         self._passes(now)
         self._parts.journal.synced(position)
         self._elections.sync_took(self._keep_alives.sync_ended(now))
 
     def sync_failed(self, message: str, now: float) -> None:
-        """A write or sync failed. What is durable is unknown for ever, so the node stops."""
+        """Report a failed write or sync. The node stops, because the disk contents are unknown."""
         self._passes(now)
         self._fatal = (
-            f"the journal could not be synced: {message}. After a failed sync nothing is known"
-            " about what is on the disk; mend the disk, then start the node again"
+            f"cannot sync the journal: {message}. After a failed sync the contents of the "
+            "disk are unknown. Fix the disk, then restart the node"
         )
 
     def allocated(self, now: float) -> None:
-        """The journal has a spare segment again."""
+        """Report that the journal has a spare segment again."""
         self._passes(now)
         self._parts.journal.allocated()
         self._gave_way, self._no_room_because = False, ""
 
     def allocation_failed(self, message: str, now: float) -> None:
-        """There is no room for a spare segment.
+        """Report that a spare segment could not be allocated.
 
-        Lead no more, and take entries only while the last one lasts.
+        A leader transfers leadership. The node accepts entries only until the current segment is
+        full.
         """
         self._passes(now)
         self._parts.journal.allocation_failed()
@@ -158,12 +159,12 @@ class Replica(Standing):
             self.transfer(now)
 
     def formation_record(self) -> FormationRecord:
-        """What `save_formation` asks to make durable."""
-        invariant(self._formation is not None, "this cluster was formed before")
+        """Return the record that must be persisted when `Outbox.save_formation` is set."""
+        invariant(self._formation is not None, "this replica has no formation state to save")
         return self._formation.record() if self._formation else FormationRecord({}, is_formed=True)
 
     def formation_saved(self, now: float) -> None:
-        """What `save_formation` asked for is durable."""
+        """Report that the record requested by `Outbox.save_formation` is durable."""
         self._passes(now)
         if self._formation is not None:
             self._formation.saved()
@@ -172,12 +173,12 @@ class Replica(Standing):
             self._membership.introduce_to_all()
 
     def propose(self, data: bytes, ticket: int, now: float) -> None:
-        """Put a command into the log.
+        """Append a command to the log.
 
-        Raises NoLeader or StorageFull; then it never will be in it.
+        Raises NoLeader or StorageFull, in which case the command will never be committed.
         """
         self._passes(now)
-        invariant(data, "a command is never empty")
+        invariant(data, "a command must not be empty")
         self._refuse_unless_leading()
         self._add(COMMAND + data, ticket, now)
 
@@ -185,12 +186,12 @@ class Replica(Standing):
         size = len(entry)
         invariant(
             size <= self._parts.bounds.entry_bytes_max,
-            "a command is larger than an entry",
+            "the command exceeds the maximum entry size",
             size_bytes=size,
         )
         if not self._parts.journal.has_room(size, 1):
             raise StorageFull(
-                "the journal of the leader has no room for another entry",
+                "the leader's journal has no space for another entry",
                 because=self._no_room_because,
             )
         index = self._parts.core.propose(now, entry)
@@ -198,9 +199,9 @@ class Replica(Standing):
         self._leading.log_grew = True
 
     def change(self, change: Change, ticket: int, now: float) -> bool:
-        """Propose a change of the configuration; False: it is so already, nothing was proposed.
+        """Propose a membership change. Return False if it is already in effect.
 
-        Raises what `propose` raises and what `Membership.plan` raises, all definite.
+        Raises the errors of `propose` and `Membership.plan`, all of which are definite.
         """
         self._passes(now)
         self._refuse_unless_leading()
@@ -208,16 +209,17 @@ class Replica(Standing):
         if configuration is None:
             return False
         if self._parts.journal.is_crowded:
-            # Each segment begins with all of them: one more might leave no room for anything else.
-            raise StorageFull("too many changes of members since the last snapshot")
+            # Each segment starts with all of these configurations, so one more could fill it.
+            raise StorageFull("too many membership changes since the last snapshot")
         self._add(CONFIGURATION + configuration.encode(), ticket, now)
         self._follow_configuration(now)
         return True
 
     def barrier(self, ticket: int, now: float, *, at_once: bool = True) -> None:
-        """Answer this ticket with an index after a majority round begun from now on.
+        """Start a read barrier, which completes when a majority confirms this node's leadership.
 
-        Not `at_once`: after the one that is due next anyway. Raises NoLeader.
+        The confirming keep-alive round starts after this call. If `at_once` is false, it is the
+        next scheduled round. Raises NoLeader.
         """
         self._passes(now)
         self._refuse_unless_leading()
@@ -225,14 +227,15 @@ class Replica(Standing):
 
     def _refuse_unless_leading(self) -> None:
         if self._frozen or self._fatal is not None or not self.is_leader:
-            raise NoLeader("this node does not lead", leader=self.leader_id)
+            raise NoLeader("this node is not the leader", leader=self.leader_id)
         if self._leading.is_handing_over:
-            raise NoLeader("this node is handing its leadership over")
+            raise NoLeader("this node is transferring its leadership")
 
     def transfer(self, now: float, to: str | None = None) -> None:
-        """As leader: hand leadership to a voter, or to the one that has every entry first.
+        """Transfer leadership to the voter `to`, or to the first voter that has the whole log.
 
-        It is tried for an election timeout. Raises UnknownMember.
+        Only a leader does anything, and it gives up after one election timeout. Raises
+        UnknownMember.
         """
         self._passes(now)
         if self.is_leader and to != self._parts.me:
@@ -241,45 +244,46 @@ class Replica(Standing):
             self._leading.hand_over(now, to)
 
     def snapshot_saved(self, mark: SnapshotMark, now: float) -> None:
-        """The state at this index is durable outside; the journal below may go."""
+        """Report that the state at `mark` is durable, so that the journal can be compacted."""
         self._passes(now)
         if not self._frozen:
             self._parts.journal.cut_below(mark)
 
     def snapshot_offered(self, mark: SnapshotMark) -> bool:
-        """Whether to receive and install this snapshot; if not, answer that it is here already."""
+        """Return whether to install an offered snapshot. If not, reply that this node has it."""
         return is_worth_installing(
             mark,
             commit_index=self.commit_index,
             own_snapshots=self._parts.guards.own_snapshots,
         )
 
-    def snapshot_sent(self, peer: str, arrived: bool, now: float) -> None:  # noqa: FBT001  # the answer
-        """The transfer that `snapshots_wanted` asked for ended."""
+    # the transfer's result
+    def snapshot_sent(self, peer: str, arrived: bool, now: float) -> None:  # noqa: FBT001
+        """Report the end of a transfer that `Outbox.snapshots_wanted` requested."""
         self._passes(now)
         self._snapshots.ended(now, peer)
         if arrived and self.is_leader:
             self._appends.probe(now, peer)
 
     def freeze(self, now: float) -> None:
-        """Nothing enters or leaves any more.
-
-        The journal is about to be replaced by an installed one.
-        """
+        """Stop all input and output before an installed snapshot replaces the journal."""
         self._passes(now)
         self._frozen = True
 
     def age(self, now: float, applied_index: int) -> float | None:
-        """Seconds that the applied state may be old; None when no leader was heard yet."""
+        """Return the maximum staleness of the applied state in seconds.
+
+        Return None if no leader has been heard from yet.
+        """
         freshness = self._dispatch.freshness
         if self.is_leader and self._parts.commit_is_complete():
             freshness.heard(self.commit_index, as_of=self._keep_alives.rounds.majority_from(now))
         return freshness.age(now, applied_index)
 
-    # --- one round ----------------------------------------------------------------------------
+    # --- ticks --------------------------------------------------------------------------------
 
     def round(self, now: float) -> Outbox:
-        """Everything to be done now. Bounded by what came in; never waits."""
+        """Process timers and pending inputs, and return what the shell must do. Never blocks."""
         self._passes(now)
         known = self._formation
         refusal = known.binding_refusal if known is not None else None
@@ -313,7 +317,7 @@ class Replica(Standing):
             core.step_down(now)
             self._after_core(now)
         if not core.is_leader:
-            # All that the core of a follower does by itself is to campaign.
+            # The only thing that a follower's core does on its own is to start an election.
             if core.election_deadline < now:
                 self._tick(now, send=False, reachable=self._parts.links.peers_up())
             return
@@ -335,7 +339,7 @@ class Replica(Standing):
         if not guards.durable_journal:
             write = journal.take_write()
             if write is not None:
-                # The library writes to a memory map that it never syncs.
+                # The unmodified library writes to a memory map that it never syncs.
                 write.write()
                 journal.synced(write.position)
         elif journal.wants_write:
@@ -362,7 +366,7 @@ class Replica(Standing):
         return wake_at
 
     def _after_core(self, now: float) -> None:
-        """Follow the changes of the core's role, then send what it said."""
+        """React to changes of configuration and role, then send the core's messages."""
         core = self._core
         if self._parts.configuration is not self._parts.counted:
             self._follow_configuration(now)

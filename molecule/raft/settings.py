@@ -1,7 +1,7 @@
-"""The durations, bounds and guards of a replica.
+"""The timeouts, limits and library workaround switches of a replica.
 
-Leaves reading them from a file to `molecule.config`; converts them to seconds here. Guards exist
-for the simulator alone: a product that passes anything but the default is broken.
+`molecule.config` reads the settings, and this module converts durations to seconds. `Guards` exists
+only for the simulator: production code must always use its defaults.
 """
 
 from dataclasses import dataclass
@@ -12,7 +12,7 @@ from molecule import config
 
 @dataclass(frozen=True, slots=True)
 class Timing:
-    """Durations in seconds of the monotonic clock."""
+    """Raft timeouts and intervals, in seconds of the monotonic clock."""
 
     election_min: float = 0.3
     election_max: float = 0.6
@@ -20,7 +20,7 @@ class Timing:
     keepalive: float = 0.1
 
     def scaled(self, factor: float) -> Self:
-        """Every duration times `factor`; the profile `relaxed` uses 4."""
+        """Return a copy with every duration multiplied by `factor`. Profile `relaxed` uses 4."""
         return type(self)(
             election_min=self.election_min * factor,
             election_max=self.election_max * factor,
@@ -30,7 +30,7 @@ class Timing:
 
     @classmethod
     def of(cls, timing: config.Timing) -> Self:
-        """The same durations as the configuration's."""
+        """Convert the timing section of the node configuration."""
         return cls(
             election_min=timing.election_min_ms / 1000,
             election_max=timing.election_max_ms / 1000,
@@ -41,56 +41,62 @@ class Timing:
 
 @dataclass(frozen=True, slots=True)
 class Bounds:
-    """Sizes and counts that consensus never exceeds."""
+    """The size and count limits of the Raft implementation."""
 
     entry_bytes_max: int = config.Limits().entry_bytes_max
     append_bytes_max: int = 1024 * 1024
-    """An append ends with the entry that passes this size."""
+    """An append ends with the first entry that takes it past this size."""
     append_entries_max: int = 1024
     segment_bytes: int = 16 * 1024 * 1024
     entries_kept: int = 4096
-    """Entries kept below a saved snapshot, so that a follower a little behind needs no snapshot."""
+    """How many entries to retain below a snapshot, so that a slightly lagging follower does not
+    need the snapshot.
+    """
     bytes_kept: int = 32 * 1024 * 1024
-    """So much of the journal at most do these entries take: they are in memory."""
+    """The maximum size of the entries retained below a snapshot, which stay in memory."""
     bytes_kept_for_snapshots: int = 256 * 1024 * 1024
-    """The same, while a follower is sent a snapshot and needs what comes after it."""
+    """The maximum retained size while a follower is being sent a snapshot and needs the later
+    entries.
+    """
     bytes_kept_for_archive: int = 64 * 1024 * 1024
-    """The same, while the log is copied beside the backups: so far behind that may be."""
+    """The maximum retained size for the log archive, which limits how far the archive may lag."""
     reserve_bytes: int = 64 * 1024
-    """Journal room that only terms, votes and marks may use."""
+    """Journal space that only terms, votes and marks may use."""
     voters_max: int = 7
     learners_max: int = 8
     removed_kept: int = 64
-    """Removed members that are remembered, the newest."""
+    """How many of the most recently removed members are remembered."""
 
 
 @dataclass(frozen=True, slots=True)
 class Guards:
-    """One switch per finding about the library. Off restores what the library does by itself.
+    """One switch for the workaround of each PySyncObj finding in docs/consensus.md.
 
-    Only the simulator switches one off, to prove that it would notice.
+    Turning a switch off restores the library's own behaviour. Only the simulator does so, to prove
+    that it detects the resulting bug.
     """
 
     durable_journal: bool = True
-    """Row 1: syncs, and a node that lost its tail does not vote alone.
-
-    Off: nothing is ever synced.
+    """Finding 1: sync the journal, and count the vote of a node that lost entries only in a
+    unanimous election. If off, nothing is ever synced.
     """
     durable_before_sending: bool = True
-    """Row 2: what leaves waits for the disk. Off: it leaves when memory changed."""
+    """Finding 2: hold back output until the journal records that it depends on are synced."""
     one_append_in_flight: bool = True
-    """Row 3: one unanswered append per follower, equal entries are never cut."""
+    """Finding 3: allow one unanswered append per follower, and never truncate matching entries."""
     clamp_commit: bool = True
-    """Row 4: a follower commits only what it knows to be equal to the leader's."""
+    """Finding 4: a follower commits only entries that it knows to match the leader's."""
     check_sender: bool = True
-    """Row 5: frames and answers of old links, terms and repetitions are dropped."""
+    """Finding 5: drop duplicate frames, and frames from old links or terms."""
     pre_vote: bool = True
-    """Row 6: pre-vote, no vote against a living leader, `TermTooLow`."""
+    """Finding 6: use pre-vote and `TermTooLow`, and refuse votes while a leader is alive."""
     keepalives: bool = True
-    """Row 7: signs of life do not wait for the disk."""
+    """Finding 7: send keep-alives that do not wait for the disk."""
     majority_rounds: bool = True
-    """Row 8: step down without a majority, reads wait for a round of their own."""
+    """Finding 8: step down without a majority, and confirm leadership before each read."""
     one_change_at_a_time: bool = True
-    """Row 9: a change of members waits for the one before, for this term, for a live majority."""
+    """Finding 9: a membership change requires the previous one to be committed, a commit in the
+    current term, and a live majority.
+    """
     own_snapshots: bool = True
-    """Row 10: the journal above a snapshot survives restart and install."""
+    """Finding 10: keep the entries after a snapshot across restarts and snapshot installations."""

@@ -1,7 +1,6 @@
-"""Who needs a snapshot, and which snapshots are worth installing (row 10).
+"""Decide which followers need a snapshot, and which received snapshots to install.
 
-The state itself travels outside of raft. Here is only the leader's list of followers behind its
-journal and the follower's answer to an offer.
+The snapshot data itself is transferred outside the replica. See docs/consensus.md, finding 10.
 """
 
 from collections.abc import Callable, Iterable
@@ -14,22 +13,22 @@ from molecule.raft.outbox import SnapshotMark
 from molecule.raft.settings import Guards
 
 _RETURNS_WITHIN_SECONDS: Final = 600.0
-"""So long a follower may take to load what it was sent and to ask for the rest."""
+"""How long a follower may take to load a snapshot and ask for the entries that follow it."""
 
 
 @dataclass(slots=True)
 class SnapshotNeeds:
-    """As leader: followers behind the journal, each asked for once until its transfer ended."""
+    """The leader's record of followers that need a snapshot, with one transfer each at a time."""
 
     pause_seconds: float
     _under_way: set[str] = field(default_factory=set)
     _again_at: dict[str, float] = field(default_factory=dict)
     _needs: dict[str, int] = field(default_factory=dict)
-    """By peer, an index that its snapshot includes: it needs the entries above."""
+    """For each peer, an index that its snapshot includes. The peer needs all later entries."""
     _ended_at: dict[str, float] = field(default_factory=dict)
 
     def wanted(self, now: float, behind: Iterable[str], *, head: int) -> list[str]:
-        """Peers to begin a transfer to, of a state that is not older than the journal's head."""
+        """Return the peers to start a transfer to. The snapshot must be no older than `head`."""
         wanted = [
             peer
             for peer in behind
@@ -40,9 +39,9 @@ class SnapshotNeeds:
         return wanted
 
     def needed_above(self, now: float, follows: Callable[[str], bool]) -> int | None:
-        """Above which index the journal must keep all entries; None: nobody waits for any.
+        """Return the index after which the journal must retain all entries, or None.
 
-        Without them a follower would need another snapshot when it has the first, for ever.
+        Without those entries, a follower would need a new snapshot each time it had installed one.
         """
         if not self._needs:
             return None
@@ -53,25 +52,25 @@ class SnapshotNeeds:
         return min(self._needs.values(), default=None)
 
     def ended(self, now: float, peer: str) -> None:
-        """A transfer arrived or failed; the next one waits a little."""
+        """Record that a transfer succeeded or failed, and delay the next one to `peer` briefly."""
         self._under_way.discard(peer)
         self._ended_at[peer] = now
         self._again_at[peer] = now + self.pause_seconds
 
 
 def is_worth_installing(mark: SnapshotMark, *, commit_index: int, own_snapshots: bool) -> bool:
-    """A snapshot at or below what is committed here would only take entries away."""
+    """Return whether a snapshot is newer than the commit index. Others would only lose entries."""
     return mark.index > commit_index or not own_snapshots
 
 
 def join(journal: Journal, snapshot: SnapshotMark | None, guards: Guards) -> None:
-    """Present the journal from a snapshot on. Raises DamagedData when they do not fit."""
+    """Start the journal's log at `snapshot`. Raises DamagedData if the two do not match."""
     if snapshot is None:
         if journal.head != BEGINNING:
             raise DamagedData(
-                f"the journal begins at entry {journal.head.index + 1}, but there is no snapshot of"
-                " what was before: the state was lost. Put it back, or remove this node and let it"
-                " join again",
+                f"the journal starts at entry {journal.head.index + 1}, but there is no "
+                "snapshot of the earlier entries, so the state was lost. Restore it, or "
+                "remove this node from the cluster and join it again",
                 journal_first=journal.head.index + 1,
             )
         return
@@ -80,10 +79,10 @@ def join(journal: Journal, snapshot: SnapshotMark | None, guards: Guards) -> Non
         return
     if not journal.begin_at(snapshot):
         raise DamagedData(
-            f"the journal holds the entries {journal.head.index} to {journal.last_index} and cannot"
-            f" be joined to the snapshot of entry {snapshot.index} in term {snapshot.term}: one of"
-            " them was replaced or is damaged. Put both back from the same moment, or remove this"
-            " node and let it join again",
+            f"the journal (entries {journal.head.index} to {journal.last_index}) does not "
+            f"match the snapshot at entry {snapshot.index} in term {snapshot.term}: one "
+            "of them was replaced or is corrupt. Restore both from the same point in "
+            "time, or remove this node from the cluster and join it again",
             journal_last=journal.last_index,
             snapshot=snapshot.index,
         )

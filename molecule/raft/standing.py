@@ -1,4 +1,4 @@
-"""What a replica knows of itself and the cluster: read-only views, for shells and metrics."""
+"""Read-only views of a replica's status, for the driver, the simulator and metrics."""
 
 from molecule.raft.catching_up import LearnerProgress
 from molecule.raft.configuration import Configuration
@@ -9,7 +9,7 @@ from molecule.raft.parts import Parts
 
 
 class Standing:
-    """The part of a replica that changes nothing."""
+    """The read-only methods and properties of a replica."""
 
     _parts: Parts
     _membership: Membership
@@ -18,70 +18,70 @@ class Standing:
 
     @property
     def term(self) -> int:
-        """Raft's term; for logs and metrics only."""
+        """The current Raft term. Use it only in logs and metrics."""
         return self._parts.core.term
 
     @property
     def is_leader(self) -> bool:
-        """Whether this node won the election of its term.
+        """Whether this node won the election of the current term.
 
-        Leadership of the cluster is a committed claim on top.
+        To lead the cluster, it must also commit a leadership claim.
         """
         return self._parts.core.is_leader
 
     @property
     def leader_id(self) -> str | None:
-        """The leader of the current term, if known."""
+        """The leader of the current term, or None if it is not known."""
         return self._parts.core.leader_id
 
     def hears_leader(self, now: float) -> bool:
-        """Whether the leader that it knows lives, as far as this node can tell.
+        """Return whether the known leader appears to be alive.
 
-        Without a majority no new term begins, and the name of a dead leader stays.
+        Without a majority no new term starts, so `leader_id` can keep naming a dead leader.
         """
         return self.is_leader or (self.leader_id is not None and self._elections.hears_one(now))
 
     @property
     def commit_index(self) -> int:
-        """The last index known to be committed."""
+        """The highest index known to be committed."""
         return self._parts.core.commit_index
 
     @property
     def configuration(self) -> Configuration:
-        """Who belongs to the cluster: the newest configuration here, committed or not."""
+        """The latest configuration in the log, committed or not."""
         return self._parts.configuration
 
     @property
     def is_change_committed(self) -> bool:
-        """Whether that one is known to be committed."""
+        """Whether the latest configuration is known to be committed."""
         return self._parts.committed_configuration is self._parts.configuration
 
     def learners(self, now: float) -> tuple[LearnerProgress, ...]:
-        """As leader: how far each learner is; nothing otherwise."""
+        """Return the progress of each learner, or nothing if this node is not the leader."""
         return self._membership.learners(now) if self.is_leader else ()
 
     def voters_alive(self, now: float) -> tuple[str, ...]:
-        """As leader: the voters that were heard a moment ago, itself included."""
+        """Return the voters that responded recently, including this node. Leader only."""
         alive = self._membership.alive(now) if self.is_leader else ()
         return tuple(node for node in alive if node in self._parts.voters)
 
     def lags(self) -> dict[str, int]:
-        """As leader: how many entries each other member lacks; nothing otherwise."""
+        """Return how many entries each other member lacks; empty unless this node leads."""
         if not self.is_leader:
             return {}
         last, core = self._parts.journal.last_index, self._parts.core
         return {peer: last - core.match_index(peer) for peer in self._parts.others}
 
     def linked(self) -> dict[str, bool]:
-        """Of each other member, whether frames can be sent to it."""
+        """Return, for each other member, whether a link to it is open."""
         return {peer: self._parts.links.is_up(peer) for peer in self._parts.others}
 
     @property
     def is_frozen(self) -> bool:
-        """Whether it stands still for an installed snapshot."""
+        """Whether the replica has stopped for the installation of a snapshot."""
         return self._frozen
 
     @property
     def journal(self) -> Journal:
-        """The journal this replica writes."""
+        """The journal that this replica writes to."""
         return self._parts.journal

@@ -1,6 +1,7 @@
-"""The two threads that touch the journal's files, so that the loop never waits for a disk.
+"""The two threads that do the journal's file I/O, so that the event loop never blocks on it.
 
-One writes and syncs, in order; the other makes room and reads. Results come back on the loop.
+One thread writes and syncs, in order. The other does the remaining work, such as allocating
+segments. Results are delivered on the event loop.
 """
 
 import asyncio
@@ -9,11 +10,11 @@ from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 
 Done = Callable[[BaseException | None, float], None]
-"""Gets the error, if any, and the seconds it took."""
+"""A completion callback that receives the error, if any, and the duration in seconds."""
 
 
 class Threads:
-    """Belongs to one loop."""
+    """The journal I/O threads of one event loop."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
@@ -21,15 +22,15 @@ class Threads:
         self._room = ThreadPoolExecutor(1, thread_name_prefix="journal-room")
 
     def sync(self, work: Callable[[], None], done: Done) -> None:
-        """Run behind all earlier writes; `done` is called on the loop."""
+        """Run `work` after all earlier writes, then call `done` on the loop."""
         self._run(self._sync, work, done)
 
     def make_room(self, work: Callable[[], None], done: Done) -> None:
-        """Run beside the writes; `done` is called on the loop."""
+        """Run `work` concurrently with the writes, then call `done` on the loop."""
         self._run(self._room, work, done)
 
     async def stop(self) -> None:
-        """Let what was begun end."""
+        """Wait for all submitted work to finish, and stop the threads."""
         for thread in (self._sync, self._room):
             await asyncio.to_thread(thread.shutdown)
 

@@ -1,7 +1,7 @@
-"""Snapshots on their way out and in: the asyncio half of `snapshots.py`.
+"""Send and receive snapshots: the asyncio counterpart of `snapshot_policy.py`.
 
-Used by the driver only. A received snapshot becomes the node's state in one step or not at all;
-after that step this life of the process says nothing more.
+Only the driver uses this module. A received snapshot replaces the node's state atomically.
+Afterwards the replica sends nothing more until the process restarts.
 """
 
 import asyncio
@@ -23,19 +23,22 @@ from molecule.raft.threads import Threads
 _log = structlog.get_logger()
 
 _TURN_SECONDS: Final = 30.0
-"""So long a transfer out holds up the next one: a peer that hangs may never end its own."""
+"""How long an outgoing transfer may delay the next one, because a hung peer may never finish."""
 _SILENCE_SECONDS: Final = 30.0
-"""A sender that gives no chunk for so long hangs; another leader may have the same to give.
+"""A transfer is abandoned if no chunk is sent or taken for this long.
 
-So does a receiver that takes none. What is kept for it would fill the disk here.
+After a hung sender, another leader may offer the same snapshot. The data retained for a hung
+receiver would fill the local disk.
 """
 _CONTESTED_SECONDS: Final = 1.0
-"""The same while another one offers: that may be a leader who commits nothing without this node."""
+"""The shorter chunk timeout that applies while another snapshot is on offer. That offer may come
+from a leader that cannot commit without this node.
+"""
 
 
 @dataclass(slots=True)
 class SnapshotTransfers:
-    """One transfer out after the other, one in at a time."""
+    """Runs outgoing snapshot transfers in turn, and at most one incoming transfer at a time."""
 
     folder: DataFolder
     sender: SnapshotSender
@@ -43,10 +46,10 @@ class SnapshotTransfers:
     _wanted: "asyncio.Queue[str]" = field(default_factory=asyncio.Queue)
     _is_installing: bool = False
     _waiting: tuple[float, asyncio.Timeout] | None = None
-    """Since when the next chunk is waited for, and what ends that."""
+    """When the wait for the next incoming chunk started, and the timeout that ends it."""
 
     def want(self, peer: str) -> None:
-        """Send this peer a snapshot when its turn comes. A peer wants one at a time."""
+        """Queue a snapshot transfer to `peer`. Each peer has at most one request at a time."""
         self._wanted.put_nowait(peer)
 
     async def send_all(
@@ -54,7 +57,7 @@ class SnapshotTransfers:
         configuration_at: Callable[[int], Configuration | None],
         ended: Callable[[str, bool], None],
     ) -> None:
-        """Send what is wanted, for ever; tell of each peer whether it arrived."""
+        """Send queued snapshots until cancelled, and report each result to `on_ended`."""
         async with asyncio.TaskGroup() as group:
             while True:
                 peer = await self._wanted.get()
@@ -76,8 +79,9 @@ class SnapshotTransfers:
                 mark = replace(mark, configuration=configuration_at(mark.index))  # noqa: PLW2901
                 taken = _while_taken(chunks, patience)
                 arrived = await self.sender.send_snapshot(peer, mark, taken)
-        except Exception as error:  # noqa: BLE001  # a named boundary: a loop round
-            # It is asked for again as long as the peer is behind.
+        # one failed transfer must not end the loop
+        except Exception as error:  # noqa: BLE001
+            # The replica requests the transfer again for as long as the peer is behind.
             _log.warning("snapshot_not_sent", peer=peer, reason=repr(error))
         finally:
             ended(peer, arrived)
@@ -90,10 +94,11 @@ class SnapshotTransfers:
         chunks: AsyncIterator[bytes],
         installed: Callable[[BaseException | None], None],
     ) -> bool:
-        """Take a snapshot; True when this node has that state, or a later one, durably.
+        """Receive a snapshot. Return True if this node durably has that state or a later one.
 
-        False: another one is being installed. Raises what the chunks raise; then nothing was
-        changed. `installed` is called once this life is over, with what went wrong, if anything.
+        Return False if another snapshot is being installed. An error raised by `chunks` propagates
+        and leaves everything unchanged. `installed` is called, with the error if any, once the
+        replica has stopped for good.
         """
         if self._is_installing:
             if self._waiting is not None and not self._waiting[1].expired():
@@ -109,8 +114,9 @@ class SnapshotTransfers:
         if generation is None:
             self._is_installing = False
             return True
-        # From here on this life says nothing: its promises must all be in the new journal. So it
-        # has to end, also when whoever sent the snapshot goes away and this call is given up.
+        # From here on the replica must send nothing, because all of its promises have to be in the
+        # new journal. The process must therefore end even if the sender disconnects and this call
+        # is cancelled.
         loop = asyncio.get_running_loop()
         replica.freeze(loop.time())
         answer: asyncio.Future[bool] = loop.create_future()
@@ -126,12 +132,12 @@ class SnapshotTransfers:
     async def _filled(
         self, replica: Replica, mark: SnapshotMark, chunks: AsyncIterator[bytes]
     ) -> Generation | None:
-        """A new generation with this state; None when it brings nothing new any more."""
+        """Write the snapshot to a new generation. Return None if it is no longer needed."""
         generation = self.folder.begin_install()
         try:
             await self.store.fill(str(generation.folder), mark, self._in_time(chunks))
-            # Entries may have come on another way meanwhile. Others count on them, and the journal
-            # may hold none any more that joins them to this state.
+            # Entries may have arrived by replication meanwhile. Other nodes rely on them, and the
+            # journal may no longer hold the entries that connect them to this snapshot.
             if replica.snapshot_offered(mark):
                 return generation
         except BaseException:
@@ -141,7 +147,7 @@ class SnapshotTransfers:
         return None
 
     async def _in_time(self, chunks: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
-        """The same chunks. Raises Unavailable when the next one does not come."""
+        """Yield the chunks. Raise Unavailable if the next one does not arrive in time."""
         while True:
             try:
                 async with asyncio.timeout(_SILENCE_SECONDS) as patience:
@@ -150,7 +156,9 @@ class SnapshotTransfers:
             except StopAsyncIteration:
                 return
             except TimeoutError:
-                raise Unavailable("a snapshot was begun, and nothing more came of it") from None
+                raise Unavailable(
+                    "the snapshot transfer stalled: the next chunk did not arrive in time"
+                ) from None
             finally:
                 self._waiting = None
             yield chunk
@@ -165,7 +173,7 @@ class SnapshotTransfers:
 async def _while_taken(
     chunks: AsyncIterator[bytes], patience: asyncio.Timeout
 ) -> AsyncIterator[bytes]:
-    """The same chunks. Patience is over when a chunk is taken, and not the next one in time."""
+    """Yield the chunks, and let `deadline` expire if the consumer stops taking them."""
     loop = asyncio.get_running_loop()
     async for chunk in chunks:
         patience.reschedule(loop.time() + _SILENCE_SECONDS)

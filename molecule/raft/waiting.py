@@ -1,7 +1,7 @@
-"""Callers who wait: for their proposal, for a fresh index, for an index to be applied.
+"""Track callers that wait for a proposal, a read barrier or an applied index.
 
-Used by the driver only, on its loop. A caller who went away is skipped; none is left waiting when
-the driver stops.
+Only the driver uses this module, on its event loop. Cancelled callers are skipped, and no caller is
+left waiting when the driver stops.
 """
 
 import asyncio
@@ -21,7 +21,7 @@ class _Proposal:
 
 @dataclass(slots=True)
 class Waiting:
-    """All callers of one driver."""
+    """The futures of all callers that are waiting on one driver."""
 
     _tickets: "itertools.count[int]" = field(default_factory=lambda: itertools.count(1))
     _proposals: dict[int, _Proposal] = field(default_factory=dict)
@@ -31,66 +31,68 @@ class Waiting:
 
     @property
     def count(self) -> int:
-        """Proposals without a result."""
+        """The number of proposals that have no result yet."""
         return len(self._proposals) + len(self._results)
 
     def next_ticket(self) -> int:
-        """Never used before."""
+        """Return a new, unique ticket number."""
         return next(self._tickets)
 
     def proposal(self, ticket: int, future: "asyncio.Future[object]", now: float) -> None:
-        """Wait for the result of a proposal."""
+        """Register a future for the result of a proposal."""
         self._proposals[ticket] = _Proposal(future, now)
 
     def barrier(self, ticket: int, future: "asyncio.Future[int]") -> None:
-        """Wait for a majority round."""
+        """Register a future for a read barrier."""
         self._barriers[ticket] = future
 
     def settled(self, settled: Settled, now: float) -> float | None:
-        """A proposal ended; seconds until commit, or None if it failed."""
+        """Handle a proposal's outcome. Return its commit latency, or None if it failed."""
         proposal = self._proposals.pop(settled.ticket, None)
         if proposal is None:
             return None
         if settled.index is not None:
             self._results[settled.index] = proposal
             return now - proposal.proposed_at
-        error: MoleculeError = NoLeader("another leader's entry took the place of this one")
+        error: MoleculeError = NoLeader(
+            "the entry was overwritten by another leader and was not committed"
+        )
         if settled.failure == "indefinite":
-            error = OutcomeUnknown("leadership was lost while this was being committed")
+            error = OutcomeUnknown("leadership was lost before the entry was known to be committed")
         _fail(proposal.future, error)
         return None
 
     def applied(self, index: int, result: object) -> None:
-        """The entry at this index was applied with this result."""
+        """Give `result` to the caller, if any, that proposed the entry at `index`."""
         proposal = self._results.pop(index, None)
         if proposal is not None and not proposal.future.done():
             proposal.future.set_result(result)
 
     def reached(self, applied_index: int) -> None:
-        """Everything up to this index is applied."""
+        """Wake the callers that wait for an index up to `applied_index`."""
         while self._indexes and self._indexes[0][0] <= applied_index:
             index, _, future = heapq.heappop(self._indexes)
             if not future.done():
                 future.set_result(index)
 
     def answered(self, answer: BarrierAnswer, applied_index: int) -> None:
-        """A majority round ended; its caller goes on once the index is applied."""
+        """Handle a finished read barrier. Its caller resumes once the index is applied."""
         future = self._barriers.pop(answer.ticket, None)
         if future is None or future.done():
             return
         if answer.index is None:
-            _fail(future, NoLeader("this node does not lead any more"))
+            _fail(future, NoLeader("this node is no longer the leader"))
         elif answer.index <= applied_index:
             future.set_result(answer.index)
         else:
             self.until_applied(answer.index, future)
 
     def until_applied(self, index: int, future: "asyncio.Future[int]") -> None:
-        """Wait until this index is applied."""
+        """Register a future that completes when `index` is applied."""
         heapq.heappush(self._indexes, (index, self.next_ticket(), future))
 
     def abandon(self) -> None:
-        """The driver stopped: nobody will be answered any more."""
+        """Fail all waiting callers, because the driver has stopped."""
         for proposal in (*self._proposals.values(), *self._results.values()):
             _fail(proposal.future, OutcomeUnknown("this node stopped before the outcome was known"))
         stopped = NoLeader("this node stopped")
@@ -105,4 +107,4 @@ class Waiting:
 def _fail(future: "asyncio.Future[object] | asyncio.Future[int]", error: MoleculeError) -> None:
     if not future.done():
         future.set_exception(error)
-        future.exception()  # a caller who went away is no unhandled error
+        future.exception()  # avoids an unhandled-error warning if the caller is gone

@@ -1,7 +1,7 @@
-"""Work on files that the journal hands out, to be done off the loop.
+"""File operations that the journal prepares for a thread to run off the event loop.
 
-Each value is complete: it shares nothing mutable with the journal, so a thread may run it while
-the journal goes on. The journal learns the result from its caller.
+An operation shares no mutable state with the journal, so the journal can continue while it runs.
+The caller reports the result back to the journal.
 """
 
 from dataclasses import dataclass
@@ -11,34 +11,31 @@ from molecule.raft.ports import Files
 
 @dataclass(frozen=True, slots=True)
 class Write:
-    """Bytes to put in place and make durable.
-
-    Afterwards the journal is durable up to `position`.
-    """
+    """A batch of bytes to write and sync. Afterwards the journal is durable up to `position`."""
 
     files: Files
     pieces: tuple[tuple[str, int, bytes], ...]
     position: int
 
     def run(self) -> None:
-        """Write, then sync. Raises OSError; then nothing may be assumed of what is durable."""
+        """Write and sync the batch. After an OSError, it is unknown which bytes are durable."""
         self.write()
         self.sync()
 
     def write(self) -> None:
-        """Put the bytes in place, not yet durable."""
+        """Write the bytes without syncing them."""
         for name, offset, data in self.pieces:
             self.files.write(name, offset, data)
 
     def sync(self) -> None:
-        """Make the bytes durable, older segments first."""
+        """Sync the written segments, oldest first."""
         for name in dict.fromkeys(name for name, _, _ in self.pieces):
             self.files.sync(name)
 
 
 @dataclass(frozen=True, slots=True)
 class Allocation:
-    """Segments to remove and, when `name` is set, one to allocate ahead."""
+    """Segments to delete and, if `name` is set, a spare segment to allocate."""
 
     files: Files
     removals: tuple[str, ...]
@@ -46,7 +43,7 @@ class Allocation:
     size_bytes: int
 
     def run(self) -> None:
-        """Remove first, because that may make the room. Raises OSError."""
+        """Delete the old segments first to free space, then allocate. Raises OSError."""
         for name in self.removals:
             self.files.remove(name)
         if self.name is not None:
@@ -54,7 +51,7 @@ class Allocation:
 
 
 def joined(pieces: list[tuple[str, int, bytes]]) -> tuple[tuple[str, int, bytes], ...]:
-    """Neighbouring pieces of one segment as one, so that a batch is one system call."""
+    """Merge adjacent pieces of the same segment, so that a batch needs one system call."""
     runs: list[tuple[str, int, list[bytes]]] = []
     end = -1
     for name, offset, data in pieces:
