@@ -1,6 +1,6 @@
-"""What a voter keeps on disk besides its journal: the snapshot, what people ask for, and documents.
+"""A voter's on-disk data other than its journal: the snapshot, history and documents.
 
-Layer 4. The only package that imports sqlite3 and aiosqlite; may import `model`, `config` and
-`wire`. It decides nothing about the business: rows come in as plain tuples and go out the same.
-Start with `rows.py`, then `state_store.py` and `documents.py`.
+Layer 4. This is the only package that imports sqlite3 and aiosqlite. It may import `model`,
+`config` and `wire`. It contains no business rules: rows go in and come out as plain tuples. Start
+reading at `rows.py`, then `state_store.py` and `document_store.py`.
 """

@@ -1,8 +1,10 @@
-"""The disk under the document store: one table of all documents, and a file for each large one.
+"""The document store's disk layout: one table of all documents, and a file per large one.
 
-Everything blocks, and everything but `read` is called by one thread. A document is here when its
-row is: the row is committed after the file and its name are synced, and removed before the file is.
-What must stay true: a row is never there without its bytes having been durable first.
+All methods block. A single writer thread calls them, except for `read` and `write_temporary`. A
+document exists if its row exists. The row is committed after the file and its name are synced, and
+is deleted before the file.
+
+Invariant: a row exists only after the document's bytes are durable.
 """
 
 import hashlib
@@ -28,12 +30,12 @@ _STATEMENTS: Final = (
 _DIGITS_PER_FOLDER: Final = 2
 _ASKED_AT_ONCE: Final = 500
 _PAGES_AT_ONCE: Final = 512
-"""Puts wait for no more than these."""
+"""The number of pages vacuumed per step, which limits how long a write must wait."""
 
 
 @dataclass(frozen=True, slots=True)
 class Put:
-    """A document to keep: small ones bring their bytes, large ones a synced temporary file."""
+    """A document to store: the bytes of a small one, or a synced temporary file for a large one."""
 
     digest: str
     size_bytes: int
@@ -42,10 +44,10 @@ class Put:
 
 
 class DocumentDisk:
-    """One folder `documents/`. Mutable: owned by the writer's thread of the document store."""
+    """The `documents/` directory. It is owned by the document store's writer thread."""
 
     def __init__(self, folder: Path) -> None:
-        """Open or make it; `DamagedData` when it cannot be trusted."""
+        """Open or create the directory. Raises `DamagedData` if it cannot be trusted."""
         self._folder = folder
         self._path = folder / "documents.db"
         self._temporary = folder / "temporary"
@@ -60,16 +62,16 @@ class DocumentDisk:
                 self._create()
             self._connection = self._opened()
             self._named = {path for path in folder.iterdir() if path.is_dir()}
-            """Folders whose own names are durable."""
+            """The subdirectories whose names are known to be durable."""
             schema.sync_folder(folder)
             schema.sync_folder(folder.parent)
 
     def close(self) -> None:
-        """Give it back."""
+        """Close the database connection."""
         self._connection.close()
 
     def newest_touch_ms(self) -> int:
-        """The latest time that was written, on the clock of the store."""
+        """Return the latest persisted time on the store's own clock."""
         with schema.storage_errors(self._path):
             (touched,) = self._connection.execute(
                 "SELECT max(touched_at_ms) FROM documents"
@@ -80,7 +82,7 @@ class DocumentDisk:
         return max(touched or 0, told or 0)
 
     def write_temporary(self, name: str, payload: bytes) -> Path:
-        """A synced file under a name of its own, which is why any thread may call this."""
+        """Write and sync a temporary file. Any thread may call this with a unique `name`."""
         path = self._temporary / name
         with schema.storage_errors(path):
             descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
@@ -95,9 +97,9 @@ class DocumentDisk:
         return path
 
     def commit(self, puts: Sequence[Put], touches: Collection[str], now_ms: int) -> frozenset[str]:
-        """Keep all of `puts` and touch those of `touches` that are here, in one transaction.
+        """Store `puts` and touch the existing documents in `touches`, in one transaction.
 
-        The answer names all digests of both that are here now.
+        Return the digests from both arguments that now exist.
         """
         with schema.storage_errors(self._folder):
             self._name_files(puts)
@@ -121,7 +123,7 @@ class DocumentDisk:
         return frozenset(here) | {put.digest for put in puts}
 
     def read(self, digest: str) -> bytes | None:
-        """The bytes as they are here, unchecked; None when there are none. Any thread may call."""
+        """Return a document's unverified bytes, or None if it is absent. Thread-safe."""
         with schema.storage_errors(self._path), closing(self._reading()) as connection:
             found = connection.execute(
                 "SELECT body FROM documents WHERE digest = ?", (digest,)
@@ -136,12 +138,12 @@ class DocumentDisk:
                 return b""
 
     def set_aside(self, digest: str, *, keep_max: int) -> bool:
-        """Move a damaged document out of the way, for examination; True when there was one.
+        """Move a corrupt document to `damaged/` for inspection. Return whether it was moved.
 
-        Of those that lie there the oldest go, so that a dying disk is not filled with them.
+        Only the newest `keep_max` are kept, so that they do not fill a failing disk.
         """
         with schema.storage_errors(self._folder):
-            # Another put may have mended it since it was read.
+            # Another write may have repaired the document since it was read.
             left = self.read(digest)
             if left is None or hashlib.sha256(left).hexdigest() == digest:
                 return False
@@ -149,7 +151,8 @@ class DocumentDisk:
             try:
                 (self._damaged / digest).write_bytes(left)
             except OSError:
-                # Only for examination: on a full disk whoever reads goes on to another voter.
+                # The copy is only for inspection. On a full disk, skip it so that the reader can
+                # try another voter.
                 (self._damaged / digest).unlink(missing_ok=True)
             self._place(digest).unlink(missing_ok=True)
             aside = sorted(self._damaged.iterdir(), key=lambda path: path.stat().st_mtime_ns)
@@ -158,12 +161,12 @@ class DocumentDisk:
         return True
 
     def present(self, digests: Collection[str]) -> frozenset[str]:
-        """Those that are here."""
+        """Return those of `digests` that are stored."""
         with schema.storage_errors(self._path):
             return frozenset(self._present(digests))
 
     def old(self, before_ms: int, after: str, limit: int) -> list[str]:
-        """One slice of the digests not touched since `before_ms`, in order, behind `after`."""
+        """Return the next `limit` digests after `after` not touched since `before_ms`."""
         with schema.storage_errors(self._path):
             return [
                 digest
@@ -175,7 +178,10 @@ class DocumentDisk:
             ]
 
     def remove(self, digests: Iterable[str], before_ms: int) -> int:
-        """Remove those not touched meanwhile, the row before the file; how many."""
+        """Delete those documents not touched since `before_ms`, and return their number.
+
+        Each row is deleted before its file.
+        """
         removed: list[str] = []
         with schema.storage_errors(self._folder):
             self._connection.execute("BEGIN IMMEDIATE")
@@ -196,7 +202,7 @@ class DocumentDisk:
         return len(removed)
 
     def sweep(self, prefix: str) -> int:
-        """Remove files without a row in one folder: what a crash between the two left; how many."""
+        """Delete the files that a crash left without a row in one subdirectory; count them."""
         swept = 0
         with schema.storage_errors(self._folder):
             for path in self._folder.glob(f"{prefix}/*"):
@@ -206,9 +212,10 @@ class DocumentDisk:
         return swept
 
     def shrink(self) -> bool:
-        """Give some of the room of small documents that went back to the disk; True: more is left.
+        """Return some free database pages to the file system. Return True to be called again.
 
-        A tenth of the file stays for those that come. A table from before 0.2 keeps all of it.
+        A tenth of the file is kept for new documents. A database created before version 0.2 never
+        shrinks.
         """
         with schema.storage_errors(self._path):
             (count,) = self._connection.execute("PRAGMA page_count").fetchone()
@@ -216,12 +223,13 @@ class DocumentDisk:
             (mode,) = self._connection.execute("PRAGMA auto_vacuum").fetchone()
             if free <= count // 10 or mode != schema.INCREMENTAL:
                 return False
-            # As a script: a statement that gives no rows would be stepped once, for one page.
+            # Run this as a script. `execute` steps a statement without rows only once, which frees
+            # one page.
             self._connection.executescript(f"PRAGMA incremental_vacuum({_PAGES_AT_ONCE})")
         return True
 
     def note_time(self, now_ms: int) -> None:
-        """Remember the store's clock, so that it goes on from here after a restart."""
+        """Persist the store's clock, so that it continues from this time after a restart."""
         with schema.storage_errors(self._path):
             self._connection.execute("INSERT OR REPLACE INTO meta VALUES ('now_ms', ?)", (now_ms,))
 
@@ -235,7 +243,7 @@ class DocumentDisk:
                 continue
             place = self._place(put.digest)
             if place.parent not in self._named:
-                # It may be there: made for a file that then found no room.
+                # The directory may remain from an earlier write that failed on a full disk.
                 place.parent.mkdir(mode=0o700, exist_ok=True)
                 changed.add(self._folder)
             put.file.rename(place)
@@ -251,7 +259,7 @@ class DocumentDisk:
             part = asked[start : start + _ASKED_AT_ONCE]
             marks = ",".join("?" * len(part))
             rows = self._connection.execute(
-                # Only the number of question marks varies.
+                # Only the number of placeholders is interpolated.
                 "SELECT digest, body IS NULL FROM documents "  # noqa: S608
                 f"WHERE digest IN ({marks})",
                 part,
@@ -264,8 +272,8 @@ class DocumentDisk:
     def _refuse_files_without_table(self) -> None:
         if next(self._folder.glob("[0-9a-f][0-9a-f]/*"), None) is not None:
             raise DamagedData(
-                f"{self._path} is missing although {self._folder} holds documents; restore it from "
-                f"a backup, or replace this node",
+                f"{self._path} is missing although {self._folder} contains documents; "
+                "restore it from a backup, or replace this node",
                 path=str(self._path),
             )
 
@@ -273,7 +281,8 @@ class DocumentDisk:
         making = self._path.with_name("documents.db.creating")
         schema.remove_with_journal(making)
         with closing(sqlite3.connect(making, isolation_level=None)) as connection:
-            # Before the first table: later only a rewrite of the whole file would change it.
+            # Set this before creating any table. Changing it later requires rewriting the whole
+            # file.
             connection.execute(f"PRAGMA auto_vacuum={schema.INCREMENTAL}")
             connection.execute("PRAGMA journal_mode=WAL")
             for statement in _STATEMENTS:
@@ -295,7 +304,8 @@ class DocumentDisk:
             found = connection.execute("SELECT value FROM meta WHERE name = 'schema'").fetchone()
             if found is None or found[0] > VERSION:
                 raise DamagedData(
-                    f"{self._path} was written by a newer version of Molecule; start that again",
+                    f"{self._path} was written by a newer version of Molecule; run that "
+                    "version or a later one",
                     path=str(self._path),
                 )
             connection.execute("UPDATE meta SET value = value WHERE name = 'schema'")

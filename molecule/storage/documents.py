@@ -1,8 +1,11 @@
-"""Documents by the sha256 of their bytes: put before the log names them, read back checked.
+"""A content-addressed store for documents, keyed by the SHA-256 digest of their bytes.
 
-Puts that come together are synced together. A put or a pin keeps a document for an hour; after that
-it stays as long as something refers to it. What must stay true: a put that returned survives any
-crash, and the bytes handed out are the bytes that were put.
+A document is stored before the log refers to it, and is verified when it is read. Concurrent writes
+share one sync. A put or a pin retains a document for an hour (`document_pin_ms`); after that it
+stays for as long as something refers to it.
+
+Invariant: a put that has returned survives any crash, and a read returns exactly the bytes that
+were put.
 """
 
 import asyncio
@@ -40,13 +43,15 @@ _T = TypeVar("_T")
 _DIGEST: Final = re.compile(r"[0-9a-f]{64}")
 _SLICE: Final = 500
 _HELD_MS_MAX: Final = 86_400_000
-"""Who hangs for ever, at a share that is gone say, must not fill the disk."""
+"""The longest hold, so that a caller that hangs (on a lost network share, for example) cannot fill
+the disk.
+"""
 _PREFIXES: Final = tuple(f"{number:02x}" for number in range(256))
 
 
 @dataclass(frozen=True, slots=True)
 class _Wish:
-    """One caller's part of the next transaction."""
+    """One caller's contribution to the next group commit."""
 
     puts: tuple[Put, ...]
     touches: tuple[str, ...]
@@ -54,10 +59,10 @@ class _Wish:
 
 
 class DocumentStore:
-    """One folder of documents, used by one process. Made by `open`, ended by `close`.
+    """A directory of documents, used by one process. Create it with `open`; end with `close`.
 
-    Time is the store's own: it goes on only while the store is open, by a monotonic clock, so that
-    no step of the wall clock ends anybody's hour early.
+    The store has its own monotonic clock, which advances only while the store is open. A jump of
+    the wall clock therefore cannot end a pin early.
     """
 
     def __init__(
@@ -80,14 +85,14 @@ class DocumentStore:
         self._failed = asyncio.Event()
         self.damaged_total = 0
         self._held: list[tuple[int, Collection[str]]] = []
-        """Since when, and what."""
+        """The start time and the digests of each active hold."""
 
     @classmethod
     async def open(cls, folder: Path, *, limits: Limits, clock_ms: Callable[[], int]) -> Self:
-        """The store in `folder`, made when there is none; `clock_ms` never goes back.
+        """Open or create the store in `folder`. `clock_ms` must be monotonic.
 
-        `DamagedData` when the folder is locked, not writable, or its table is corrupt, newer or
-        gone.
+        Raises `DamagedData` if the directory is locked or not writable, or if its database is
+        corrupt, missing or from a newer version.
         """
         return await asyncio.to_thread(cls._open, folder, limits, clock_ms)
 
@@ -103,7 +108,7 @@ class DocumentStore:
             raise
 
     async def close(self) -> None:
-        """Finish what was begun, refuse what comes, and give the folder back."""
+        """Finish pending writes, reject new ones, and release the directory."""
         self._broken = Unavailable("the document store was closed")
         await self._idle.wait()
         await asyncio.to_thread(self._pool.shutdown)
@@ -112,36 +117,41 @@ class DocumentStore:
         self._lock.release()
 
     async def failed(self) -> MoleculeError:
-        """Why nothing more can be kept here, as soon as that is so."""
+        """Wait until the store can no longer accept writes, and return the reason."""
         while self._broken is None:
             await self._failed.wait()
         return self._broken
 
-    # ---- keeping
+    # ---- writing
 
     async def put(self, payload: bytes) -> DocumentRef:
-        """Keep these bytes; returns when they are durable, kept for an hour at least."""
+        """Durably store `payload` and pin it for at least an hour."""
         self._check_size(payload)
         digest = await self._in(self._pool, _digest, payload)
         await self._keep(digest, payload)
         return DocumentRef(Digest(digest), len(payload))
 
     async def put_named(self, digest: str, payload: bytes) -> DocumentRef:
-        """As `put`; `InvalidInput` when the bytes do not have this digest."""
+        """Store `payload` like `put`. Raises `InvalidInput` if it does not match `digest`."""
         self._check_size(payload)
         found = await self._in(self._pool, _digest, payload)
         if found != digest:
-            raise InvalidInput(f"the bytes have the digest {found}, not {digest}")
+            raise InvalidInput(
+                f"digest mismatch: the content has digest {found}, but {digest} was expected"
+            )
         await self._keep(digest, payload)
         return DocumentRef(Digest(digest), len(payload))
 
     async def pin(self, digests: Collection[str]) -> frozenset[str]:
-        """Those of them that are here, durably kept for an hour from now."""
+        """Durably pin the given documents for an hour, and return the digests that exist."""
         return await self._commit((), self._named(digests))
 
     @contextlib.contextmanager
     def held(self, digests: Collection[str]) -> Iterator[None]:
-        """Remove none of them here meanwhile, for a day at most; more may be added to them."""
+        """Protect `digests` from garbage collection during the block, for at most a day.
+
+        The caller may add digests to the collection meanwhile.
+        """
         holding = (self._now_ms(), digests)
         self._held.append(holding)
         try:
@@ -150,9 +160,9 @@ class DocumentStore:
             self._held = [one for one in self._held if one is not holding]
 
     async def collect(self, is_referenced: Callable[[str], bool]) -> int:
-        """Remove what nothing refers to, nobody holds or touched for an hour; how many.
+        """Delete documents that are not referenced, held or pinned. Return their number.
 
-        `is_referenced` is asked on the loop, in slices, directly before each removal.
+        `is_referenced` is called on the event loop, in batches, just before each deletion.
         """
         now_ms = self._now_ms()
         before_ms = now_ms - self._limits.document_pin_ms
@@ -169,15 +179,19 @@ class DocumentStore:
             pass
         return removed
 
-    # ---- asking
+    # ---- reading
 
     async def get(self, digest: str) -> bytes | None:
-        """The bytes, checked. None: not here, or damaged; then it is set aside and counted."""
+        """Return a document's verified bytes, or None if it is absent or corrupt.
+
+        A corrupt document is quarantined and counted in `damaged_total`.
+        """
         (name,) = self._named([digest])
         payload, is_whole = await self._in(self._pool, self._read, name)
         if payload is None or is_whole:
             return payload
-        # Without room for even that it stays until it is asked for again; others have it whole.
+        # If the disk is too full to quarantine it, it stays until the next read. Other voters have
+        # intact copies.
         with contextlib.suppress(StorageFull):
             if await self._in(self._writer, self._set_aside, name):
                 self.damaged_total += 1
@@ -185,13 +199,14 @@ class DocumentStore:
         return None
 
     async def has(self, digests: Collection[str]) -> frozenset[str]:
-        """Those of them that are here; nothing is promised for later, see `pin`."""
+        """Return those of `digests` that exist now. Use `pin` to ensure that they stay."""
         return await self._in(self._writer, self._disk.present, self._named(digests))
 
     async def missing(self, digests: Collection[str]) -> tuple[str, ...]:
-        """Those of them that are not here, in the order given.
+        """Return those of `digests` that do not exist, in the given order.
 
-        Of any number: a voter asks for all that its state refers to. Puts go on in between.
+        Any number of digests is allowed, because a voter checks all that its state refers to.
+        Writes continue between batches.
         """
         asked = iter(digests)
         lacking: list[str] = []
@@ -200,7 +215,7 @@ class DocumentStore:
             lacking.extend(digest for digest in part if digest not in here)
         return tuple(lacking)
 
-    # ---- one transaction for many
+    # ---- group commit
 
     async def _keep(self, digest: str, payload: bytes) -> None:
         if self._broken is not None:
@@ -208,7 +223,8 @@ class DocumentStore:
         if len(payload) <= self._limits.document_small_bytes_max:
             await self._commit((Put(digest, len(payload), payload, None),), ())
             return
-        # It is often here already, and a touch is cheaper than its file; a damaged one is mended.
+        # The document often exists already, and touching it is cheaper than writing its file. A
+        # corrupt copy is overwritten.
         is_whole = False
         with contextlib.suppress(DiskFailed):
             _, is_whole = await self._in(self._pool, self._read, digest)
@@ -219,7 +235,7 @@ class DocumentStore:
         try:
             file = await asyncio.wrap_future(writing)
         except asyncio.CancelledError:
-            # The thread may be in the middle of it: it cleans up when it ends.
+            # The thread may still be writing, so delete the file when it finishes.
             writing.add_done_callback(_unlink_result)
             raise
         try:
@@ -233,7 +249,7 @@ class DocumentStore:
             raise self._broken
         if len(self._wishes) >= self._limits.document_puts_queued_max:
             raise Overloaded(
-                "too many documents are being written; the limit is document_puts_queued_max"
+                "too many document writes are queued; the limit is document_puts_queued_max"
             )
         done: asyncio.Future[frozenset[str]] = asyncio.get_running_loop().create_future()
         self._wishes.append(_Wish(puts, touches, done))
@@ -243,7 +259,10 @@ class DocumentStore:
         return frozenset(digest for digest in touches if digest in here)
 
     def _start_commit(self) -> None:
-        """Begin a transaction with all that waits; while one is under way its end will do so."""
+        """Start a transaction with all queued writes, unless one is already running.
+
+        A running transaction starts the next one when it ends.
+        """
         if self._committing is not None or not self._wishes:
             return
         wishes, self._wishes = self._wishes, []
@@ -251,7 +270,8 @@ class DocumentStore:
         touches = {digest for wish in wishes for digest in wish.touches}
         loop = asyncio.get_running_loop()
         self._committing = self._writer.submit(self._disk.commit, puts, touches, self._now_ms())
-        # Not awaited by any caller: one who gives up must not leave the others without an answer.
+        # Use a callback instead of awaiting, so that a cancelled caller cannot leave the others
+        # without a result.
         self._committing.add_done_callback(
             lambda ended: loop.call_soon_threadsafe(self._end_commit, wishes, ended)
         )
@@ -260,7 +280,7 @@ class DocumentStore:
         self._committing = None
         error = ended.exception()
         if isinstance(error, MoleculeError) and not isinstance(error, StorageFull):
-            # Nobody knows what a failed sync left behind, so nothing more is promised.
+            # The state of the disk is unknown after a failed sync, so reject all further writes.
             self._broken = error
             self._failed.set()
             wishes, self._wishes = [*wishes, *self._wishes], []
@@ -275,7 +295,7 @@ class DocumentStore:
         if self._committing is None:
             self._idle.set()
 
-    # ---- small things
+    # ---- helpers
 
     def _is_held(self, digest: str) -> bool:
         since_ms = self._now_ms() - _HELD_MS_MAX
@@ -303,9 +323,9 @@ class DocumentStore:
                 limit="document_digests_per_call_max", allowed=allowed, asked=len(digests)
             )
         for digest in digests:
-            # A digest becomes the name of a file.
+            # Validate strictly, because a digest becomes a file name.
             if _DIGEST.fullmatch(digest) is None:
-                raise InvalidInput(f"{digest!r} is not a sha256 in hex")
+                raise InvalidInput(f"{digest!r} is not a SHA-256 digest in lowercase hexadecimal")
         return tuple(digests)
 
     async def _in(self, pool: ThreadPoolExecutor, work: Callable[..., _T], *values: object) -> _T:

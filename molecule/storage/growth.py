@@ -1,7 +1,7 @@
-"""Which processes fill the disk: what the executions that ended last left behind, by process.
+"""Measure how much storage the most recently finished executions use, per process.
 
-With a connection of its own, so that nobody waits for it. Documents that several executions share
-count for each of them.
+The query opens its own connection, so it delays no other reader. A document that several executions
+share is counted once for each of them.
 """
 
 import sqlite3
@@ -25,7 +25,7 @@ FROM latest GROUP BY environment, process ORDER BY 6 DESC
 
 
 class Left(NamedTuple):
-    """What one process left behind between two instants."""
+    """The storage used by one process's executions that finished within a time range."""
 
     environment: str
     process: str
@@ -36,7 +36,10 @@ class Left(NamedTuple):
 
 
 def by_process(path: Path, *, latest: int) -> list[Left]:
-    """Of the `latest` executions that ended, the greatest part first. Blocks: for a thread."""
+    """Return the usage of the `latest` finished executions by process, largest first.
+
+    This function blocks, so run it in a thread.
+    """
     with (
         schema.storage_errors(path),
         closing(sqlite3.connect(f"{path.absolute().as_uri()}?mode=ro", uri=True)) as connection,

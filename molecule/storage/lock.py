@@ -1,7 +1,7 @@
-"""One process at a time in a folder.
+"""An exclusive lock that lets only one process use a directory.
 
-The lock is the kernel's (`flock`), so it ends with the process however that dies; the file's text
-only tells people who holds it. A lock file that lies around means nothing.
+The kernel holds the lock (`flock`) and releases it however the process ends. The file's contents
+only show operators which process holds it. A leftover lock file is harmless.
 """
 
 import contextlib
@@ -15,24 +15,28 @@ from molecule.storage.schema import told
 
 
 class FolderLock:
-    """The right to use a folder alone, from `take` to `release` or the end of the process."""
+    """An exclusive lock on a directory, held from `acquire` until `release` or process exit."""
 
     def __init__(self, descriptor: int) -> None:
         self._descriptor: int | None = descriptor
 
     @classmethod
     def take(cls, folder: Path, name: str = "LOCK") -> Self:
-        """The lock, at once; `DamagedData` names the process that has it or what is wrong."""
+        """Acquire the lock without waiting.
+
+        Raises `DamagedData`, which names the process that holds the lock or the problem with the
+        directory.
+        """
         path = folder / name
         try:
             descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         except OSError as error:
             known = told(path, error)
             if isinstance(known, (StorageFull, DiskFailed)):
-                raise known from error  # it may pass, and the node tries again by itself
+                raise known from error  # possibly transient; the node retries
             raise DamagedData(
-                f"{folder} cannot be used: {error.strerror}; it must be a folder that this user "
-                f"may write to, on a disk that is not mounted read-only",
+                f"cannot use {folder}: {error.strerror}; it must be a directory that this "
+                "user can write to, on a disk that is not mounted read-only",
                 path=str(folder),
             ) from error
         try:
@@ -41,19 +45,20 @@ class FolderLock:
             holder = os.read(descriptor, 32).decode(errors="replace").strip() or "unknown"
             os.close(descriptor)
             raise DamagedData(
-                f"{folder} is in use by process {holder}; stop it first, or give this node a data "
-                f"folder of its own",
+                f"{folder} is in use by process {holder}; stop that process first, or "
+                "give this node its own data directory",
                 path=str(folder),
                 holder=holder,
             ) from error
-        # The text is for people: the lock holds even when it cannot be written, on a full disk say.
+        # The process ID is only for operators. The lock holds even if a full disk rejects the
+        # write.
         with contextlib.suppress(OSError):
             os.ftruncate(descriptor, 0)
             os.pwrite(descriptor, f"{os.getpid()}\n".encode(), 0)
         return cls(descriptor)
 
     def release(self) -> None:
-        """Give it back; again changes nothing."""
+        """Release the lock. Calling it twice is safe."""
         if self._descriptor is not None:
             os.close(self._descriptor)
             self._descriptor = None

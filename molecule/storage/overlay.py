@@ -1,8 +1,7 @@
-"""What was staged and is not yet on disk, readable at once.
+"""An in-memory buffer that makes staged rows readable before they are flushed to disk.
 
-Pure memory: it neither knows nor waits for the disk. What must stay true: a row leaves the overlay
-only after a transaction that held it was committed, so a reader who looks here first and on disk
-second misses nothing.
+Invariant: a row leaves the buffer only after its transaction has committed. A reader that checks
+the buffer first and the disk second therefore misses nothing.
 """
 
 from collections import deque
@@ -21,7 +20,7 @@ from molecule.storage.rows import (
 
 
 class Overlay:
-    """Mutable; only the state store on its loop changes it."""
+    """The staged, unflushed batches. Only the state store modifies it, on its event loop."""
 
     def __init__(self, mark: Mark = EMPTY_MARK) -> None:
         self._batches: deque[Batch] = deque()
@@ -31,23 +30,25 @@ class Overlay:
         self._history: dict[str, HistoryRow] = {}
         self._letters: dict[tuple[int, int], DeadLetterRow] = {}
         self.letters_gone: set[tuple[int, int]] = set()
-        """Keys of dead letters that a flush is to delete: they are there for nobody any more."""
+        """The keys of dead letters that the next flush deletes. Reads already treat them as
+        deleted.
+        """
         self.row_count = 0
         self.size_bytes = 0
 
     def stage(self, batch: Batch) -> None:
-        """Add a batch; marks must grow."""
+        """Add a batch. Its mark must not be lower than the previous one."""
         if batch.mark is not None:
             invariant(
                 batch.mark.index >= self._last.index,
-                "marks of the state store never go back",
+                "a state store mark is lower than the previous one",
                 staged=batch.mark.index,
                 last=self._last.index,
             )
             self._last = batch.mark
         invariant(
             not batch.rows or batch.mark is not None,
-            "rows of the snapshot are staged together with the mark they stand for",
+            "snapshot rows were staged without a mark",
         )
         self._batches.append(batch)
         self.row_count += batch.row_count
@@ -63,7 +64,7 @@ class Overlay:
         self.letters_gone.update(batch.letters_gone)
 
     def ready(self) -> tuple[Batch, ...]:
-        """Everything up to the last mark, oldest first; empty when no mark was staged."""
+        """Return the batches up to the last one with a mark, oldest first; empty if none has."""
         batches = tuple(self._batches)
         for count in range(len(batches), 0, -1):
             if batches[count - 1].mark is not None:
@@ -71,9 +72,9 @@ class Overlay:
         return ()
 
     def settle(self, written: Sequence[Batch]) -> None:
-        """Forget what a committed transaction holds: the batches that `ready` gave."""
+        """Drop the batches that `ready` returned, after their transaction has committed."""
         for batch in written:
-            invariant(self._batches.popleft() is batch, "batches are settled in their order")
+            invariant(self._batches.popleft() is batch, "batches were flushed out of order")
             self.row_count -= batch.row_count
             self.size_bytes -= batch.size_bytes
             self._forget(batch)
@@ -96,27 +97,27 @@ class Overlay:
         self.letters_gone.difference_update(batch.letters_gone)
 
     def payload(self, execution: str, slot: str) -> PayloadRow | None:
-        """The newest staged row of this slot; one without body says that it was removed."""
+        """Return the latest staged row for this slot. A row with no body marks a deletion."""
         return self._payloads.get((execution, slot))
 
     def timeline(self, execution: str) -> tuple[TimelineRow, ...]:
-        """Its staged events, oldest first."""
+        """Return the staged timeline events of an execution, oldest first."""
         return tuple(self._timeline.get(execution, ()))
 
     def ended(self) -> tuple[HistoryRow, ...]:
-        """All staged ends, in no order."""
+        """Return all staged history rows, in no particular order."""
         return tuple(self._history.values())
 
     def history(self, execution: str) -> HistoryRow | None:
-        """Its staged end."""
+        """Return the staged history row of an execution, or None."""
         return self._history.get(execution)
 
     def dead_letters(self) -> tuple[DeadLetterRow, ...]:
-        """All staged dead letters, in the order of the log."""
+        """Return all staged dead letters that are not being deleted, in log order."""
         return tuple(
             letter for place, letter in self._letters.items() if place not in self.letters_gone
         )
 
     def dead_letter(self, log_index: int, position: int) -> DeadLetterRow | None:
-        """A staged dead letter by its key."""
+        """Return the staged dead letter with this key, or None."""
         return self._letters.get((log_index, position))

@@ -1,7 +1,7 @@
-"""The questions people ask of history and dead letters, as SQL with bound values.
+"""Build parameterized SQL queries for history, timelines, payloads and dead letters.
 
-Pure: text and values in, text and values out. A cursor holds the place of the last row that was
-given, so pages neither skip nor repeat a row while new ones arrive.
+All functions are pure. A cursor holds the sort key of the last row returned, so pagination neither
+skips nor repeats rows while new ones arrive.
 """
 
 import base64
@@ -16,7 +16,7 @@ from molecule.model.errors import InvalidInput
 from molecule.storage.rows import DeadLetterQuery, DeadLetterRow, HistoryQuery, HistoryRow
 
 _INTEGER_MAX: Final = 2**63 - 1
-"""Of SQLite."""
+"""The largest integer that SQLite can store."""
 
 _HISTORY: Final = """
 SELECT h.execution, h.process, h.environment, h.state, h.submitted_at_ms, h.ended_at_ms,
@@ -48,9 +48,10 @@ TIMELINE: Final = (
 
 
 def payloads(count: int) -> str:
-    """The question for so many payloads by execution and slot.
+    """Return the SQL that selects `count` payloads by execution and slot.
 
-    A join in this order: asked with IN, SQLite looks through the whole table.
+    The query uses a join in this order, because SQLite scans the whole table for the equivalent IN
+    clause.
     """
     names = ", ".join(["(?, ?)"] * count)
     return (
@@ -60,7 +61,7 @@ def payloads(count: int) -> str:
 
 
 def history(query: HistoryQuery, cursor: str, limit: int) -> tuple[str, list[Any]]:
-    """SQL and values for a page of ended executions, newest first, one row more than `limit`."""
+    """Return SQL and values for up to `limit` + 1 finished executions, newest first."""
     conditions: list[str] = []
     values: list[Any] = []
 
@@ -97,7 +98,7 @@ def history(query: HistoryQuery, cursor: str, limit: int) -> tuple[str, list[Any
 
 
 def is_found(row: HistoryRow, query: HistoryQuery, cursor: str) -> bool:
-    """What the statement of `history` asks, of a row that is not on disk yet."""
+    """Return whether a staged row matches the same conditions as the `history` query."""
     wanted = (
         (query.process, row.process),
         (query.state, row.state),
@@ -117,12 +118,12 @@ def is_found(row: HistoryRow, query: HistoryQuery, cursor: str) -> bool:
 
 
 def history_place(row: HistoryRow) -> tuple[int, str]:
-    """Where a row stands in history."""
+    """Return the sort key of a history row."""
     return row.ended_at_ms, row.execution
 
 
 def dead_letters(query: DeadLetterQuery, cursor: str, limit: int) -> tuple[str, list[Any]]:
-    """SQL and values for a page of dead letters, newest first, one row more than `limit`."""
+    """Return SQL and values for up to `limit` + 1 dead letters, newest first."""
     wanted = {
         "process = ?": query.process,
         "environment = ?": query.environment,
@@ -145,15 +146,15 @@ def dead_letters(query: DeadLetterQuery, cursor: str, limit: int) -> tuple[str, 
 
 
 def open_letters(settled: Iterable[str]) -> tuple[str, list[Any]]:
-    """SQL and values for the number and the first instant of dead letters, by process and class.
+    """Return SQL and values that summarize dead letters by process and error class.
 
-    Those that are `settled` do not count.
+    Each row has the count and the earliest time. Dead letters listed in `resolved` are excluded.
     """
     return _OPEN_LETTERS, [orjson.dumps(list(settled)).decode()]
 
 
 def is_letter_found(row: DeadLetterRow, query: DeadLetterQuery, cursor: str) -> bool:
-    """What the statement of `dead_letters` asks, of a row that is not on disk yet."""
+    """Return whether a staged row matches the same conditions as the `dead_letters` query."""
     wanted = (
         (query.process, row.process),
         (query.environment, row.environment),
@@ -171,12 +172,12 @@ def is_letter_found(row: DeadLetterRow, query: DeadLetterQuery, cursor: str) -> 
 
 
 def letter_place(row: DeadLetterRow) -> tuple[int, int]:
-    """Where a dead letter stands among all, which is its key."""
+    """Return the key of a dead letter, which is also its sort key."""
     return row.log_index, row.position
 
 
 def history_row(found: tuple[Any, ...]) -> HistoryRow:
-    """A row as the statements above give it."""
+    """Convert a result row of a history query to a `HistoryRow`."""
     track = tuple((name, value) for name, value in orjson.loads(found[8]))
     execution, process, environment, state, submitted, ended, log_index, body = found[:8]
     return HistoryRow(
@@ -185,12 +186,12 @@ def history_row(found: tuple[Any, ...]) -> HistoryRow:
 
 
 def history_cursor(row: HistoryRow) -> str:
-    """The cursor of the page after this row."""
+    """Return the cursor of the history page that follows `row`."""
     return _cursor(*history_place(row))
 
 
 def dead_letter_cursor(row: DeadLetterRow) -> str:
-    """The cursor of the page after this row."""
+    """Return the cursor of the dead letter page that follows `row`."""
     return _cursor(*letter_place(row))
 
 
@@ -207,9 +208,11 @@ def _place(cursor: str, kinds: tuple[type, type]) -> list[int | str]:
         padded = cursor + "=" * (-len(cursor) % 4)
         place = orjson.loads(base64.b64decode(padded, altchars=b"-_", validate=True))
     except (binascii.Error, ValueError) as error:
-        raise InvalidInput("this is not the cursor of a page") from error
+        raise InvalidInput(
+            "invalid page cursor: use the cursor returned with the previous page"
+        ) from error
     if not isinstance(place, list) or [type(part) for part in place] != list(kinds):
-        raise InvalidInput("this is not the cursor of a page")
+        raise InvalidInput("invalid page cursor: use the cursor returned with the previous page")
     if any(isinstance(part, int) and abs(part) > _INTEGER_MAX for part in place):
-        raise InvalidInput("this is not the cursor of a page")
+        raise InvalidInput("invalid page cursor: use the cursor returned with the previous page")
     return place

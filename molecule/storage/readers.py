@@ -1,7 +1,8 @@
-"""The connections of a state store that only read.
+"""The read-only database connections of a state store.
 
-Some questions look through all there is, which may take minutes. What must stay true: who asks for
-rows by their keys, as the leader does for what it starts, never waits for one of those.
+Some queries scan whole tables, which can take minutes.
+
+Invariant: a lookup by key, such as the leader makes to start an execution, never waits for a scan.
 """
 
 import itertools
@@ -14,13 +15,13 @@ import aiosqlite
 from molecule.storage import schema
 
 COUNT: Final = 4
-"""Half of them for each kind."""
+"""The number of read connections: half for lookups by key and half for scans."""
 
 Rows = list[tuple[Any, ...]]
 
 
 class Readers:
-    """Of one state store, on its loop."""
+    """The read connections of one state store. Use it on the store's event loop."""
 
     def __init__(self, path: Path, connections: Sequence[aiosqlite.Connection]) -> None:
         half = len(connections) // 2
@@ -29,14 +30,15 @@ class Readers:
         self._for_many = itertools.cycle(connections[half:])
 
     async def by_key(self, sql: str, values: Sequence[Any]) -> Rows:
-        """Rows that an index leads to."""
+        """Run a query that is served by an index lookup."""
         return await self._all(next(self._for_keys), sql, values)
 
     async def among_many(self, sql: str, values: Sequence[Any]) -> Rows:
-        """What is found or counted by looking through many rows."""
+        """Run a query that may scan many rows."""
         return await self._all(next(self._for_many), sql, values)
 
     async def _all(self, reader: aiosqlite.Connection, sql: str, values: Sequence[Any]) -> Rows:
         with schema.storage_errors(self._path):
-            # One word to the connection's thread: execute, fetch and close would be three.
+            # This takes one round trip to the connection's thread; execute, fetch and close would
+            # take three.
             return [tuple(row) for row in await reader.execute_fetchall(sql, values)]

@@ -1,7 +1,9 @@
-"""The reserve of a disk: space that is allocated, and let go when what was accepted needs it.
+"""Reserve disk space in a ballast file, and release it when accepted work needs the space.
 
-A file of real blocks, so that neither we nor another program can use it up. All functions block.
-What stays true: the file holds nothing, so losing or removing it loses nothing.
+The file occupies real blocks, so that neither Molecule nor another program can use them up. All
+methods block.
+
+Invariant: the file holds no data, so deleting it loses nothing.
 """
 
 import os
@@ -12,23 +14,23 @@ from molecule.model.disk import DiskReport
 from molecule.model.keeping import Headroom
 
 _STEP_PARTS: Final = 8
-"""It grows and shrinks by this part of itself, so that a little need takes a little of it."""
+"""The reserve grows and shrinks in this many steps, so that a small need releases only a little."""
 _STEP_BYTES_MIN: Final = 20 * 1024 * 1024
-"""A segment of the journal must fit into what one step frees."""
+"""One step must free enough space for a journal segment."""
 
 
 class Reserve:
-    """One per data folder; its methods are called by one thread at a time."""
+    """The ballast file of one data directory. Only one thread may call it at a time."""
 
     def __init__(self, folder: Path, settings: Headroom) -> None:
         self._path = folder / "reserve"
         self._settings = settings
 
     def measure(self) -> DiskReport:
-        """The volume now. OSError when it cannot be asked."""
+        """Return the current usage of the volume. Raises OSError if it cannot be read."""
         volume = os.statvfs(self._path.parent)
         free = volume.f_bavail * volume.f_frsize
-        # As `df` counts: blocks that only the superuser may use are nobody's here.
+        # Like `df`, leave out the blocks that are reserved for the superuser.
         total = free + (volume.f_blocks - volume.f_bfree) * volume.f_frsize
         held = self._held()
         wanted = max(
@@ -42,7 +44,7 @@ class Reserve:
         )
 
     def keep(self) -> DiskReport:
-        """Let go of a part when little else is free, take it back when there is room again."""
+        """Release a step of the reserve if free space is low, or regrow it if space allows."""
         disk = self.measure()
         step = self._step(disk)
         free = disk.available_bytes - disk.reserve_held_bytes
@@ -54,12 +56,12 @@ class Reserve:
                 break
             held, disk = disk.reserve_held_bytes, self.measure()
             if disk.reserve_held_bytes <= held:
-                break  # some file systems say yes and take no block: there is no reserve there
+                break  # some file systems report success but allocate nothing
             free = disk.available_bytes - disk.reserve_held_bytes
         return disk
 
     def let_go(self) -> DiskReport:
-        """Free one part of it at once, or all when only one is left."""
+        """Release one step of the reserve now, or all of it if only one step remains."""
         disk = self.measure()
         left = disk.reserve_held_bytes - self._step(disk)
         if left > 0:
@@ -82,7 +84,7 @@ class Reserve:
         try:
             os.posix_fallocate(descriptor, 0, size_bytes)
         except OSError:
-            # Somebody else was faster; what is held stays held.
+            # Another writer took the space first. The blocks already reserved stay reserved.
             return False
         finally:
             os.close(descriptor)

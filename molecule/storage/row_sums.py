@@ -1,7 +1,7 @@
-"""A checksum in each row that holds something: a bit that flips on the disk is seen.
+"""Per-row checksums that detect bit flips on disk. All functions are pure.
 
-SQLite looks after the structure of its pages, not after what is in them: a changed value would be
-loaded, and this voter would go on with another state than all others. Pure.
+SQLite checks the structure of its pages, but not the values in them. Without a checksum, a changed
+value would be loaded and this voter's state would diverge from the others.
 """
 
 from collections.abc import Sequence
@@ -9,26 +9,26 @@ from typing import Any, Final
 from zlib import crc32
 
 SUMMED: Final = frozenset({"snapshot", "payloads", "timeline", "dead_letters"})
-"""Tables whose rows have the sum of their other columns as the last one.
+"""The tables whose last column is the checksum of the other columns.
 
-That of `history` is of its row and of those in `history_track` that belong to it.
+`history` is not listed, because its checksum also covers the related rows in `history_track`.
 """
 
 
 def sum_of(values: Sequence[str | bytes | int | None]) -> int:
-    """Of the columns of a row, in their order."""
-    # Against chance, not against people: whoever can write the file can write the sum.
+    """Return the checksum of a row's column values, in order."""
+    # This detects accidents, not tampering: anyone who can write the file can write the checksum.
     return crc32(b"\0".join(v if isinstance(v, bytes) else repr(v).encode() for v in values))
 
 
 def is_whole(row: Sequence[Any]) -> bool:
-    """Whether a row is what was written, as the sum in its last column tells.
+    """Return whether a row matches the checksum in its last column.
 
-    None there: the row was written before its table had sums, and nobody knows.
+    A row with a None checksum predates checksums in its table, and is accepted.
     """
     return row[-1] is None or bool(sum_of(row[:-1]) == row[-1])
 
 
 def with_track(row: Sequence[Any], track: Sequence[Sequence[str]]) -> tuple[Any, ...]:
-    """The values that the sum of a history row is of."""
+    """Return the values that the checksum of a history row covers."""
     return (*row, *(part for pair in track for part in pair))

@@ -1,7 +1,7 @@
-"""The rows that enter and leave the state store: plain tuples with names.
+"""The row types that the state store writes and returns.
 
-The replicated state is turned into these by the node; the store never looks into a `body`. Every
-row has a key that the log determines, so that writing the same row twice leaves one.
+The node converts the replicated state into these rows, and the store treats each `body` as opaque.
+The log determines the key of every row, so writing a row twice is idempotent.
 """
 
 from dataclasses import dataclass
@@ -10,7 +10,10 @@ from typing import Final, NamedTuple
 
 @dataclass(frozen=True, slots=True)
 class Mark:
-    """A place in the log: all up to `index` is in the snapshot; `hash` is the rolling hash then."""
+    """A log position: the snapshot includes all entries up to `index`.
+
+    `hash` is the rolling state hash at that index.
+    """
 
     index: int
     term: int
@@ -21,7 +24,7 @@ EMPTY_MARK: Final = Mark(0, 0, b"")
 
 
 class SnapshotRow(NamedTuple):
-    """One object of the replicated state; `value` None removes it."""
+    """One object of the replicated state. A `value` of None deletes it."""
 
     table: str
     key: bytes
@@ -29,7 +32,7 @@ class SnapshotRow(NamedTuple):
 
 
 class TimelineRow(NamedTuple):
-    """One event of an execution, ordered by log entry and by the place in what that entry did."""
+    """One event of an execution, ordered by log index and then by position within that entry."""
 
     execution: str
     log_index: int
@@ -40,7 +43,7 @@ class TimelineRow(NamedTuple):
 
 
 class HistoryRow(NamedTuple):
-    """A terminal execution as people search for it; `track` holds its business keys."""
+    """A finished execution in searchable form. `track` holds its business keys."""
 
     execution: str
     process: str
@@ -54,7 +57,10 @@ class HistoryRow(NamedTuple):
 
 
 class PayloadRow(NamedTuple):
-    """Bytes of an execution: inline, or the digest of a document. Both None removes them."""
+    """A payload of an execution, stored inline or as a document digest.
+
+    If both are None, the payload is deleted.
+    """
 
     execution: str
     slot: str
@@ -64,7 +70,7 @@ class PayloadRow(NamedTuple):
 
 
 class DeadLetterRow(NamedTuple):
-    """A document that failed, kept for repair; (`log_index`, `position`) is its key."""
+    """A failed document that is kept for repair. Its key is (`log_index`, `position`)."""
 
     log_index: int
     position: int
@@ -84,10 +90,11 @@ class DeadLetterRow(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Batch:
-    """What some entries of the log changed.
+    """The changes made by one or more log entries.
 
-    With a `mark`, it closes everything staged since the mark before: `rows` must then be the
-    changed objects as they are at that index. Without one, it joins the next batch that has one.
+    A batch with a `mark` completes everything staged since the previous mark, and `rows` must hold
+    the changed objects as of that index. A batch without a mark is flushed with the next batch that
+    has one.
     """
 
     mark: Mark | None = None
@@ -97,11 +104,11 @@ class Batch:
     payloads: tuple[PayloadRow, ...] = ()
     dead_letters: tuple[DeadLetterRow, ...] = ()
     letters_gone: tuple[tuple[int, int], ...] = ()
-    """Keys of dead letters to delete; they are staged after the letters themselves."""
+    """The keys of dead letters to delete. A deletion is staged after the dead letter itself."""
 
     @property
     def row_count(self) -> int:
-        """Rows of all kinds."""
+        """The total number of rows of all kinds."""
         return (
             len(self.rows)
             + len(self.timeline)
@@ -113,7 +120,7 @@ class Batch:
 
     @property
     def size_bytes(self) -> int:
-        """About what it holds in memory: bodies and values only."""
+        """The approximate memory size of the batch, counting only bodies and values."""
         return (
             sum(len(row.value or b"") for row in self.rows)
             + sum(len(event.body) for event in self.timeline)
@@ -125,7 +132,7 @@ class Batch:
 
 @dataclass(frozen=True, slots=True)
 class HistoryQuery:
-    """Which ended executions; None matches all, `ended_to_ms` itself is not included."""
+    """A filter for finished executions. None matches anything; `ended_to_ms` is exclusive."""
 
     process: str | None = None
     state: str | None = None
@@ -134,12 +141,12 @@ class HistoryQuery:
     ended_from_ms: int | None = None
     ended_to_ms: int | None = None
     part_of: str | None = None
-    """Parts of this execution; None: what is no part."""
+    """Match only child executions of this parent. None matches only top-level executions."""
 
 
 @dataclass(frozen=True, slots=True)
 class DeadLetterQuery:
-    """Which dead letters; None matches all, `to_ms` itself is not included."""
+    """A filter for dead letters. None matches anything; `to_ms` is exclusive."""
 
     process: str | None = None
     environment: str | None = None
@@ -152,7 +159,7 @@ class DeadLetterQuery:
 
 @dataclass(frozen=True, slots=True)
 class HistoryPage:
-    """Newest first; `cursor` asks for the page after, empty at the end."""
+    """A page of history, newest first. `cursor` fetches the next page; empty on the last."""
 
     rows: tuple[HistoryRow, ...]
     cursor: str
@@ -160,7 +167,7 @@ class HistoryPage:
 
 @dataclass(frozen=True, slots=True)
 class DeadLetterPage:
-    """Newest first; `cursor` asks for the page after, empty at the end."""
+    """A page of dead letters, newest first. `cursor` fetches the next page; empty on the last."""
 
     rows: tuple[DeadLetterRow, ...]
     cursor: str

@@ -1,7 +1,7 @@
-"""The tables of `state.db` and the checks before a file is trusted.
+"""The schema of `state.db`, its integrity checks, and the translation of storage errors.
 
-A new file is made beside its place and put there complete, so a file that exists was once whole: an
-empty or half one is damage, and damage stops the node. All functions block; they run in threads.
+A new database is built under a temporary name and renamed when it is complete. An empty or partial
+file is therefore corrupt, and stops the node. All functions block, so run them in threads.
 """
 
 import errno
@@ -16,11 +16,11 @@ from molecule.model.errors import DamagedData, DiskFailed, MoleculeError, Storag
 from molecule.storage import row_sums
 
 SUMS_VERSION: Final = 2
-"""Since then timelines, history and dead letters have sums, and the cursors of a sweep."""
+"""The schema version that added checksums to timelines, history, dead letters and sweep cursors."""
 
 VERSION: Final = SUMS_VERSION
 INCREMENTAL: Final = 2
-"""The auto-vacuum mode in which `StateStore.shrink` can give pages back."""
+"""The auto-vacuum mode that lets `StateStore.shrink` return pages to the file system."""
 
 TABLES: Final[dict[str, tuple[str, ...]]] = {
     "snapshot": ("table_name", "key", "value", "sum"),
@@ -56,10 +56,10 @@ TABLES: Final[dict[str, tuple[str, ...]]] = {
         "sum",
     ),
 }
-"""Every table that a snapshot carries, with its columns in the order in which rows are written."""
+"""Every table that a snapshot contains, with its columns in the order that rows are written."""
 
 SUMS_ADDED: Final = ("timeline", "history", "dead_letters")
-"""Tables whose last column came with `SUMS_VERSION`; NULL in rows from before."""
+"""The tables that gained a checksum column in `CHECKSUMS_VERSION`. It is NULL in older rows."""
 
 _STATEMENTS: Final = (
     """CREATE TABLE meta (
@@ -100,7 +100,7 @@ _STATEMENTS: Final = (
         ON dead_letters (execution, log_index, position)""",
 )
 
-# FULL, not NORMAL: with NORMAL a loss of power took back acknowledged transactions.
+# With NORMAL instead of FULL, a power loss can roll back acknowledged transactions.
 _SETTINGS: Final = (
     "PRAGMA synchronous=FULL",
     "PRAGMA busy_timeout=5000",
@@ -110,18 +110,18 @@ _SETTINGS: Final = (
 _PIECE_BYTES: Final = 1024 * 1024
 _FULL: Final = frozenset({errno.ENOSPC, errno.EDQUOT})
 _SHORT: Final = frozenset({errno.EMFILE, errno.ENFILE})
-"""No descriptor is free: nothing is wrong with what is on the disk."""
+"""Errors that mean file descriptors ran out, not that the data is corrupt."""
 
 
 def settings() -> tuple[str, ...]:
-    """What every connection is told first."""
+    """Return the PRAGMA statements to run on every new connection."""
     return _SETTINGS
 
 
 def create(path: Path) -> None:
-    """A new, empty, synced `state.db` at `path`; `DamagedData` when there is one already."""
+    """Durably create an empty `state.db` at `path`. Raises `DamagedData` if it exists."""
     if path.exists():
-        raise DamagedData(f"{path} exists already and is never overwritten", path=str(path))
+        raise DamagedData(f"{path} already exists and will not be overwritten", path=str(path))
     making = path.with_name(path.name + ".creating")
     with storage_errors(path):
         remove_with_journal(making)
@@ -131,8 +131,8 @@ def create(path: Path) -> None:
 
 
 def build(connection: sqlite3.Connection) -> None:
-    """Make all tables in an empty database and stamp it with the version."""
-    # Before the first table: later only a rewrite of the whole file would change it.
+    """Create all tables in an empty database and record the schema version."""
+    # Set this before creating any table. Changing it later requires rewriting the whole file.
     connection.execute(f"PRAGMA auto_vacuum={INCREMENTAL}")
     connection.execute("PRAGMA journal_mode=WAL")
     for statement in _SETTINGS:
@@ -148,24 +148,24 @@ def build(connection: sqlite3.Connection) -> None:
 
 
 def publish(making: Path, path: Path) -> None:
-    """Give a closed, complete database its final name, durably; `StorageFull` when it is not."""
+    """Durably rename a closed database to `path`. Raises `StorageFull` if it is incomplete."""
     if journal_bytes(making):
-        # Closing it moves all of that into the file, and says nothing when there is no room.
-        raise StorageFull(f"the disk of {path} is full", path=str(path))
+        # Closing a database checkpoints its WAL, but fails silently if the disk is full.
+        raise StorageFull(f"the disk that holds {path} is full", path=str(path))
     sync_file(making)
     making.rename(path)
     sync_folder(path.parent)
 
 
 def check(path: Path) -> None:
-    """Return when the file is whole, writable and of our version, else `DamagedData`.
+    """Raise `DamagedData` unless the database is intact, writable and of a supported version.
 
-    One of an earlier version is made one of ours; what is in it stays as it is.
+    An older schema is migrated in place, without changing existing rows.
     """
     if not path.is_file():
         raise DamagedData(
-            f"{path} is missing or not a file; this node lost its state and must not start empty: "
-            f"restore its data folder, or replace the node",
+            f"{path} is missing or is not a file. This node has lost its state and must "
+            "not start empty: restore its data directory, or replace the node",
             path=str(path),
         )
     if path.stat().st_size == 0:
@@ -179,8 +179,7 @@ def check(path: Path) -> None:
             raise DamagedData(f"{path} is corrupt: {fault}; {_RESTORE}", path=str(path))
         connection.execute("PRAGMA journal_mode=WAL")
         connection.execute("BEGIN IMMEDIATE")
-        # Beginning alone writes nothing, so a read-only file would be noticed at the first flush
-        # only.
+        # BEGIN alone writes nothing, so a read-only file would go unnoticed until the first flush.
         connection.execute("UPDATE meta SET value = ? WHERE name = 'schema'", (VERSION,))
         for table in SUMS_ADDED if version < SUMS_VERSION else ():
             connection.execute(f"ALTER TABLE {table} ADD COLUMN sum INTEGER")
@@ -188,17 +187,18 @@ def check(path: Path) -> None:
 
 
 def whole(path: Path, table: str, row: Sequence[Any]) -> Sequence[Any]:
-    """The row without its sum; `DamagedData` when it is not what was written."""
+    """Return `row` without its checksum. Raises `DamagedData` if the checksum is wrong."""
     if not row_sums.is_whole(row):
         raise DamagedData(
-            f"{path} is corrupt: a row of its table {table!r} is not what was written; {_RESTORE}",
+            f"{path} is corrupt: a row in table {table!r} does not match its checksum; {_RESTORE}",
             path=str(path),
         )
     return row[:-1]
 
 
 _RESTORE: Final = (
-    "stop this node, keep the folder for examination, and replace the node or restore its backup"
+    "stop this node, keep its data directory for inspection, and replace the node or "
+    "restore it from a backup"
 )
 
 
@@ -207,28 +207,28 @@ def _version(connection: sqlite3.Connection, path: Path) -> int:
         name for (name,) in connection.execute("SELECT name FROM sqlite_master WHERE type='table'")
     }
     if "meta" not in known:
-        raise DamagedData(f"{path} is not a database of Molecule; {_RESTORE}", path=str(path))
+        raise DamagedData(f"{path} is not a Molecule database; {_RESTORE}", path=str(path))
     found = connection.execute("SELECT value FROM meta WHERE name = 'schema'").fetchone()
     version = found[0] if found else None
     if not isinstance(version, int) or version < 1:
-        raise DamagedData(f"{path} names no schema version; {_RESTORE}", path=str(path))
+        raise DamagedData(f"{path} has no schema version; {_RESTORE}", path=str(path))
     if version > VERSION:
         raise DamagedData(
-            f"{path} was written by a newer version of Molecule (schema {version}, this one reads "
-            f"up to {VERSION}); start the newer version again",
+            f"{path} was written by a newer version of Molecule (schema {version}; this "
+            f"version reads up to {VERSION}); run the newer version",
             path=str(path),
             schema=version,
             schema_known=VERSION,
         )
     missing = sorted(set(TABLES) - known)
     if missing:
-        raise DamagedData(f"{path} lacks tables {missing}; {_RESTORE}", path=str(path))
+        raise DamagedData(f"{path} is missing the tables {missing}; {_RESTORE}", path=str(path))
     return version
 
 
 @contextmanager
 def storage_errors(path: Path) -> Iterator[None]:
-    """Turn errors of disk and database into `StorageFull` and `DamagedData`."""
+    """Convert OS and SQLite errors into `StorageFull`, `DiskFailed` or `DamagedData`."""
     try:
         yield
     except sqlite3.Error as error:
@@ -238,32 +238,33 @@ def storage_errors(path: Path) -> Iterator[None]:
 
 
 def told(path: Path, error: sqlite3.Error | OSError) -> MoleculeError:
-    """The error of our tree for an error of the disk or the database at `path`."""
+    """Return the Molecule error that corresponds to an OS or SQLite error at `path`."""
     if isinstance(error, OSError):
         if error.errno in _FULL:
-            return StorageFull(f"the disk of {path} is full", path=str(path))
+            return StorageFull(f"the disk that holds {path} is full", path=str(path))
         may_pass = error.errno == errno.EIO or error.errno in _SHORT
         kind = DiskFailed if may_pass else DamagedData
         return kind(f"{path} cannot be used: {error.strerror or error}", path=str(path))
     code = getattr(error, "sqlite_errorcode", 0)
     if code == sqlite3.SQLITE_IOERR_SHMSIZE:
-        # The shared memory beside the WAL could not grow: nothing was written yet.
-        return StorageFull(f"the disk of {path} is full", path=str(path))
+        # The WAL's shared memory file could not grow. Nothing has been written yet.
+        return StorageFull(f"the disk that holds {path} is full", path=str(path))
     if code & 0xFF == sqlite3.SQLITE_CANTOPEN and _lacks_descriptors():
         return DiskFailed(f"{path} cannot be opened: too many files are open", path=str(path))
     match code & 0xFF:
         case sqlite3.SQLITE_FULL:
-            return StorageFull(f"the disk of {path} is full", path=str(path))
+            return StorageFull(f"the disk that holds {path} is full", path=str(path))
         case sqlite3.SQLITE_READONLY | sqlite3.SQLITE_CANTOPEN | sqlite3.SQLITE_PERM:
             what = (
-                "cannot be written; make the file, its folder and its disk writable for this user"
+                "cannot be written; make the file, its directory and its disk writable "
+                "for this user"
             )
         case sqlite3.SQLITE_BUSY | sqlite3.SQLITE_LOCKED:
             what = "is locked by another process; stop that process first"
         case sqlite3.SQLITE_CORRUPT | sqlite3.SQLITE_NOTADB:
             what = f"is corrupt; {_RESTORE}"
         case sqlite3.SQLITE_IOERR:
-            what = "could not be read or synced; check the disk before this node is started again"
+            what = "could not be read or synced; check the disk before restarting this node"
             return DiskFailed(f"{path} {what} (SQLite: {error})", path=str(path))
         case _:
             what = "cannot be used"
@@ -271,7 +272,7 @@ def told(path: Path, error: sqlite3.Error | OSError) -> MoleculeError:
 
 
 def _lacks_descriptors() -> bool:
-    """SQLite says only that it cannot open a file, not why."""
+    """Return whether file descriptors have run out, which SQLite's error does not reveal."""
     try:
         os.close(os.open(os.devnull, os.O_RDONLY))
     except OSError as error:
@@ -280,16 +281,16 @@ def _lacks_descriptors() -> bool:
 
 
 def write_journal_again(path: Path) -> None:
-    """Make what stands in the journal of a database durable, before anybody reads it from there.
+    """Rewrite and sync a database's WAL before SQLite reads it.
 
-    After a sync that failed the kernel takes pages for clean that never reached the disk: SQLite
-    would find its transactions in them, copy them over the database, and a loss of power would
-    leave half of that. Only new writes of the same bytes make a later sync true.
+    After a failed sync, the kernel treats pages as clean that never reached the disk. SQLite would
+    checkpoint transactions from those pages into the database, and a power loss could leave the
+    checkpoint half done. Only writing the same bytes again makes a later sync effective.
     """
     if not journal_bytes(path):
         return
     with _journal_of(path).open("r+b", buffering=0) as file:
-        # Piece by piece: it may have grown far beyond the memory of this machine.
+        # Work in chunks, because the WAL may be far larger than the available memory.
         while piece := file.read(_PIECE_BYTES):
             rest, place = memoryview(piece), file.tell() - len(piece)
             while rest:
@@ -303,7 +304,7 @@ def _journal_of(path: Path) -> Path:
 
 
 def journal_bytes(path: Path) -> int:
-    """The size of the journal of a database; 0 when there is none."""
+    """Return the size of a database's WAL, or 0 if it has none."""
     try:
         return _journal_of(path).stat().st_size
     except FileNotFoundError:
@@ -311,7 +312,7 @@ def journal_bytes(path: Path) -> int:
 
 
 def sync_file(path: Path) -> None:
-    """Return when the file's bytes are on the disk."""
+    """Make the contents of a file durable."""
     descriptor = os.open(path, os.O_RDONLY)
     try:
         os.fsync(descriptor)
@@ -320,7 +321,7 @@ def sync_file(path: Path) -> None:
 
 
 def sync_folder(path: Path) -> None:
-    """Return when the names in the folder are on the disk."""
+    """Make the entries of a directory durable."""
     descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
     try:
         os.fsync(descriptor)
@@ -329,6 +330,6 @@ def sync_folder(path: Path) -> None:
 
 
 def remove_with_journal(path: Path) -> None:
-    """Remove a database and what SQLite keeps beside it; nothing there is no error."""
+    """Delete a database and its SQLite side files. Missing files are ignored."""
     for suffix in ("", "-wal", "-shm", "-journal"):
         path.with_name(path.name + suffix).unlink(missing_ok=True)

@@ -1,8 +1,9 @@
-"""The state store as a stream of chunks, and a new state store from one.
+"""Stream the state store as snapshot chunks, and build a new state store from such a stream.
 
-The reader holds one read transaction, so the chunks are the file at one index while flushes go on.
-The sink builds a file beside its place; what must stay true: under the final name there is never
-anything but a whole, checked and synced copy.
+The reader holds one read transaction, so the chunks show the database at one index while flushes
+continue. The sink builds its file under a temporary name.
+
+Invariant: only a complete, verified and synced copy ever appears under the final name.
 """
 
 import asyncio
@@ -25,14 +26,14 @@ from molecule.wire.v1 import snapshot_pb2
 
 _ROWS_AT_ONCE: Final = 200
 _SPARED: Final = 1024 * 1024 * 1024
-"""Bytes of the journal for which no copy is given up."""
+"""Snapshot readers are never aborted while the WAL is at most this large."""
 _FIELDS: Final[dict[type, str]] = {int: "integers", bytes: "blobs", str: "texts"}
 _NULL: Final = ord("n")
 _LETTERS: Final = {int: ord("i"), bytes: ord("b"), str: ord("t"), type(None): _NULL}
 
 
 async def read_mark(connection: aiosqlite.Connection) -> Mark:
-    """The place in the log that this database stands for."""
+    """Return the log position that this database corresponds to."""
     async with connection.execute(
         "SELECT name, value FROM meta WHERE name IN ('index', 'term', 'hash')"
     ) as cursor:
@@ -41,25 +42,28 @@ async def read_mark(connection: aiosqlite.Connection) -> Mark:
         return Mark(int(found["index"]), int(found["term"]), bytes(found["hash"]))
     except (KeyError, TypeError, ValueError) as error:
         raise DamagedData(
-            "the state store does not say for which place in the log it stands"
+            "the state store does not record which log index it corresponds to"
         ) from error
 
 
 class SnapshotReader:
-    """One read transaction of a state store. `close` it soon: SQLite keeps old pages meanwhile."""
+    """One read transaction on a state store.
+
+    Close it promptly, because SQLite retains old pages while it is open.
+    """
 
     def __init__(self, connection: aiosqlite.Connection, mark: Mark, limits: Limits) -> None:
         self._connection = connection
         self._cursor: aiosqlite.Cursor | None = None
         self._limits = limits
         self._is_given_up = False
-        # Of two who close a connection at once the library lets one wait for ever.
+        # If two tasks close an aiosqlite connection concurrently, one of them hangs forever.
         self._changing = asyncio.Lock()
         self.mark = mark
 
     @classmethod
     async def open(cls, path: Path, limits: Limits) -> Self:
-        """Begin the transaction; from here on nothing that is flushed later is seen."""
+        """Start the read transaction. Later flushes are not visible to it."""
         connection = await aiosqlite.connect(path, isolation_level=None)
         try:
             for setting in schema.settings():
@@ -72,21 +76,21 @@ class SnapshotReader:
         return cls(connection, mark, limits)
 
     async def close(self) -> None:
-        """End the transaction; again changes nothing."""
+        """End the transaction. Calling it twice is safe."""
         async with self._changing:
             if self._cursor is not None:
-                # SQLite keeps a connection, and its transaction, as long as a statement is open.
+                # SQLite keeps the connection and its transaction open while any statement is open.
                 await self._cursor.close()
                 self._cursor = None
             await self._connection.close()
 
     async def give_up(self) -> None:
-        """End it below whoever reads; the next chunk raises `Unavailable`."""
+        """End the transaction early. Reading the next chunk then raises `Unavailable`."""
         self._is_given_up = True
         await self.close()
 
     async def chunks(self) -> AsyncGenerator[bytes, None]:
-        """The mark first, then all rows, then what is needed to check them."""
+        """Yield a header with the mark, then all rows, then a trailer with counts and a hash."""
         header = snapshot_pb2.SnapshotHeader(
             index=self.mark.index, term=self.mark.term, hash=self.mark.hash, schema=schema.VERSION
         )
@@ -97,7 +101,7 @@ class SnapshotReader:
         counts: dict[str, int] = {}
         for table, columns in schema.TABLES.items():
             counts[table] = 0
-            # The names come from our own table of tables, never from outside.
+            # The names come from `schema.TABLES`, never from external input.
             sql = f"SELECT {', '.join(columns)} FROM {table}"  # noqa: S608
             async with self._changing:
                 self._check()
@@ -110,7 +114,7 @@ class SnapshotReader:
             await cursor.close()
         trailer = snapshot_pb2.SnapshotTrailer(rows=counts, sha256=total.digest())
         yield snapshot_pb2.SnapshotChunk(trailer=trailer).SerializeToString()
-        # Whoever has them all may take long to check them.
+        # Close now, because the consumer may take a long time to verify the chunks.
         await self.close()
 
     async def _next(self, cursor: aiosqlite.Cursor) -> list[sqlite3.Row]:
@@ -122,7 +126,8 @@ class SnapshotReader:
     def _check(self) -> None:
         if self._is_given_up:
             raise Unavailable(
-                "the copy of the state was given up: it took long, and the disk needs the room"
+                "reading the state snapshot was aborted because it took too long and "
+                "disk space is low"
             )
 
     def _encode(self, table: str, found: Sequence[Any]) -> list[bytes]:
@@ -138,7 +143,7 @@ class SnapshotReader:
 
 
 class Copies:
-    """The readers of one state store that are at work; on its loop."""
+    """The open snapshot readers of one state store. Use it on the store's event loop."""
 
     def __init__(self, path: Path, limits: Limits) -> None:
         self._path = path
@@ -147,7 +152,7 @@ class Copies:
 
     @asynccontextmanager
     async def open(self) -> AsyncIterator[SnapshotReader]:
-        """A reader until the end of the block."""
+        """Open a reader that is closed at the end of the block."""
         with schema.storage_errors(self._path):
             reader = await SnapshotReader.open(self._path, self._limits)
             self._readers.add(reader)
@@ -158,9 +163,10 @@ class Copies:
                 await reader.close()
 
     async def give_up(self) -> bool:
-        """End all of them if the journal has grown large, for it begins anew only without them.
+        """Abort all readers if the WAL is large, and return whether it is.
 
-        Who hangs for ever, at a share that is gone say, would fill the disk with it.
+        The WAL can be reset only when no reader is open, so a reader that hangs (on a lost network
+        share, for example) would fill the disk.
         """
         is_large = await asyncio.to_thread(schema.journal_bytes, self._path) > _SPARED
         for reader in tuple(self._readers) if is_large else ():
@@ -169,7 +175,7 @@ class Copies:
 
 
 class SnapshotSink:
-    """Builds the state store of a new generation; `finish` puts it in place."""
+    """Builds the state store of a new generation from chunks. `finish` puts it in place."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -179,20 +185,21 @@ class SnapshotSink:
         self._counts = dict.fromkeys(schema.TABLES, 0)
         self._header: snapshot_pb2.SnapshotHeader | None = None
         self._trailer: snapshot_pb2.SnapshotTrailer | None = None
-        # Who is cancelled leaves a thread at work, and closing the connection below it is fatal.
+        # A cancelled caller leaves its thread running, and closing the connection under that thread
+        # would crash the process.
         self._working = threading.Lock()
         self._is_over = False
 
     async def write(self, chunk: bytes) -> None:
-        """Take the next chunk; `DamagedData` when it is not one, or not in its place."""
+        """Write the next chunk. Raises `DamagedData` if it is invalid or out of order."""
         await asyncio.to_thread(self._write, chunk)
 
     async def finish(self) -> Mark:
-        """Check, sync and publish; only after this the file exists. The mark that it stands for."""
+        """Verify, sync and publish the database under its final name, and return its mark."""
         return await asyncio.to_thread(self._finish)
 
     async def abort(self) -> None:
-        """Drop what was written so far; harmless after `finish`."""
+        """Discard everything written so far. This is harmless after `finish`."""
         await asyncio.to_thread(self._drop)
 
     def _write(self, chunk: bytes) -> None:
@@ -207,10 +214,10 @@ class SnapshotSink:
         except Exception as error:
             raise self._refused("a chunk cannot be decoded") from error
         if self._trailer is not None:
-            raise self._refused("there are chunks behind the last one")
+            raise self._refused("a chunk arrived after the final chunk")
         kind = parsed.WhichOneof("kind")
         if (self._header is None) != (kind == "header"):
-            raise self._refused("the chunks are not in their order")
+            raise self._refused("the chunks are out of order")
         with schema.storage_errors(self._filling):
             match kind:
                 case "header":
@@ -221,20 +228,19 @@ class SnapshotSink:
                     self._trailer = parsed.trailer
                     return
                 case _:
-                    raise self._refused("a chunk is of an unknown kind")
+                    raise self._refused("a chunk has an unknown type")
         self._total.update(chunk)
 
     def _begin(self, header: snapshot_pb2.SnapshotHeader) -> None:
         if header.schema > schema.VERSION:
             raise DamagedData(
-                f"the snapshot for {self._path} has the newer schema {header.schema}; this version "
-                f"reads up to {schema.VERSION}: upgrade this node first",
+                f"the snapshot for {self._path} has schema {header.schema}, but this "
+                f"version reads only up to {schema.VERSION}; upgrade this node first",
                 path=str(self._path),
             )
         self._header = header
         schema.remove_with_journal(self._filling)
-        # A crash while filling throws the file away, so it needs neither journal nor syncs until
-        # the end.
+        # The file is discarded after a crash, so it needs no journal and no syncs until the end.
         self._connection = sqlite3.connect(
             self._filling, isolation_level=None, check_same_thread=False
         )
@@ -245,7 +251,7 @@ class SnapshotSink:
 
     @property
     def _schema(self) -> int:
-        """Of the node that sends; it may be older than this one."""
+        """The schema version of the sender, which may be older than this node's."""
         return self._header.schema if self._header is not None else schema.VERSION
 
     def _insert(self, rows: snapshot_pb2.SnapshotRows) -> None:
@@ -255,12 +261,12 @@ class SnapshotSink:
             values.append([None] * rows.count)
         fits = columns is not None and len(values) == len(columns)
         if self._connection is None or not fits or any(len(one) != rows.count for one in values):
-            raise self._refused(f"rows of {rows.table!r} do not fit its columns")
+            raise self._refused(f"rows of table {rows.table!r} do not match its columns")
         found = list(zip(*values, strict=True))
         if rows.table in row_sums.SUMMED and not all(map(row_sums.is_whole, found)):
-            raise self._refused(f"a row of {rows.table!r} is damaged where it comes from")
+            raise self._refused(f"a row of table {rows.table!r} is corrupt on the sender")
         places = ", ".join("?" * len(values))
-        # The name was looked up in our own table of tables above.
+        # The table name was validated against `schema.TABLES` above.
         self._connection.executemany(
             f"INSERT INTO {rows.table} VALUES ({places})",  # noqa: S608
             found,
@@ -274,11 +280,11 @@ class SnapshotSink:
     def _published(self) -> Mark:
         header, trailer, connection = self._header, self._trailer, self._connection
         if header is None or trailer is None or connection is None:
-            raise self._refused("the stream ended before its last chunk")
+            raise self._refused("the stream ended before its final chunk")
         if dict(trailer.rows) != self._counts:
             raise self._refused("rows are missing")
         if trailer.sha256 != self._total.digest():
-            raise self._refused("the checksum is wrong")
+            raise self._refused("the checksum does not match")
         mark = Mark(header.index, header.term, header.hash)
         with schema.storage_errors(self._filling):
             connection.executemany(
@@ -307,7 +313,7 @@ class SnapshotSink:
 
     def _refused(self, what: str) -> DamagedData:
         return DamagedData(
-            f"the snapshot for {self._path} was refused: {what}; it will be sent again",
+            f"the snapshot for {self._path} was rejected: {what}; it will be sent again",
             path=str(self._path),
         )
 
@@ -331,7 +337,7 @@ def _column(values: Sequence[Any]) -> snapshot_pb2.SnapshotColumn:
 
 
 def _values(column: snapshot_pb2.SnapshotColumn, count: int) -> Sequence[Any]:
-    """The values again; of another number than `count` when the column is not whole."""
+    """Decode the values of a column. The result's length is not `count` if it is malformed."""
     if not column.kinds:
         of_kind = (column.integers, column.blobs, column.texts)
         return next((list(values) for values in of_kind if len(values) == count), ())

@@ -1,8 +1,10 @@
-"""The state of a voter on disk: the snapshot by rows, and what people ask for.
+"""A voter's on-disk state: snapshot rows, history, timelines, payloads and dead letters.
 
-`stage` takes what committed entries changed, `flush` writes it in one transaction together with the
-place in the log it stands for. What must stay true: the file is the state at exactly one index,
-always; and nothing here ever blocks the loop.
+`stage` buffers the changes of committed entries. `flush` writes them in one transaction, together
+with the log index that they correspond to.
+
+Invariant: the file always holds the state at exactly one log index, and the store never blocks the
+event loop.
 """
 
 import asyncio
@@ -44,7 +46,7 @@ _NO_PROCESSES: Final[Mapping[tuple[str, str], int]] = {}
 
 
 class StateStore:
-    """One `state.db`, used by one process. Made by `create` or `open`, ended by `close`."""
+    """One `state.db`, used by one process. Get it from `create` or `open`; end with `close`."""
 
     def __init__(
         self,
@@ -73,16 +75,17 @@ class StateStore:
 
     @classmethod
     async def create(cls, path: Path, *, limits: Limits) -> Self:
-        """A new, empty store at `path`; `DamagedData` when something is there."""
+        """Create an empty store at `path`. Raises `DamagedData` if the file exists."""
         await asyncio.to_thread(schema.create, path)
         return await cls.open(path, limits=limits)
 
     @classmethod
     async def open(cls, path: Path, *, limits: Limits) -> Self:
-        """The store at `path`, checked.
+        """Verify and open the store at `path`.
 
-        `DamagedData` when it is missing, corrupt, cut short, foreign, newer, locked or not
-        writable: a store that cannot be trusted is never replaced by an empty one.
+        Raises `DamagedData` if the file is missing, corrupt, truncated, not a Molecule database,
+        from a newer version, locked or not writable. An untrustworthy store is never replaced by an
+        empty one.
         """
         lock = FolderLock.take(path.parent, path.name + ".lock")
         opened: list[aiosqlite.Connection] = []
@@ -104,7 +107,7 @@ class StateStore:
         return cls(path, limits, lock=lock, mark=mark, writer=opened[0], readers=opened[1:])
 
     async def close(self) -> None:
-        """Give everything back. What was staged and not flushed is in the log, as after a crash."""
+        """Close the store. Unflushed changes are recovered from the log, as after a crash."""
         async with self._flushing:
             for connection in (self._writer, *self._readers):
                 await connection.close()
@@ -114,40 +117,41 @@ class StateStore:
 
     @property
     def mark(self) -> Mark:
-        """The place in the log that is on disk; the journal may be cut below it."""
+        """The log position that is on disk. The journal may be compacted below it."""
         return self._mark
 
     @property
     def staged_rows(self) -> int:
-        """How many rows wait for a flush."""
+        """The number of rows that are waiting for a flush."""
         return self._overlay.row_count
 
     @property
     def is_full(self) -> bool:
-        """True when a bound on what waits was reached: `room` before more entries are applied."""
+        """Whether the write buffer is full. If so, await `wait_for_space` before applying more."""
         return (
             self._overlay.row_count >= self._limits.staged_rows_max
             or self._overlay.size_bytes >= self._limits.staged_bytes_max
         )
 
     def stage(self, batch: Batch) -> None:
-        """Take what entries changed: readable at once, on disk after a `flush`. Never waits."""
+        """Buffer a batch without blocking. It is readable at once, and durable after `flush`."""
         self._overlay.stage(batch)
         if self.is_full:
             self._roomy.clear()
 
     async def room(self) -> None:
-        """Return when there is room for more; somebody else must be flushing."""
+        """Wait until the write buffer is no longer full. Another task must be flushing."""
         while self.is_full and self._broken is None:
             await self._roomy.wait()
         if self._broken is not None:
             raise self._broken
 
     async def flush(self) -> Mark:
-        """Write all up to the last staged mark in one transaction; the mark that is now on disk.
+        """Write everything up to the last staged mark in one transaction, and return that mark.
 
-        `StorageFull` leaves all of it staged, to be tried again. Any other failure is for good:
-        nobody knows what the disk holds, so every later flush says the same and the node must stop.
+        After `StorageFull`, everything stays staged and the flush can be retried. Any other failure
+        is permanent, because the contents of the disk are unknown: every later flush raises the
+        same error, and the node must stop.
         """
         async with self._flushing:
             if self._broken is not None:
@@ -173,8 +177,8 @@ class StateStore:
             return mark
 
     async def _write(self, statements: Iterable[transaction.Statement]) -> None:
-        # An earlier flush may have been cancelled half way; its statements stand before these in
-        # the queue of the writer's thread, so a rollback here ends whatever it left open.
+        # An earlier flush may have been cancelled midway. Its statements are ahead of these in the
+        # writer thread's queue, so this rollback ends any transaction that it left open.
         await self._writer.rollback()
         await self._writer.execute("BEGIN IMMEDIATE")
         try:
@@ -192,10 +196,11 @@ class StateStore:
         *,
         limit: int,
     ) -> dict[str, int]:
-        """Delete rows of at most `limit` executions behind the horizons; how many, by class.
+        """Delete the expired rows of up to `limit` executions, and return the count by class.
 
-        Nothing in the answer: all is swept. Every entry that a horizon counts on must have been
-        flushed before. `processes` are the horizons of single ones, by environment and name.
+        An empty result means that nothing is left to delete. `cutoffs` holds the retention cutoff
+        of each class, and `processes` the cutoffs of individual processes, by environment and name.
+        Every log entry that a cutoff relies on must already be flushed.
         """
         async with self._flushing:
             if self._broken is not None:
@@ -216,9 +221,10 @@ class StateStore:
         return {}
 
     async def shrink(self, *, pages: int, keep_percent: int) -> bool:
-        """Give free pages beyond `keep_percent` of the file back to the disk, at most `pages`.
+        """Return up to `pages` free pages to the file system, keeping `keep_percent` of the file.
 
-        True when more could be given. Free pages are used again anyway, so this may be left out.
+        Return True if more pages could be released. Shrinking is optional, because SQLite reuses
+        free pages.
         """
         async with self._flushing:
             with schema.storage_errors(self._path):
@@ -230,10 +236,11 @@ class StateStore:
                 (mode,) = (await self._on_writer("PRAGMA auto_vacuum"))[0]
                 if spare <= 0 or mode != schema.INCREMENTAL:
                     return False
-                # As a script: a statement that gives no rows would be stepped once, for one page.
+                # Run this as a script. `execute` steps a statement without rows only once, which
+                # frees one page.
                 await self._writer.executescript(f"PRAGMA incremental_vacuum({min(spare, pages)})")
                 if not keep_percent:
-                    # Somebody needs the room now: what waits in the WAL is put in its place.
+                    # The space is needed now, so checkpoint and truncate the WAL.
                     await self._on_writer("PRAGMA wal_checkpoint(TRUNCATE)")
                 return bool(spare > pages)
 
@@ -244,13 +251,19 @@ class StateStore:
     # ---- reading
 
     async def usage(self) -> tuple[Usage, ...]:
-        """What each class takes, as of the last flush. Reads everything: ask seldom."""
+        """Return the storage used by each retention class, as of the last flush.
+
+        This scans all tables, so call it rarely.
+        """
         return tuple(Usage(*row) for row in await self._search(sweeping.USAGE, ()))
 
     async def oldest(
         self, name: RetentionClass, *, from_ms: int, before_ms: int, count: int, process: str = ""
     ) -> int | None:
-        """When the last of the `count` oldest of a class ended within these instants, if any."""
+        """Return the latest end time among the `count` oldest executions of a class.
+
+        Only executions that finished in the given time range count. Return None if there are none.
+        """
         asked = sweeping.oldest(
             name, from_ms=from_ms, before_ms=before_ms, count=count, process=process
         )
@@ -258,15 +271,16 @@ class StateStore:
         return None if at_ms is None else int(at_ms)
 
     async def ended_count(self, name: RetentionClass, *, from_ms: int, before_ms: int) -> int:
-        """How many executions with something of a class ended within these instants."""
+        """Return how many executions of a retention class finished in the given time range."""
         asked = sweeping.ended_count(name, from_ms=from_ms, before_ms=before_ms)
         ((count,),) = await self._search(*asked)
         return int(count)
 
     def snapshot_rows(self) -> Generator[SnapshotRow]:
-        """All objects of the replicated state, for a replica that starts.
+        """Yield all objects of the replicated state, to load a replica at startup.
 
-        Read as they are asked for, so that they are not in memory twice. Blocks: for a thread.
+        Rows are read lazily, so that the state is not in memory twice. This method blocks, so run
+        it in a thread.
         """
         with (
             schema.storage_errors(self._path),
@@ -276,7 +290,7 @@ class StateStore:
                 yield SnapshotRow(*schema.whole(self._path, "snapshot", row))
 
     async def payload(self, execution: str, slot: str) -> PayloadRow | None:
-        """The bytes or the digest in this slot; what was staged is seen at once."""
+        """Return the payload in an execution's slot, or None. Staged changes are included."""
         staged = self._overlay.payload(execution, slot)
         if staged is not None:
             return None if staged.inline is None and staged.digest is None else staged
@@ -289,7 +303,7 @@ class StateStore:
     async def payloads(
         self, names: Sequence[tuple[str, str]]
     ) -> Mapping[tuple[str, str], PayloadRow]:
-        """Of these executions and slots what is there, as `payload` gives it, read together."""
+        """Return the existing payloads for these (execution, slot) pairs, read in batches."""
         rows = {name: staged for name in names if (staged := self._overlay.payload(*name))}
         left = [name for name in names if name not in rows]
         for start in range(0, len(left), _NAMES_AT_ONCE):
@@ -306,9 +320,10 @@ class StateStore:
     async def timeline(
         self, execution: str, *, after: tuple[int, int] = _TIMELINE_START, limit: int
     ) -> tuple[TimelineRow, ...]:
-        """Its events behind the place `after`, oldest first; what was staged is seen at once."""
+        """Return an execution's events after `after`, oldest first, including staged ones."""
         self._check_limit(limit)
-        # The overlay first: a flush between the two reads then shows a row twice, never not at all.
+        # Read the buffer first. A flush between the two reads can then duplicate a row, but never
+        # hide it.
         staged = self._overlay.timeline(execution)
         found = await self._all(queries.TIMELINE, (execution, *after, limit))
         rows = {(row[1], row[2]): TimelineRow(*self._whole("timeline", row)) for row in found}
@@ -318,7 +333,10 @@ class StateStore:
         return tuple(rows[place] for place in sorted(rows)[:limit])
 
     async def history_one(self, execution: str) -> HistoryRow | None:
-        """How this execution ended; what was staged is seen at once. None: not ended, or purged."""
+        """Return the history row of an execution, or None if it is unfinished or purged.
+
+        Staged rows are included.
+        """
         staged = self._overlay.history(execution)
         if staged is not None:
             return staged
@@ -334,9 +352,9 @@ class StateStore:
         return schema.whole(self._path, table, found)
 
     async def history(self, query: HistoryQuery, *, cursor: str = "", limit: int) -> HistoryPage:
-        """Ended executions, newest first; what was staged is seen at once."""
+        """Return a page of finished executions, newest first, including staged ones."""
         self._check_limit(limit)
-        # The overlay first, as for a timeline; a row that is in both is one.
+        # Read the buffer first, as in `timeline`. Rows that are in both places are merged.
         staged = [row for row in self._overlay.ended() if queries.is_found(row, query, cursor)]
         found = map(self._history, await self._search(*queries.history(query, cursor, limit)))
         rows = {row.execution: row for row in (*found, *staged)}
@@ -347,7 +365,7 @@ class StateStore:
     async def dead_letters(
         self, query: DeadLetterQuery, *, cursor: str = "", limit: int
     ) -> DeadLetterPage:
-        """Dead letters, newest first; what was staged is seen at once."""
+        """Return a page of dead letters, newest first, including staged ones."""
         self._check_limit(limit)
         staged = [
             row
@@ -359,18 +377,21 @@ class StateStore:
         found = [DeadLetterRow(*self._whole("dead_letters", row)) for row in read]
         rows = {queries.letter_place(row): row for row in (*found, *staged)}
         ordered = [rows[place] for place in sorted(rows, reverse=True)]
-        # Those that are about to be deleted count here, or the page after would not be asked for.
+        # Count rows that are about to be deleted, or the caller would not request the next page.
         page = ordered[:limit]
         more = len(ordered) > limit
         left = tuple(row for row in page if queries.letter_place(row) not in gone)
         return DeadLetterPage(left, queries.dead_letter_cursor(page[-1]) if more else "")
 
     async def open_letters(self, settled: Iterable[str]) -> list[tuple[Any, ...]]:
-        """Process, error class, number and first instant of those on disk; see `queries.py`."""
+        """Return the count and earliest time of unresolved dead letters on disk.
+
+        There is one row for each process and error class.
+        """
         return await self._search(*queries.open_letters(settled))
 
     async def dead_letter(self, log_index: int, position: int) -> DeadLetterRow | None:
-        """One dead letter by its key; what was staged is seen at once, its deletion too."""
+        """Return the dead letter with this key, or None. Staged changes are included."""
         if (log_index, position) in self._overlay.letters_gone:
             return None
         staged = self._overlay.dead_letter(log_index, position)
@@ -380,9 +401,9 @@ class StateStore:
         return DeadLetterRow(*self._whole("dead_letters", found[0])) if found else None
 
     def snapshot(self) -> AbstractAsyncContextManager[SnapshotReader]:
-        """A consistent copy of the file as of the last flush, readable while flushes go on.
+        """Open a consistent copy of the store as of the last flush. Flushes may continue.
 
-        Given up when the disk is scarce and much waits for its end: see `Copies`.
+        The copy is aborted if disk space is low and the WAL is large; see `SnapshotReaders`.
         """
         return self._copies.open()
 

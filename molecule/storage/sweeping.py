@@ -1,8 +1,10 @@
-"""Deleting rows behind a horizon, one slice at a time, and counting what each class takes.
+"""Build the SQL that deletes expired rows in batches and measures each retention class.
 
-SQL and values only; the state store carries them out. The place up to which a class was swept is in
-`meta`, written with the slice. What must stay true: a slice is swept only up to a horizon whose
-entries are all on disk, or rows written later could lie behind the place.
+The state store executes the statements. A sweep cursor in the `meta` table records how far each
+class has been deleted, and is written in the same transaction as the batch.
+
+Invariant: a sweep uses a retention cutoff only if all log entries before it are on disk. Otherwise,
+rows written later could fall before the cursor and never be deleted.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -15,18 +17,20 @@ from molecule.storage.transaction import Statement
 
 
 class Unit(NamedTuple):
-    """A part of a class that one index can walk: the executions that ended in this state."""
+    """A subset of a retention class that one database index can scan, with its own cursor."""
 
     retention_class: RetentionClass
     state: str = ""
-    """Empty: all."""
+    """The final state of the executions to sweep. Empty means all states."""
     environment: str = ""
     process: str = ""
-    """Not empty: only of this process, but for what left dead letters: they need its execution."""
+    """If set, sweep only this process. Executions with dead letters are kept, because the dead
+    letters need them.
+    """
 
     @property
     def name(self) -> str:
-        """The name of its place in `meta`."""
+        """The key of this unit's cursor in the `meta` table."""
         own = f"{self.environment}/{self.process}" if self.process else ""
         return f"swept/{self.retention_class}/{self.state}{own}"
 
@@ -38,7 +42,7 @@ UNITS: Final = (
     Unit(RetentionClass.FAILED_DOCUMENTS, "CANCELLED"),
     Unit(RetentionClass.TIMELINES),
 )
-"""History first: with it the rest of an execution goes."""
+"""History comes first, because deleting it also deletes the rest of an execution."""
 
 _BY_END: Final = (
     "SELECT execution, ended_at_ms FROM history WHERE ended_at_ms < ? "
@@ -48,8 +52,8 @@ _BY_STATE: Final = (
     "SELECT execution, ended_at_ms FROM history WHERE state = ? AND ended_at_ms < ? "
     "AND (ended_at_ms, execution) > (?, ?) ORDER BY ended_at_ms, execution LIMIT ?"
 )
-# All environments and what is left out, too: the place goes on over them, or each look would read
-# them again.
+# Also select other environments and executions that are kept, so that the cursor moves past them.
+# Otherwise every sweep would read them again.
 _BY_PROCESS: Final = (
     "SELECT execution, ended_at_ms, environment = ? "
     "AND CASE WHEN json_valid(CAST(body AS TEXT)) "
@@ -77,9 +81,9 @@ _PUT_PLACE: Final = "INSERT OR REPLACE INTO meta VALUES (?, ?)"
 
 
 def place(kept: str) -> tuple[str, int | None]:
-    """The place that is kept in `meta`, and its sum; None: it is from before there were sums."""
+    """Split a stored cursor into the cursor and its checksum, which is None in the old format."""
     found, _, told = kept.rpartition("/")
-    # An execution has no slash in its name, so the old form has one and this one two.
+    # An execution ID contains no slash, so the old format has one slash and the new one has two.
     return (found, int(told, 16)) if "/" in found else (kept, None)
 
 
@@ -91,17 +95,18 @@ def _kept(unit: Unit, at_ms: int, execution: str) -> str:
 def due(
     horizons: Mapping[RetentionClass, int], processes: Mapping[tuple[str, str], int]
 ) -> Iterator[tuple[Unit, int]]:
-    """What has a horizon, and that; `processes` are those with their own, by environment."""
+    """Yield each sweep unit with its cutoff. `processes` holds the per-process cutoffs."""
     yield from ((unit, horizons[unit.retention_class]) for unit in UNITS)
     for (environment, process), before_ms in processes.items():
         yield Unit(RetentionClass.HISTORY, "", environment, process), before_ms
 
 
 def chosen(unit: Unit, *, before_ms: int, place: str, limit: int) -> tuple[str, list[Any]]:
-    """The next executions of a unit behind its place, oldest first.
+    """Return SQL and values that select a unit's next expired executions, oldest first.
 
-    Of a process two more columns: whether it goes, and whether its timeline and history stay: they
-    say what was taken back, which later tries of the same must know.
+    For a single process, the query returns two more columns: whether to sweep the execution, and
+    whether to keep its timeline and history. Those are kept if they record compensations, which
+    later retries must know about.
     """
     at_ms, _, execution = place.partition("/")
     behind = [before_ms, int(at_ms or -1), execution, limit]
@@ -111,7 +116,7 @@ def chosen(unit: Unit, *, before_ms: int, place: str, limit: int) -> tuple[str, 
 
 
 def deletes(unit: Unit, found: Sequence[tuple[Any, ...]]) -> list[Statement]:
-    """The statements of the transaction that sweeps them, as `chosen` gave them; new place last."""
+    """Return the statements that delete the selected executions and then advance the cursor."""
     names = [(row[0],) for row in found if all(row[2:3])]
     whole = [(row[0],) for row in found if all(row[2:3]) and not any(row[3:])]
     last, at_ms = found[-1][:2]
@@ -125,7 +130,7 @@ def deletes(unit: Unit, found: Sequence[tuple[Any, ...]]) -> list[Statement]:
 
 
 class Usage(NamedTuple):
-    """What a class takes in the state store, documents by their full size."""
+    """The storage used by one class in the state store, counting documents at full size."""
 
     name: str
     """A retention class, `live_documents` or `dead_letters`."""
@@ -165,7 +170,10 @@ _STATES: Final = {
 def oldest(
     name: RetentionClass, *, from_ms: int, before_ms: int, count: int, process: str = ""
 ) -> tuple[str, list[Any]]:
-    """When the last of the `count` oldest of a class, or of a process, ended in between."""
+    """Return SQL and values for the latest end time of the `count` oldest executions.
+
+    Only executions of the class, or of `process` if given, that finished in the time range count.
+    """
     behind = [from_ms, before_ms, count]
     if process:
         return _OLDEST_BY_PROCESS, [process, *behind]
@@ -174,7 +182,7 @@ def oldest(
 
 
 def ended_count(name: RetentionClass, *, from_ms: int, before_ms: int) -> tuple[str, list[Any]]:
-    """How many executions of a class ended within these instants."""
+    """Return SQL and values that count the executions of a class finished in a time range."""
     sql = "SELECT count(*) FROM history WHERE ended_at_ms >= ? AND ended_at_ms < ?"
     states = _STATES.get(name)
     if states is None:

@@ -1,7 +1,9 @@
-"""One flush: what several batches changed, as the few statements of one transaction.
+"""Merge the batches of one flush into the SQL statements of a single transaction.
 
-`merged` is pure and may run in any thread. What must stay true: writing the same batches twice
-leaves the same file, because a flush whose answer was lost is repeated.
+`merge_batches` is pure and may run in any thread.
+
+Invariant: writing the same batches twice gives the same result, because a flush whose result was
+lost is repeated.
 """
 
 from collections.abc import Sequence
@@ -12,7 +14,7 @@ from molecule.storage.rows import Batch, HistoryRow, Mark
 
 
 class Statement(NamedTuple):
-    """A statement and the values it is carried out with, one after the other."""
+    """An SQL statement and the parameter tuples to execute it with, in order."""
 
     sql: str
     values: list[tuple[Any, ...]]
@@ -33,7 +35,7 @@ _MARK: Final = "UPDATE meta SET value = ? WHERE name = ?"
 
 
 def merged(batches: Sequence[Batch], mark: Mark) -> list[Statement]:
-    """The statements of one transaction, the newest value of each key alone, the mark last."""
+    """Return the statements that write the latest value of each key, and then the mark."""
     rows = {(row[0], row[1]): row for batch in batches for row in batch.rows}
     payloads = {(row[0], row[1]): row for batch in batches for row in batch.payloads}
     history = {row[0]: row for batch in batches for row in batch.history}
