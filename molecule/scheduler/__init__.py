@@ -1,5 +1,6 @@
-"""What the leader would like to commit next. Layer 2, pure: reads the state, never changes it.
+"""Decide which commands the leader should propose next.
 
-Start with `plan.py`; `place.py` chooses nodes, `liveness.py` remembers heartbeats, `hint.py`
-chooses at the door.
+Layer 2. The package is pure: it reads the replicated state and never changes it. Start reading at
+`planner.py`. `node_selection.py` chooses nodes, `liveness.py` tracks heartbeats, and
+`placement_hint.py` chooses a node at submission.
 """

@@ -1,7 +1,7 @@
-"""Where the time of an execution went, from the lines of its timeline.
+"""Break down the elapsed time of an execution by phase, using its timeline.
 
-Pure arithmetic on committed lines; nothing here decides. What stays true: the parts add up to the
-time from acceptance to the end, or to the instant the answer is for.
+Invariant: the phases add up to the time from acceptance to completion or, for an unfinished
+execution, to the requested time.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 Line = Mapping[str, Any]
-"""A line of a timeline as surfaces get it: its place in the log, kind, holder and facts."""
+"""A timeline event as the API returns it: its log position, kind, owner and facts."""
 
 QUEUED: Final = "queued"
 RUNNING: Final = "running"
@@ -27,33 +27,33 @@ _BEGINS: Final[Mapping[str, str]] = {
     "compensation_failed": PARKED,
     "ended": "",
 }
-"""Which part begins with a line; every other kind changes none."""
+"""The phase that each kind of event starts. Other kinds do not change the phase."""
 
 
 @dataclass(slots=True)
 class Account:
-    """Milliseconds by part, and the longest stretch of each; only `account` fills it."""
+    """Total milliseconds and the longest interval of each phase. Built by `compute_breakdown`."""
 
     parts: dict[str, int] = field(default_factory=dict)
     longest: dict[str, tuple[int, Line]] = field(default_factory=dict)
     steps_ms: int = 0
-    """Of the time running: what ended steps took, as their workers told."""
+    """The part of the running time spent in finished steps, as reported by workers."""
     slowest: Line | None = None
     retries: int = 0
 
     @property
     def total_ms(self) -> int:
-        """All of it."""
+        """The total time of all phases."""
         return sum(self.parts.values())
 
     def largest(self) -> str:
-        """The part that took most; empty when no time passed."""
+        """Return the phase that took the most time, or an empty string if no time passed."""
         spent = {part: ms for part, ms in self.parts.items() if ms > 0}
         return max(spent, key=lambda part: (spent[part], part)) if spent else ""
 
 
 def account(lines: Iterable[Line], *, until_ms: int) -> Account:
-    """Read a timeline from its beginning; what has not ended goes on until `until_ms`."""
+    """Compute the breakdown of a timeline. An unfinished phase lasts until `until_ms`."""
     told = Account()
     part, since = "", None
     for line in lines:
@@ -87,5 +87,5 @@ def _step(told: Account, line: Line) -> None:
 
 
 def last(lines: Sequence[Line], *kinds: str) -> Line | None:
-    """The newest line of one of these kinds."""
+    """Return the latest event of one of these kinds, or None."""
     return next((line for line in reversed(lines) if line["kind"] in kinds), None)

@@ -1,8 +1,10 @@
-"""Which alerts begin and which are over, by the leader's own look at the metrics of all nodes.
+"""Decide which alerts start and stop firing, from the metrics that nodes report to the leader.
 
-For sites without Prometheus: the same table, durations and verdicts. Pure: `node/alert_looks.py`
-looks and says it. What stays true: what fires stands in the state, so a new leader tells nothing
-anew; it says that something is over only when it has seen enough to know.
+This serves sites without Prometheus, using the same rules, durations and results. The module is
+pure; the node collects the metrics and proposes the changes.
+
+Invariant: firing alerts are stored in the replicated state, so a new leader does not notify again.
+It resolves an alert only after it has observed enough data.
 """
 
 import hashlib
@@ -17,16 +19,21 @@ from molecule.model.conditions import Always, Condition, Fold, Grown, looks_back
 from molecule.scheduler.breaches import Labels, Past, Seen, Told, breached, by_metric
 
 KEEP_S: Final = 60.0
-"""So long an alert goes on when its condition does not hold; and a new leader hears all nodes."""
+"""How long an alert keeps firing after its condition clears. Also the time that a new leader allows
+for all nodes to report.
+"""
 _TEST_S: Final = 600.0
-"""So long an alert about nothing waits to be told. Then it goes on for `KEEP_S`: routes gather what
-they send for a while, and of what is over by then nobody hears."""
+"""How long a test alert waits to be delivered.
+
+After delivery it keeps firing for `KEEP_S`, because routes group notifications for a while and drop
+alerts that have resolved by then.
+"""
 MAINTENANCE: Final = "molecule_maintenance_mode"
 _ID_LENGTH: Final = 10
 
 
 class Began(NamedTuple):
-    """An alert that fires from now on."""
+    """An alert whose condition holds, with the labels that it holds for."""
 
     id: str
     alert: Alert
@@ -34,32 +41,32 @@ class Began(NamedTuple):
 
     @property
     def text(self) -> str:
-        """For people."""
+        """The alert's summary, with its labels filled in."""
         return alerts.text(self.alert.summary, dict(self.labels))
 
 
 @dataclass(frozen=True, slots=True)
 class Found:
-    """What is to be said of the alerts now."""
+    """The alerts that started firing or resolved in one evaluation."""
 
     began: list[Began] = field(default_factory=list)
     over: list[str] = field(default_factory=list)
-    """Their ids."""
+    """The IDs of the resolved alerts."""
 
 
 class Alerting:
-    """One per voter. It looks all the time and judges while its node leads."""
+    """The alert evaluator of one voter. It always records metrics, but evaluates only as leader."""
 
     def __init__(self) -> None:
         self._past = Past()
         self._since_s: dict[str, float] = {}
-        """Since when the condition of an alert holds, by its id."""
+        """Since when the condition of each alert has held, by alert ID."""
         self._gone_s: dict[str, float] = {}
-        """Since when that of a firing one does not."""
+        """Since when the condition of each firing alert has been clear, by alert ID."""
         self._led_since_s: float | None = None
 
     def note(self, seen: Seen, *, now_s: float) -> None:
-        """While another node leads: keep what may be needed."""
+        """Record metrics without evaluating them, while another node is the leader."""
         self._past.note(seen, now_s=now_s)
         self._led_since_s = None
         self._since_s.clear()
@@ -68,7 +75,10 @@ class Alerting:
     def judge(
         self, seen: Seen, known: Mapping[str, Fired], *, now_s: float, wall_s: float
     ) -> Found:
-        """Compare what is seen with what fires by the state. `wall_s`: a Unix time."""
+        """Compare the metrics with the stored alerts and return the changes.
+
+        `wall_s` is a Unix time.
+        """
         self._past.note(seen, now_s=now_s)
         if self._led_since_s is None:
             self._led_since_s = now_s
@@ -95,7 +105,7 @@ class Alerting:
     def _holding(self, told: Told, now_s: float, wall_s: float) -> Iterator[Began]:
         rests = any(value > 0 for _, _, value in told.get(MAINTENANCE, ()))
         for alert in ALERTS.values():
-            # A heartbeat to the outside is no alert here: whoever delivers notices sends it.
+            # Skip the always-firing heartbeat alert, which the notification sender handles.
             if isinstance(alert.condition, Always) or (alert.rests and rests):
                 continue
             held = breached(alert.condition, told, self._past, now_s=now_s, wall_s=wall_s)
@@ -104,22 +114,22 @@ class Alerting:
 
 
 def identity(name: str, labels: Labels) -> str:
-    """The same for the same alert, whoever leads."""
+    """Return the ID of an alert instance, which is the same on every leader."""
     told = "\n".join([name, *(f"{label}={value}" for label, value in labels)])
     return hashlib.sha256(told.encode()).hexdigest()[:_ID_LENGTH]
 
 
 def _is_seen_alone(condition: Condition) -> bool:
-    """What each voter counts for itself: a leader need not hear the others first.
+    """Return whether a new leader can evaluate `condition` before other nodes have reported.
 
-    Else nobody told of leaders that change again before a minute is over.
+    Otherwise, leader changes less than a minute apart would never raise an alert.
     """
     return isinstance(condition, Grown) and condition.fold is Fold.MOST
 
 
 def _is_over(fired: Fired, *, gone_for_s: float, led_for_s: float) -> bool:
     if fired.name == TEST:
-        # Who took it on, or silenced all, is not told: then it is over by itself.
+        # An acknowledged or silenced test alert is never delivered, so it must resolve by itself.
         enough_s = KEEP_S if fired.told == FIRING else _TEST_S
         return fired.acknowledged is not None or gone_for_s >= enough_s
     alert = ALERTS.get(fired.name)

@@ -1,7 +1,9 @@
-"""Whether the condition of an alert holds, by what nodes told the leader of their metrics.
+"""Evaluate alert conditions against the metrics that nodes report to the leader.
 
-The same as `cli/alert_rules.py` lets Prometheus find. Pure: readings and instants come in. What
-stays true: what nobody told holds no alert, but for those that are about silence.
+The results match those of the generated Prometheus rules. The module is pure: readings and times
+are arguments.
+
+Invariant: missing data raises no alert, except for alerts that are about missing data.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -24,11 +26,11 @@ from molecule.model.conditions import (
 )
 
 Labels = tuple[tuple[str, str], ...]
-"""Pairs in the order of their names."""
+"""Label names and values, sorted by name."""
 
 
 class Reading(NamedTuple):
-    """One value of one metric, as a node tells it."""
+    """One sample of one metric, as reported by a node."""
 
     metric: str
     labels: Labels
@@ -36,14 +38,14 @@ class Reading(NamedTuple):
 
 
 Seen = Mapping[str, Sequence[Reading]]
-"""By node, all that it told last."""
+"""The latest readings of each node."""
 Told = Mapping[str, Sequence[tuple[str, Labels, float]]]
-"""By metric: who told it, the labels, the value."""
+"""The (node, labels, value) samples of each metric."""
 Breaches = dict[Labels, float]
-"""The labels under which a condition holds, each with the value that breaks it."""
+"""The label sets for which a condition holds, each with the offending value."""
 
 Points = list[tuple[float, float]]
-"""Instants and values, in order."""
+"""A time series: (time, value) pairs in time order."""
 
 _FOLDS: Final[Mapping[Fold, Callable[[list[float]], float]]] = {
     Fold.MOST: max,
@@ -51,18 +53,20 @@ _FOLDS: Final[Mapping[Fold, Callable[[list[float]], float]]] = {
     Fold.SUM: sum,
 }
 _STEP_S: Final = 60.0
-"""Of the past, one value in such a time is kept."""
+"""The history keeps one value per interval of this length."""
 _VOTERS: Final = "molecule_raft_voters"
 
 
 class Past:
-    """What the conditions need of earlier looks; on each voter, so that a new leader has it."""
+    """The metric history that conditions need. Every voter keeps it, so a new leader has it."""
 
     def __init__(self) -> None:
         self._window_s: dict[str, int] = {}
         self._counters: set[str] = set()
         self._peaks: set[str] = set()
-        """Metrics of which the highest value of a minute is kept; of others the last one."""
+        """Metrics for which each minute's maximum is kept. For other metrics, its last value is
+        kept.
+        """
         for one in (alert.condition for alert in ALERTS.values()):
             if isinstance(one, Compared | Grown | RunsOut) and one.over_s:
                 known_s = self._window_s.get(one.metric, 0)
@@ -73,10 +77,10 @@ class Past:
                 self._counters.add(one.metric)
         self._points: dict[tuple[str, str, Labels], list[tuple[float, float]]] = {}
         self._nodes: dict[str, float] = {}
-        """Who told something at the last look, and when that was."""
+        """The nodes that reported in the previous poll, and the time of that poll."""
 
     def note(self, seen: Seen, *, now_s: float) -> None:
-        """Remember what was told now."""
+        """Add the current readings and drop those that are too old."""
         for node, readings in seen.items():
             for metric, labels, value in readings:
                 if metric in self._window_s:
@@ -93,8 +97,8 @@ class Past:
     def _keep(self, name: tuple[str, str, Labels], value: float, now_s: float) -> None:
         points = self._points.get(name)
         if points is None:
-            # A counter begins with its first event. That of a node that told nothing a moment
-            # ago is older, and nothing new.
+            # A counter first appears with its first event, so it grew from 0. If the node did not
+            # report in the previous poll, the value is old and does not count as growth.
             before_s = self._nodes.get(name[0]) if name[1] in self._counters else None
             points = self._points[name] = [(before_s, 0.0)] if before_s is not None else []
         if len(points) > 1 and points[-1][0] - points[-2][0] < _STEP_S:
@@ -103,14 +107,14 @@ class Past:
         points.append((now_s, value))
 
     def of(self, metric: str, over_s: int, now_s: float) -> Iterator[tuple[str, Labels, Points]]:
-        """Node, labels and values within the last `over_s` seconds."""
+        """Yield the node, labels and points of each series over the last `over_s` seconds."""
         for (node, name, labels), points in self._points.items():
             if name == metric:
                 yield node, labels, [point for point in points if point[0] >= now_s - over_s]
 
 
 def by_metric(seen: Seen) -> Told:
-    """The same in the order in which conditions ask for it."""
+    """Regroup per-node readings by metric name."""
     told: dict[str, list[tuple[str, Labels, float]]] = {}
     for node, readings in seen.items():
         for metric, labels, value in readings:
@@ -121,7 +125,10 @@ def by_metric(seen: Seen) -> Told:
 def breached(
     condition: Condition, told: Told, past: Past, *, now_s: float, wall_s: float
 ) -> Breaches:
-    """Under which labels it holds now. `now_s` is of the clock of `past`, `wall_s` a Unix time."""
+    """Return the label sets for which `condition` holds now.
+
+    `now_s` uses the same clock as `history`, and `wall_s` is a Unix time.
+    """
     match condition:
         case Compared():
             if condition.over_s:
@@ -207,7 +214,7 @@ def _grown(condition: Grown, past: Past, now_s: float) -> Breaches:
 
 
 def _growth(points: Points) -> float:
-    """Of a counter, which begins at 0 again with its process."""
+    """Return the increase of a counter, allowing for resets when its process restarts."""
     grown = 0.0
     for (_, before), (_, value) in pairwise(points):
         grown += value - before if value >= before else value
@@ -225,7 +232,7 @@ def _apart(condition: Apart, told: Told) -> Breaches:
 
 
 def _ahead(points: Points, then_s: float) -> float:
-    """Where the line through these values is at that time, by least squares."""
+    """Return the value at `then_s` predicted by a least-squares line through `points`."""
     middle_s = sum(at_s for at_s, _ in points) / len(points)
     middle = sum(value for _, value in points) / len(points)
     spread = sum((at_s - middle_s) ** 2 for at_s, _ in points)

@@ -1,8 +1,9 @@
-"""What emptying a node would bring about, before anybody does it.
+"""Preview what draining a node would do, without doing it.
 
-Pure: it reads the state and promises nothing. Documents are not here: who holds them is known to
-the voters alone (`node.holders`). What stays true: the answer counts slots, labels and keys as the
-planner does.
+The module is pure, and the preview is not a guarantee. It does not cover documents, because only
+the voters know where their replicas are.
+
+Invariant: the preview counts slots, labels and keys in the same way as the planner.
 """
 
 from collections import Counter
@@ -19,9 +20,10 @@ from molecule.scheduler.place import Board
 
 @dataclass(frozen=True, slots=True)
 class Move:
-    """Where an execution or a trigger would go; without a node it waits, and `why` tells for what.
+    """Where an execution or a trigger would move to.
 
-    `execution` is empty for a trigger.
+    If `node` is None it would wait, and `why` names what it would wait for. `execution` is empty
+    for a trigger.
     """
 
     execution: ExecutionId
@@ -33,27 +35,27 @@ class Move:
 
 @dataclass(frozen=True, slots=True)
 class DrainPlan:
-    """What draining `node` would do."""
+    """The expected result of draining `node`."""
 
     node: NodeId
     refusal: str
-    """A reason of `apply_draining`, when the drain would be refused; else empty."""
+    """The reason code with which the state machine would reject the drain, or an empty string."""
     executions: list[Move] = field(default_factory=list)
     triggers: list[Move] = field(default_factory=list)
 
     @property
     def moves(self) -> dict[NodeId, int]:
-        """How many executions each other node would get at once."""
+        """How many executions each other node would receive immediately."""
         return dict(Counter(move.node for move in self.executions if move.node is not None))
 
     @property
     def waits(self) -> dict[str, int]:
-        """How many executions would have to wait, by what they wait for."""
+        """How many executions would have to wait, grouped by what they would wait for."""
         return dict(Counter(move.why for move in self.executions if move.node is None))
 
 
 def plan_drain(state: ClusterState, node: Node) -> DrainPlan:
-    """The plan for a node of the state."""
+    """Return the expected result of draining `node`."""
     others = [other for other in state.nodes.values() if other.id != node.id]
     refusal = ""
     if not node.is_up:
@@ -61,7 +63,7 @@ def plan_drain(state: ClusterState, node: Node) -> DrainPlan:
     elif not any(other.is_schedulable for other in others):
         refusal = "no_other_node"
     plan = DrainPlan(node.id, refusal)
-    # Silence is the leader's to judge; a plan made elsewhere takes every node at its word.
+    # Only the leader tracks heartbeats, so a preview assumes that every node is responsive.
     board = Board(state, Liveness(), now_ms=0, timing=Timing(), leaving=node.id)
     for execution_id in node.held:
         execution = state.executions[execution_id]

@@ -1,8 +1,10 @@
-"""Whose turn it is: the next slot among processes of the same priority, by their weights.
+"""Share worker slots between processes of equal priority, in proportion to their weights.
 
-A process below its part of the slots comes before one that has its part; among those, the one that
-is furthest behind in turns by weight. What stays true: while a process has work and less than its
-part, another one gets at most a turn more than their weights say between two turns of it.
+A process that is below its share of the slots goes before one that has its share. Within each
+group, the process with the lowest weighted virtual time goes first (stride scheduling).
+
+Invariant: while a process has work and is below its share, another process gets at most one turn
+more than their weights allow between two of its turns.
 """
 
 from collections.abc import Iterable
@@ -14,7 +16,7 @@ from molecule.cluster.state import ClusterState, DeploymentName, Lane, Share
 
 @dataclass(slots=True)
 class Claim:
-    """What one process may claim in one round: its lanes, its weight, what it had so far."""
+    """One process's claim to slots in a planning pass: its lanes, weight and usage so far."""
 
     name: DeploymentName
     weight: int
@@ -32,14 +34,14 @@ class Claim:
         return (self.held >= self.part, self.passed, self.served, self.token_last, self.name)
 
     def take_turn(self) -> None:
-        """It gets a slot."""
+        """Account for one slot given to this process."""
         self.held += 1
         self.served += 1
         self.passed += queues.TURN // self.weight
 
 
 def claims(state: ClusterState, lanes: Iterable[Lane], *, slots: int) -> list[Claim]:
-    """One claim for each process of these lanes, with its part of the `slots`, rounded up."""
+    """Return a claim for each process in `lanes`, with its share of `slots` rounded up."""
     found: dict[DeploymentName, Claim] = {}
     for lane in lanes:
         name = (lane.environment, lane.process)

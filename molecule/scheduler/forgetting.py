@@ -1,7 +1,7 @@
-"""Which lost nodes are taken out of the cluster without a person. Pure.
+"""Choose lost short-lived nodes to remove from the cluster automatically.
 
-A pod that was scaled away never comes back under its name. It says so itself, by a label; every
-other node is expected again, however long it is away.
+A pod that was scaled down never returns under the same name, and declares this with a label. Every
+other node is expected to return, however long it is away.
 """
 
 from collections.abc import Iterator
@@ -11,17 +11,21 @@ from molecule.cluster.state import ClusterState
 from molecule.wire.v1 import commands_pb2 as wire
 
 LABEL: Final = "short-lived"
-"""With any value but an empty one."""
+"""The label that marks a node as short-lived, if its value is not empty."""
 
 
 def forgotten(state: ClusterState, *, time_ms: int, kept_ms: int) -> Iterator[wire.ForgetNode]:
-    """Worker nodes with the label that were lost `kept_ms` ago or earlier, and left nothing."""
+    """Yield a removal for each short-lived worker node lost at least `kept_ms` ago.
+
+    Nodes that still have executions, stragglers or triggers are skipped.
+    """
     for node in state.nodes.values():
         if node.is_up or node.voter or not node.labels.get(LABEL):
             continue
         if time_ms - node.lost_at_ms < kept_ms or node.held:
             continue
-        # What has ended may still be at work there: apply would refuse it, round after round.
+        # A finished execution may still be running there. The state machine would reject the
+        # command in every pass.
         late = (straggler.node for straggler in state.stragglers.values())
         watched = (trigger.node for trigger in state.triggers.values())
         if node.id in {*late, *watched}:

@@ -1,7 +1,9 @@
-"""Whom to let through the gates of connections in this round.
+"""Choose which waiting executions to let through connection gates in this planning pass.
 
-How many may go is told by `cluster.gates.room`, and apply checks it again. What stays true: those
-who wait go on in the order of acceptance; only who could not start anyway lets others go first.
+A connection gate combines a circuit breaker, a rate limit and a concurrency limit. The cluster's
+gate rules determine how many executions may pass, and the state machine checks that again.
+
+Invariant: executions pass in acceptance order. One is overtaken only if it could not start anyway.
 """
 
 import heapq
@@ -18,7 +20,7 @@ from molecule.wire.v1 import commands_pb2 as wire
 def releases(
     state: ClusterState, *, time_ms: int, limits: Limits
 ) -> Iterator[wire.ReleaseExecution]:
-    """The waits that may end now, a bounded number for each gate."""
+    """Yield commands that release waiting executions, up to a limit for each gate."""
     for connection in state.connections.values():
         if connection.waiting:
             yield from _of_connection(state, connection, time_ms=time_ms, limits=limits)

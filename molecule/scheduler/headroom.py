@@ -1,7 +1,9 @@
-"""What the disks of the voters leave room for: one level for the whole cluster.
+"""Derive one cluster-wide disk pressure level from the voters' disk reports.
 
-Every voter keeps everything, so all fill alike and a majority protects nobody: the fullest one
-counts. What stays true: a live voter of which nothing sensible is known is taken for nearly full.
+Every voter stores all data, so their disks fill at the same rate and a majority offers no
+protection. The fullest voter therefore sets the level.
+
+Invariant: a live voter with an implausible disk report is treated as nearly full.
 """
 
 from collections.abc import Mapping
@@ -14,18 +16,18 @@ from molecule.model.keeping import Headroom
 
 
 class Admission(NamedTuple):
-    """The level that counts, and which node has it."""
+    """The disk pressure level that governs admission, and the node that causes it."""
 
     level: Level
     node: NodeId
 
 
 def level(disk: DiskReport, settings: Headroom) -> Level:
-    """What one disk leaves room for."""
+    """Return the pressure level of one disk."""
     if not disk.is_sensible:
         return Level.NO_DOCUMENTS
     used = disk.used_percent
-    # On a small volume the reserve is more than the last few percent of it.
+    # On a small volume, the reserve is larger than the last few percent of the disk.
     if used >= settings.submissions_refused_percent or disk.available_bytes < disk.reserve_bytes:
         return Level.NO_SUBMISSIONS
     if used >= settings.documents_refused_percent:
@@ -38,10 +40,10 @@ def level(disk: DiskReport, settings: Headroom) -> Level:
 def admission(
     state: ClusterState, disks: Mapping[NodeId, DiskReport], settings: Headroom
 ) -> Admission:
-    """The fullest voter that is up. One that is down does not fill; when it returns it counts.
+    """Return the level of the fullest live voter. A voter that is down counts once it returns.
 
-    A voter that was not heard yet in this leadership says nothing: the first heartbeat brings its
-    report, and until then every node keeps to what the leader before has told it.
+    A voter that has not reported to this leader yet is skipped. Its first heartbeat carries its
+    report, and until then every node keeps the level from the previous leader.
     """
     worst = Admission(Level.ROOMY, NodeId(""))
     for node in state.nodes.values():
@@ -58,4 +60,4 @@ LIMITS: Mapping[Level, str] = {
     Level.NO_DOCUMENTS: "documents_refused_percent",
     Level.NO_SUBMISSIONS: "submissions_refused_percent",
 }
-"""The name of the limit that refuses at a level."""
+"""The name of the setting that causes rejections at each level."""

@@ -1,7 +1,9 @@
-"""Choose a node for a submission at the door, so that an idle cluster needs no plan for it.
+"""Choose a node at submission time, so that an idle cluster needs no planning pass.
 
-Apply checks the hint against committed state and falls back to PENDING. What stays true: a wrong
-hint costs a round of planning, never order or fairness.
+The state machine checks the hint against the committed state, and falls back to PENDING if it is
+not valid.
+
+Invariant: a wrong hint costs one planning pass, and never affects order or fairness.
 """
 
 from collections import Counter
@@ -23,12 +25,11 @@ def choose(
     avoid: Collection[NodeId] = (),
     near: NodeId = NO_NODE,
 ) -> wire.PlacementHint | None:
-    """The best node on which this submission may start at once; None when it must queue.
+    """Return the best node on which a submission can start now, or None if it must queue.
 
-    Best is as for the planner: preferred, then spread, then least loaded.
-
-    `reserved` counts hints given since the state was read, `avoid` names nodes that are silent. Of
-    equally loaded ones `near` is taken: the node that has the input and holds the caller.
+    Nodes are ranked as in the planner: by preferred labels, then spread, then load. `reserved`
+    counts the hints given since the state was read, and `avoid` lists unresponsive nodes. Ties go
+    to `near`, the node that has the input and the waiting caller.
     """
     process = ProcessName(command.process)
     version_id = VersionId(command.version)

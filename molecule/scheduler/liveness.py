@@ -1,7 +1,8 @@
-"""The leader's memory of heartbeats, and its verdict on nodes that are silent.
+"""Track node heartbeats on the leader, and decide which nodes are lost.
 
-Answering heartbeats belongs to the leader's shell, ending assignments to `ExpireNode`. What stays
-true: a node is called lost only after a whole lease and margin in which this leader listened.
+The leader's shell answers heartbeats, and the `ExpireNode` command ends a lost node's assignments.
+
+Invariant: a node is declared lost only after this leader has waited a full lease plus margin.
 """
 
 from dataclasses import dataclass
@@ -13,17 +14,17 @@ from molecule.model.ids import Incarnation, NodeId
 
 @dataclass(slots=True)
 class Heard:
-    """When a life of a node was heard last, on the leader's own monotonic clock."""
+    """The last heartbeat of a node's incarnation, timed on the leader's monotonic clock."""
 
     incarnation: Incarnation
     at_ms: int
 
 
 class Liveness:
-    """Heartbeats by node. Only the leader's shell changes it: a new one for each leadership.
+    """The last heartbeat of each node. The leader's shell creates one for each leadership.
 
-    A new leader has heard nobody. Judging by what the one before heard would move every execution
-    at once, so `notice` gives each node one whole lease from the first round on.
+    A new leader has received no heartbeats, and judging by older ones would move every execution at
+    once. `track_nodes` therefore gives each node a full lease from the first planning pass.
     """
 
     __slots__ = ("heard",)
@@ -32,7 +33,7 @@ class Liveness:
         self.heard: dict[NodeId, Heard] = {}
 
     def notice(self, state: ClusterState, *, now_ms: int) -> None:
-        """Begin a round: new lives count as heard now, nodes that are not up are forgotten."""
+        """Start tracking new incarnations as of now, and forget nodes that are not up."""
         for node in state.nodes.values():
             known = self.heard.get(node.id)
             if not node.is_up:
@@ -41,7 +42,7 @@ class Liveness:
                 self.heard[node.id] = Heard(node.incarnation, now_ms)
 
     def hear(self, node: NodeId, incarnation: Incarnation, *, now_ms: int) -> None:
-        """A heartbeat arrived. One of an earlier life says nothing about this one."""
+        """Record a heartbeat, unless it comes from an earlier incarnation."""
         known = self.heard.get(node)
         if known is None:
             self.heard[node] = Heard(incarnation, now_ms)
@@ -50,14 +51,14 @@ class Liveness:
             known.at_ms = max(known.at_ms, now_ms)
 
     def silent_ms(self, node: NodeId, *, now_ms: int) -> int:
-        """How long nothing was heard; 0 for a node that was never noticed."""
+        """Return the time since the last heartbeat of `node`, or 0 if it is not tracked."""
         known = self.heard.get(node)
         return max(now_ms - known.at_ms, 0) if known is not None else 0
 
 
 @dataclass(frozen=True, slots=True)
 class Lost:
-    """A life from which nothing was heard for lease and margin."""
+    """A node incarnation that sent no heartbeat for a full lease plus margin."""
 
     node: NodeId
     incarnation: Incarnation
@@ -65,7 +66,7 @@ class Lost:
 
 
 def lost(state: ClusterState, liveness: Liveness, *, now_ms: int, timing: Timing) -> list[Lost]:
-    """Nodes that are up in the state and silent for lease and margin, by name."""
+    """Return the nodes that are marked up but whose lease and margin expired, by name."""
     verdicts = []
     for name in sorted(state.nodes):
         node = state.nodes[name]
@@ -73,12 +74,15 @@ def lost(state: ClusterState, liveness: Liveness, *, now_ms: int, timing: Timing
         if not node.is_up or known is None or known.incarnation != node.incarnation:
             continue
         silent_ms = now_ms - known.at_ms
-        # The leader before may have granted longer leases than this one does.
+        # The previous leader may have granted longer leases than this one does.
         if silent_ms >= max(timing.lease_ms + timing.lease_margin_ms, state.lease_hold_ms):
             verdicts.append(Lost(name, node.incarnation, silent_ms))
     return verdicts
 
 
 def is_quiet(liveness: Liveness, node: NodeId, *, now_ms: int, timing: Timing) -> bool:
-    """True when half a lease passed in silence: no new work for it, but it keeps what it has."""
+    """Return whether `node` has been silent for half a lease.
+
+    Such a node receives no new work, but keeps its current work.
+    """
     return liveness.silent_ms(node, now_ms=now_ms) * 2 > timing.lease_ms

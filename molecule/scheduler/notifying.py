@@ -1,7 +1,9 @@
-"""Who is to be told what now: notices of the state against the routes of all environments.
+"""Match stored notifications against the notification routes, and decide what to send now.
 
-Pure; `node/notifying.py` sends and says what arrived. What stays true: a notice is dropped only
-when each route that takes it has told it to the end, so a page waits for as long as nothing works.
+The module is pure; the node sends the messages and records their delivery.
+
+Invariant: a notification is dropped only after every matching route has delivered its final state,
+so a page waits for as long as delivery fails.
 """
 
 import hashlib
@@ -22,36 +24,38 @@ _KEY_LENGTH: Final = 32
 _ANY_NUMBER: Final[Mapping[str, int]] = {}
 
 Acknowledged = Callable[[Notice], bool]
-"""True when somebody works on it: it is not repeated, and does not escalate."""
+"""Returns True if an operator acknowledged the notification, which stops repeats and escalation."""
 
 
 class Message(NamedTuple):
-    """Notices that go out as one."""
+    """A group of notifications that is sent as one message."""
 
     route: Route
     part: str
-    """What goes out by itself within a route; one message of each is under way at a time."""
+    """The delivery group within the route. Each group has at most one message in flight."""
     key: str
-    """The same for the same notices, so that a receiver can tell a repeat."""
+    """A deduplication key that is equal for the same notifications, so that a receiver can detect
+    repeats.
+    """
     notices: tuple[Notice, ...]
 
 
 @dataclass(frozen=True, slots=True)
 class Planned:
-    """What follows for now."""
+    """The result of routing the stored notifications."""
 
     messages: list[Message] = field(default_factory=list)
     silent: list[tuple[Notice, Route]] = field(default_factory=list)
-    """Count as told: somebody hears of them by another notice."""
+    """Notifications that count as delivered, because another notification covers them."""
     done: list[Notice] = field(default_factory=list)
     unheard: list[Notice] = field(default_factory=list)
-    """Those that no route takes, each time anew while they go on."""
+    """Notifications that match no route. They are listed again in every plan while they last."""
 
 
 class _Due(NamedTuple):
     kept: Kept
     since_ms: int
-    """Since when it waits to be told."""
+    """Since when the notification has been waiting for delivery."""
 
 
 def plan(
@@ -64,10 +68,11 @@ def plan(
     resting: Collection[tuple[str, str]] = (),
     most: Mapping[str, int] = _ANY_NUMBER,
 ) -> Planned:
-    """What to send now. `slow`: keys of routes that have used up their rate.
+    """Return the messages to send now, and the notifications that need no more delivery.
 
-    `resting`: keys of routes with ids of notices that are not tried now; `most`: by part, how many
-    notices go into a message at most.
+    `slow` lists the keys of routes that have used up their rate limit. `resting` lists the (route
+    key, notification ID) pairs not to try now. `most` limits the number of notifications per
+    message, by delivery group.
     """
     planned = Planned()
     due: dict[str, list[_Due]] = {}
@@ -80,7 +85,7 @@ def plan(
         if not takers and not one.told:
             planned.unheard.append(one.notice)
         if not takers and one.lasts and one.notice.state == "firing":
-            continue  # a route that takes it may come while it goes on
+            continue  # a matching route may be added while it is firing
         if all(_is_final(route, one) for route in takers):
             planned.done.append(one.notice)
             continue
@@ -88,7 +93,7 @@ def plan(
             all_of.setdefault(route.key, []).append(one)
             since_ms = _due_since(route, one, known=is_known)
             if since_ms is None or since_ms > now_ms or (route.key, one.notice.id) in resting:
-                continue  # told, and not to be repeated yet, or refused
+                continue  # delivered with no repeat due, or backing off
             if route.key in quiet and one.notice.severity != "page":
                 continue
             due.setdefault(route.key, []).append(_Due(one, since_ms))
@@ -103,15 +108,15 @@ def plan(
 
 
 def ended(state: ClusterState) -> list[str]:
-    """Ids of notices that go on though what they tell is over, and nobody else would say so."""
+    """Return the IDs of firing notifications whose cause is over and must be resolved here."""
     return [*_answered(state), *_forgotten(state)]
 
 
 def _forgotten(state: ClusterState) -> list[str]:
-    """Those of alerts of which the state knows only a later time, or nothing any more.
+    """Return the IDs of firing notifications whose alert is gone or has fired again since.
 
-    Or of which it does not know that people heard: the leader that told them went away before it
-    could say so, and then somebody took the alert on.
+    This includes resolved alerts whose delivery was never recorded, because the leader failed after
+    sending it and an operator then acknowledged the alert.
     """
     found = []
     for id_, kept in state.steering.notices.items():
@@ -126,9 +131,10 @@ def _forgotten(state: ClusterState) -> list[str]:
 
 
 def _answered(state: ClusterState) -> list[str]:
-    """Ids of notices about approvals that do not wait any more.
+    """Return the IDs of notifications about approvals that are no longer pending.
 
-    An execution at work may ask the same again in a moment, so only what waits or ended counts.
+    A running execution may request the same approval again shortly, so only waiting and finished
+    executions are considered.
     """
     found = []
     for id_, kept in state.steering.notices.items():
@@ -147,14 +153,14 @@ def _answered(state: ClusterState) -> list[str]:
 
 
 class _Takers:
-    """Who hears what. In a storm many notices are alike: routes are asked once for all of them."""
+    """Finds the routes for notifications, with a cache because alert storms repeat many alike."""
 
     def __init__(self, routes: Sequence[Route]) -> None:
         self._routes = {route.key: route for route in routes}
         self._known: dict[tuple[str, ...], list[str]] = {}
 
     def of(self, one: Kept, *, now_ms: int, known: bool) -> list[Route]:
-        """Those that take it, that told it before, and to which it escalates by now."""
+        """Return the routes that match `stored`, delivered it before, or are due by escalation."""
         notice = one.notice
         alike = (one.route, notice.environment, notice.severity, notice.labels.get("process", ""))
         own = self._known.get(alike)
@@ -180,14 +186,14 @@ def _is_for(route: Route, one: Kept) -> bool:
 
 
 def _is_final(route: Route, one: Kept) -> bool:
-    """Whether this route has nothing more to say of it, whatever comes."""
+    """Return whether `route` will never need to deliver this notification again."""
     told = one.told.get(route.key)
     if not one.lasts:
         return told is not None
     if one.notice.state == "firing":
         return False
     if told is None:
-        # It was over before anybody heard of it. Of a page people want to know that all the same.
+        # It resolved before it was delivered. Operators still want to hear about a page.
         return one.notice.severity != "page" or not route.resolved
     return told.state == "resolved" or not route.resolved
 
@@ -197,12 +203,13 @@ def _due_since(route: Route, one: Kept, *, known: bool) -> int | None:
     if _is_final(route, one):
         return None
     if not one.lasts:
-        return one.since_ms  # and not its last time: what happens all the time would never be told
+        # Use the first occurrence, or a notification that keeps recurring would never become due.
+        return one.since_ms
     if told is None or told.state != notice.state:
         return None if known and notice.state == "firing" else max(one.since_ms, notice.at_ms)
     if known or not route.repeat_ms:
         return None
-    # Those that are repeated have waited long enough for others.
+    # Repeat the notification once the route's repeat interval has passed.
     return told.at_ms + route.repeat_ms
 
 
@@ -216,13 +223,13 @@ def _into_messages(
     parts: dict[str, list[Kept]] = {}
     for one in waiting:
         parts.setdefault(_part(route, one), []).append(one)
-    # Of those that nobody was told yet it is not sure that they will ever be.
+    # Count only delivered alerts, because the others may never be delivered.
     heard = (one for one in known if one.notice.state == "firing" and route.key in one.told)
     firing = {_part(route, one) for one in heard}
     for part, found in parts.items():
         told = found[: most.get(part, TOGETHER_MAX)]
         if route.by == "pagerduty" and part in firing:
-            # An incident of several alerts is over with the last of them.
+            # An incident that covers several alerts is resolved only with the last of them.
             over = [one for one in told if one.notice.state == "resolved"]
             planned.silent.extend((one.notice, route) for one in over)
             told = [one for one in told if one.notice.state == "firing"]
@@ -232,7 +239,10 @@ def _into_messages(
 
 
 def _part(route: Route, one: Kept) -> str:
-    """PagerDuty makes an incident of a message: one for each kind of alert, not for all."""
+    """Return the delivery group of a notification.
+
+    PagerDuty opens one incident per message, so each kind of alert gets its own group there.
+    """
     if route.by != "pagerduty":
         return route.key
     notice = one.notice

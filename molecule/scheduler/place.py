@@ -1,7 +1,10 @@
-"""Choose a node for an execution: preferred, then spread, then least loaded; within its needs.
+"""Choose a node for an execution: by preferred labels, then spread, then lowest load.
 
-Order among executions belongs to `plan.py`. What stays true: a node that is not chosen has a
-reason, and within one round no node is promised more than its free slots.
+Only nodes that meet the execution's requirements are considered. `planner.py` decides the order of
+executions.
+
+Invariant: every node that is not chosen has a reason, and one planning pass never assigns a node
+more executions than it has free slots.
 """
 
 from collections import Counter
@@ -18,7 +21,7 @@ from molecule.scheduler.slow_start import SlowStart
 
 @dataclass(frozen=True, slots=True)
 class NotChosen:
-    """A node that did not get the execution, and why."""
+    """A node that was not chosen for an execution, with the reason code."""
 
     node: NodeId
     reason: str
@@ -26,14 +29,14 @@ class NotChosen:
 
 @dataclass(frozen=True, slots=True)
 class Choice:
-    """Where an execution should run. `node` is None when it fits nowhere now."""
+    """The node chosen for an execution. `node` is None if no node can take it now."""
 
     node: Node | None
     not_chosen: tuple[NotChosen, ...]
 
 
 class Board:
-    """The nodes as one round sees them; its own promises count as taken slots."""
+    """Chooses nodes during one planning pass, counting its own assignments as used slots."""
 
     __slots__ = ("_leaving", "_nodes", "_of_process", "_quiet", "_room", "_state", "_taken")
 
@@ -48,9 +51,9 @@ class Board:
         slow_start: SlowStart | None = None,
         time_ms: int = 0,
     ) -> None:
-        """`time_ms`: the cluster's time, for `slow_start`."""
+        """Capture the current node capacity. `time_ms` is the cluster time, for `slow_start`."""
         self._leaving = leaving
-        """A node to be judged as if it drained."""
+        """A node to treat as if it were draining."""
         self._nodes = [state.nodes[name] for name in sorted(state.nodes)]
         self._quiet = {
             node.id: is_quiet(liveness, node.id, now_ms=now_ms, timing=timing)
@@ -63,7 +66,7 @@ class Board:
         self._state = state
 
     def choose(self, version: Version, *, only: NodeId = NO_NODE) -> Choice:
-        """The node for one execution of `version`; with `only`, that node or none."""
+        """Choose a node for one execution of `version`. If `only` is set, consider no other."""
         reasons = {node.id: self._unfit(version, node, only) for node in self._nodes}
         fit = [node for node in self._nodes if not reasons[node.id]]
         if not fit:
@@ -76,19 +79,19 @@ class Board:
         return Choice(best, _told(reasons))
 
     def take(self, node: Node, process: ProcessName) -> None:
-        """Count a slot of it as taken in this round."""
+        """Count one slot of `node` as used for the rest of this pass."""
         self._taken[node.id] += 1
         if process in self._of_process:
             self._of_process[process][node.id] += 1
 
     def slots(self) -> int:
-        """All slots of the nodes that could take anything, taken ones too."""
+        """Return the total slots, free or used, of all schedulable and responsive nodes."""
         return sum(
             node.slots for node in self._nodes if node.is_schedulable and not self._quiet[node.id]
         )
 
     def has_room(self) -> bool:
-        """True while any node could take anything."""
+        """Return whether any node has a free slot."""
         return any(self._free(node) > 0 for node in self._nodes)
 
     def _free(self, node: Node) -> int:
@@ -121,7 +124,7 @@ class Board:
         return -preferred(version, node), crowds[node.id], load, node.id
 
     def _crowds(self, version: Version) -> Counter[NodeId]:
-        """How many of the process are at each node already, when it wants to be spread."""
+        """Count the process's executions on each node, or in its zone, if it must be spread."""
         if not version.spread:
             return Counter()
         counts = self._of_process.get(version.process)
@@ -150,7 +153,7 @@ def explain(
     timing: Timing,
     slow_start: SlowStart | None = None,
 ) -> tuple[NotChosen, ...]:
-    """Why a pending execution is not running: its key, or the reason of each node."""
+    """Return why a pending execution is not running: its key, a pause, or a reason per node."""
     if not execution.ready_serial:
         return (NotChosen(NO_NODE, _why_held(state, execution)),)
     if queues.is_paused(state, execution.environment, execution.process):
@@ -176,7 +179,7 @@ def _why_held(state: ClusterState, execution: Execution) -> str:
 
 
 def crowd(state: ClusterState, process: ProcessName) -> Counter[NodeId]:
-    """How many executions of a process each node holds."""
+    """Return how many executions of `process` each node owns."""
     return Counter(
         node.id
         for node in state.nodes.values()
@@ -186,7 +189,7 @@ def crowd(state: ClusterState, process: ProcessName) -> Counter[NodeId]:
 
 
 def preferred(version: Version, node: Node) -> int:
-    """How many of the preferred labels the node has."""
+    """Return how many of the version's preferred labels `node` has."""
     return sum(node.labels.get(name) == value for name, value in version.prefer.items())
 
 

@@ -1,8 +1,9 @@
-"""What the leader would like to commit in this round, each command with its reason.
+"""Plan the commands that the leader should propose in one pass, each with its reason.
 
-Committing belongs to the leader's shell, and apply checks everything again. What stays true: the
-planner cannot write, a round is bounded, and its cost follows the work it plans, not the number
-that waits.
+The leader's shell proposes them, and the state machine validates each one again.
+
+Invariant: the planner never changes the state, a pass is bounded, and its cost depends on the work
+that it plans, not on the size of the backlog.
 """
 
 import heapq
@@ -28,7 +29,7 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 @dataclass(frozen=True, slots=True)
 class Planned:
-    """A command the leader would like to commit, and why."""
+    """A command for the leader to propose, with its reason code."""
 
     command: wire.Command
     reason: str
@@ -36,7 +37,11 @@ class Planned:
 
 @dataclass(frozen=True, slots=True)
 class Moment:
-    """Now, twice: the leader's monotonic clock for leases, cluster time for waits and deadlines."""
+    """The current time on two clocks.
+
+    `now_ms` is the leader's monotonic clock, for leases. `time_ms` is the cluster time, for waits
+    and deadlines.
+    """
 
     now_ms: int
     time_ms: int
@@ -51,10 +56,10 @@ def plan(
     limits: Limits,
     slow_start: SlowStart | None = None,
 ) -> list[Planned]:
-    """The commands of one round, the most urgent first.
+    """Return the commands of one planning pass, most urgent first.
 
-    To be called by the leader only, after `liveness.notice`, and again when what it planned before
-    was applied or refused: it does not know what is under way.
+    Only the leader calls this, after `Liveness.track_nodes`. The planner does not know which
+    commands are in flight, so call it again only once the previous ones were applied or rejected.
     """
     board = Board(
         state,
@@ -66,7 +71,8 @@ def plan(
     )
     most = limits.plan_commands_per_round_max
     due = _due(state, liveness, moment, timing=timing, limits=limits)
-    # Thousands may wait for the same instant; nothing else would start until all have their turn.
+    # Give timers only half of the budget at first. Thousands may fire at once, and nothing else
+    # would start until all of them were handled.
     planned = list(islice(due, (most + 1) // 2))
     work = _work(state, liveness, moment, board, timing=timing, limits=limits)
     planned += islice(work, most - len(planned))
@@ -77,7 +83,7 @@ def plan(
 def _due(
     state: ClusterState, liveness: Liveness, moment: Moment, *, timing: Timing, limits: Limits
 ) -> Iterator[Planned]:
-    """What time alone brings."""
+    """Yield the commands that are due because time has passed."""
     yield from _expirations(state, liveness, moment, timing=timing)
     yield from _releases(state, moment)
     for release in gates.releases(state, time_ms=moment.time_ms, limits=limits):
@@ -101,7 +107,7 @@ def _work(
     timing: Timing,
     limits: Limits,
 ) -> Iterator[Planned]:
-    """What nodes are given."""
+    """Yield the commands that assign triggers and executions to nodes."""
     for command in triggers.plan_triggers(state, liveness, now_ms=moment.now_ms, timing=timing):
         yield Planned(wire.Command(version=VERSION, assign_trigger=command), command.reason)
     yield from _assignments(state, board, moment, limits=limits)
@@ -123,7 +129,8 @@ def _expirations(
 def _releases(state: ClusterState, moment: Moment) -> Iterator[Planned]:
     for execution_id in state.waits.due(moment.time_ms):
         execution = state.executions[execution_id]
-        # A leader with longer leases may have come since: apply would refuse it, round after round.
+        # A leader with longer leases may have been elected since. The state machine would then
+        # reject the release in every pass.
         if transitions.doubt_ends_ms(state, execution) > moment.time_ms:
             continue
         progress = execution.progress
@@ -160,7 +167,8 @@ def _ends_of_collections(state: ClusterState, moment: Moment) -> Iterator[Planne
     for until_ms, name in state.collection_ends:
         if until_ms > moment.time_ms:
             return
-        # While there is no room it waits: apply would refuse it, round after round.
+        # Wait while the submission limit is reached, or the state machine would reject the command
+        # in every pass.
         process = state.collections[name].process
         if not apply_submissions.limit_reached(state, (name.environment, process)):
             command = wire.EndCollection(
@@ -170,7 +178,7 @@ def _ends_of_collections(state: ClusterState, moment: Moment) -> Iterator[Planne
 
 
 def _timeouts(state: ClusterState, moment: Moment) -> Iterator[Planned]:
-    """Times that are over, but for those that must first know what became of an effect."""
+    """Fail executions that timed out or expired, unless an effect's outcome is still awaited."""
     over: set[ExecutionId] = set()
     for execution_id in state.deadlines.due(moment.time_ms):
         execution = state.executions[execution_id]
@@ -192,10 +200,10 @@ def _over(state: ClusterState, execution: ExecutionId, code: str) -> Planned:
 def _assignments(
     state: ClusterState, board: Board, moment: Moment, *, limits: Limits
 ) -> Iterator[Planned]:
-    """Higher priorities first, then in fair turns among processes; of each what had begun first.
+    """Yield assignments by priority, then by fair share between processes.
 
-    What had begun goes before the rest of its own process only: one that waits often comes back
-    again and again, and would starve all others.
+    Within a process, executions that have already started go first. They do not go ahead of other
+    processes, because an execution that waits often would return again and again and starve them.
     """
     if not board.has_room():
         return
@@ -219,10 +227,10 @@ def _assignments(
 
 
 class _Heads:
-    """How far each lane was read in this round."""
+    """The read position in each lane (queue of pending executions) during one planning pass."""
 
     def __init__(self, state: ClusterState, moment: Moment, *, over_max: int) -> None:
-        """`over_max`: behind so many of a lane whose time is over it is not read on."""
+        """Stop reading a lane after `expired_max` of its executions have run out of time."""
         self._state = state
         self._time_ms = moment.time_ms
         self._over_max = over_max
@@ -231,10 +239,11 @@ class _Heads:
         self._first: dict[Lane, Execution] = {}
 
     def next_of(self, claim: Claim, board: Board) -> tuple[Execution | None, Choice | None]:
-        """The first of those that can be placed now: what had begun, then what became ready first.
+        """Return the claim's next execution that can be placed now, with its node.
 
-        All of a lane have the same needs, so the first that fits nowhere ends it; only those that
-        wait for one certain node (failover `hold`) are passed over.
+        Started executions go first, then those that became ready first. All executions in a lane
+        have the same requirements, so a lane ends at the first one that fits nowhere. Only those
+        that wait for a specific node (failover `hold`) are skipped.
         """
         while True:
             heads = [head for lane in claim.lanes if (head := self._head(lane)) is not None]
@@ -265,7 +274,7 @@ class _Heads:
         return found
 
     def _is_over(self, execution: Execution) -> bool:
-        """Its time is over: it ends in this round or the next ones instead of running."""
+        """Return whether the execution has run out of time and will be failed, not assigned."""
         time_ms = self._time_ms
         if 0 < execution.expires_at_ms <= time_ms and not execution.started_at_ms:
             return True

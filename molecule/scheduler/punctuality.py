@@ -1,7 +1,9 @@
-"""Which deadlines of processes are over: what the leader says so that it is told.
+"""Find breaches of process deadlines for the leader to record.
 
-What ends is judged by apply (`cluster/punctuality.py`); here is what goes on, and what never ran.
-What stays true: without a process that has a deadline nothing is looked at.
+The state machine checks executions when they finish. This module covers executions that are still
+running, and schedules that never fired.
+
+Invariant: no execution is scanned unless some process has a deadline.
 """
 
 from collections.abc import Iterable, Iterator
@@ -16,13 +18,13 @@ from molecule.model.ids import ProcessName, VersionId
 from molecule.wire.v1 import commands_pb2 as wire
 
 Bounds = dict[tuple[ProcessName, VersionId], int]
-"""By version: what was accepted before this instant, and goes on, is late."""
+"""For each version, the time before which an accepted but unfinished execution is late."""
 Late = dict[DeploymentName, list[str]]
-"""Executions that are late and were not told yet."""
+"""The late executions of each deployment that have not been reported yet."""
 
 
 def bounds_at(state: ClusterState, *, time_ms: int) -> Bounds:
-    """Those of all versions with a deadline; empty: there is nothing to look at."""
+    """Return the cutoff of each version with a deadline. If empty, nothing needs checking."""
     bounds: Bounds = {}
     for version in state.versions.values():
         times = _times(version.deadline, time_ms) if version.deadline is not None else None
@@ -32,7 +34,10 @@ def bounds_at(state: ClusterState, *, time_ms: int) -> Bounds:
 
 
 def note_late(executions: Iterable[Execution], bounds: Bounds, late: Late) -> None:
-    """Add those of them that are late. There may be a million: ask for some at a time."""
+    """Add the late ones among `executions` to `late`.
+
+    There may be a million executions, so pass them in batches.
+    """
     for execution in executions:
         before_ms = bounds.get((execution.process, execution.version), 0)
         if execution.accepted_at_ms >= before_ms or execution.is_late:
@@ -45,9 +50,9 @@ def note_late(executions: Iterable[Execution], bounds: Bounds, late: Late) -> No
 def judged(
     state: ClusterState, bounds: Bounds, late: Late, *, time_ms: int, count_max: int
 ) -> Iterator[wire.JudgeDeadline]:
-    """A command for each process of which something is to be told, or whose next time is unknown.
+    """Yield a command for each process with a breach to record or a new due time.
 
-    Each names at most `count_max` executions; the next look finds the others.
+    Each command lists at most `count_max` executions; the next check finds the rest.
     """
     if not bounds:
         return
@@ -62,7 +67,8 @@ def judged(
         )
         known = state.versions[deployment.process, deployment.version].deadline
         times = _times(known, time_ms) if known is not None else None
-        # Until all are told, those that end meanwhile are judged by the time that is over.
+        # Keep the elapsed due time until all breaches are reported, so that executions that finish
+        # meanwhile are checked against it.
         if times is not None and len(late.get(name, [])) <= count_max:
             is_new = punctuality.is_due_anew(state, deployment, due_ms=times[1])
             command.due_ms = times[1] if is_new else 0
@@ -71,7 +77,7 @@ def judged(
 
 
 def _times(known: Deadline, time_ms: int) -> tuple[int, int] | None:
-    """Before when is late what was accepted, and the next time of the clock (0: it has none)."""
+    """Return the lateness cutoff and the next due time, which is 0 for a relative deadline."""
     if known.within_ms:
         return time_ms - known.within_ms, 0
     if not known.at:
@@ -79,17 +85,17 @@ def _times(known: Deadline, time_ms: int) -> tuple[int, int] | None:
     try:
         return deadline.around(known.at, known.zone, time_ms)
     except (ZoneInfoNotFoundError, ValueError):
-        return None  # this machine does not know a zone that the one knew which built it
+        return None  # this node lacks a time zone that the deploying node had
 
 
 def _never_ran_ms(state: ClusterState, name: DeploymentName, before_ms: int) -> int:
-    """The time at which its schedule was to fire and did not; 0: there is none."""
+    """Return the time at which the process's schedule failed to fire, or 0."""
     deployment, group = state.deployments[name], state.groups.get(punctuality.schedule_of(name))
     version = state.versions[deployment.process, deployment.version]
     if group is None or not (deployment.trigger_on and version.has_trigger):
         return 0
     if deployment.held is not None:
-        return 0  # of what a restore holds, it may have run in the time that is forgotten
-    # What passed while the trigger was off was not to run.
+        return 0  # after a restore, it may have run in the data-loss window
+    # Times that passed while the trigger was off do not count as missed.
     is_missing = deployment.trigger_since_ms <= group.next_ms < before_ms
     return group.next_ms if is_missing else 0

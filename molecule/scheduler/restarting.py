@@ -1,6 +1,7 @@
-"""Whether a voter may be lost now, and whether a node may be restarted now, each with its reason.
+"""Report how many voters the cluster can lose, and whether a node is safe to restart.
 
-Pure. Documents that only one node has are not here: `node drain --plan` asks the voters for them.
+The module is pure. It does not consider documents that only one node has; `node drain --plan` asks
+the voters about those.
 """
 
 from collections.abc import Sequence
@@ -11,14 +12,14 @@ from molecule.model.ids import NodeId
 
 
 class Verdict(NamedTuple):
-    """Yes or no, because of what."""
+    """Whether a restart is safe, with an explanation."""
 
     safe: bool
     because: str
 
 
 def may_lose(state: ClusterState, voters: Sequence[str]) -> tuple[int, str]:
-    """How many more voters may be lost with the rest going on, and why it is not more."""
+    """Return how many more voters can be lost without losing quorum, with an explanation."""
     down = [name for name in voters if not _is_up(state, name)]
     needed = len(voters) // 2 + 1
     spare = max(0, len(voters) - len(down) - needed)
@@ -28,11 +29,11 @@ def may_lose(state: ClusterState, voters: Sequence[str]) -> tuple[int, str]:
     if spare:
         return spare, f"all {len(voters)} voters are up, and {needed} are needed"
     few = "there is only one voter" if len(voters) == 1 else f"there are only {len(voters)} voters"
-    return spare, f"{few}: with three of them one may be lost"
+    return spare, f"{few}; three voters are needed to tolerate the loss of one"
 
 
 def restart(state: ClusterState, voters: Sequence[str], name: str) -> Verdict:
-    """Can this node be restarted now? Nothing that was accepted is lost either way."""
+    """Return whether the node can be restarted now. Accepted work is never lost either way."""
     node = state.nodes[NodeId(name)]
     others = [voter for voter in voters if voter != name and _is_up(state, voter)]
     needed = len(voters) // 2 + 1
@@ -41,16 +42,18 @@ def restart(state: ClusterState, voters: Sequence[str], name: str) -> Verdict:
         why = f"{_names(down)} down, " if down else ""
         return Verdict(
             False,
-            f"{why}only {len(others)} of {len(voters)} voters would be up and {needed} are needed: "
-            "nothing would be accepted until it is back",
+            f"{why}only {len(others)} of {len(voters)} voters would be up and {needed} "
+            "are needed, so nothing would be accepted until this node is back",
         )
     if not any(other.is_schedulable and other.id != node.id for other in state.nodes.values()):
-        return Verdict(False, "no other node takes work now: everything would wait for it")
+        return Verdict(
+            False, "no other node can run work now, so all work would wait for this node"
+        )
     told = [f"{len(others)} of {len(voters)} voters stay up and {needed} are needed"]
     if state.leader == name:
-        told.append("it leads, so the others elect a leader first: for that moment callers wait")
+        told.append("it is the leader, so callers wait briefly while the others elect a new one")
     if node.held:
-        told.append(f"drain it first: {len(node.held)} executions that it holds go on elsewhere")
+        told.append(f"drain it first to move its {len(node.held)} executions to other nodes")
     return Verdict(True, "; ".join(told))
 
 

@@ -1,7 +1,8 @@
-"""How far the leader may purge single processes: by their option `retain`.
+"""Compute the retention cutoff of each process that sets the `retain` option.
 
-What stays true: nothing is purged that a key may still answer with, that ended within the time that
-even an early purge leaves alone, or that an execution which goes on was told the end of.
+Invariant: an execution is never purged while its idempotency key can still return it, while it is
+within the minimum retention that even an early purge respects, or while an unfinished execution may
+still read its result.
 """
 
 from molecule.cluster import dedup
@@ -11,7 +12,10 @@ from molecule.model import dispatches
 
 
 def horizons(state: ClusterState, *, now_ms: int, floor_ms: int) -> dict[DeploymentName, int]:
-    """For each active process that says `retain`: before when what ended may go."""
+    """Return the time before which finished executions may be purged, by deployment.
+
+    Only active processes that set `retain` are included.
+    """
     found: dict[DeploymentName, int] = {}
     for name, deployment in state.deployments.items():
         version = state.versions[deployment.process, deployment.version]
@@ -22,14 +26,15 @@ def horizons(state: ClusterState, *, now_ms: int, floor_ms: int) -> dict[Deploym
         return found
     needed = _needed_from_ms(state)
     for name, before_ms in found.items():
-        # What an execution waits for may have ended before it was accepted, while its key counted.
+        # An awaited execution may have finished before its waiter was accepted, within the
+        # deduplication window.
         window_ms = dedup.window_ms(state, state.versions[name[1], state.deployments[name].version])
         found[name] = min(before_ms, needed.get(name[0], now_ms) - window_ms)
     return found
 
 
 def _needed_from_ms(state: ClusterState) -> dict[str, int]:
-    """By environment, when the oldest was accepted of those that read results of others."""
+    """Return each environment's oldest acceptance time of executions that await others."""
     needed: dict[str, int] = {}
     for execution in state.executions.values():
         if _reads_others(execution):
@@ -41,6 +46,6 @@ def _needed_from_ms(state: ClusterState) -> dict[str, int]:
 def _reads_others(execution: Execution) -> bool:
     progress = execution.progress
     if progress is None or not (progress.parts_begun or progress.signals):
-        return False  # nearly all of them, and there may be a million
+        return False  # fast path for nearly all of up to a million executions
     told = (dispatches.execution_of(signal.awaited.name) for signal in progress.signals.values())
     return bool(progress.parts_begun) or any(told)

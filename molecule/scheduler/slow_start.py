@@ -1,9 +1,12 @@
-"""How many executions a node may hold that loses its lease again and again.
+"""Limit the executions assigned to a node that loses its lease repeatedly.
 
-Where processors are scarce, moving work costs more of them than doing it. So each loss in a row
-halves what the node is given, and what ends there lets more in. Pure: every voter keeps the same
-from the entries it applies, and one that starts begins anew. What stays true: a node always gets at
-least one, a single loss bounds nothing, and neither does the death of a process.
+When CPU is scarce, moving work costs more than running it. Each further consecutive lease loss
+therefore halves the node's limit, and each execution that it finishes raises the limit by one.
+Every voter derives the same limits from the entries that it applies, and a restarted voter starts
+with none.
+
+Invariant: the limit is always at least one. Neither a single lease loss nor a process crash limits
+a node.
 """
 
 from dataclasses import dataclass
@@ -15,32 +18,32 @@ from molecule.model.execution import ExecutionState
 from molecule.model.ids import NodeId
 
 QUIET_MS: Final = 60_000
-"""So long without a loss makes up for one."""
+"""Each period of this length without a lease loss cancels one loss."""
 _ONE_LOSS_MS: Final = 5_000
-"""The workers of a node do not all die at the same instant."""
+"""Losses within this window count as one, because a node's workers do not all die at once."""
 _BY_LEASE: Final = frozenset({"lease", "starved", "silent"})
-"""Causes of deaths of workers that could not renew."""
+"""The causes of worker death that mean the worker could not renew its lease."""
 _TAKEN: Final = frozenset({"lease_expired", "node_dead", "higher_incarnation", "worker_died"})
 _DONE: Final = frozenset({ExecutionState.COMPLETED, ExecutionState.WAITING})
-"""Where an execution goes whose node did all it could."""
+"""The states that an execution enters when its node ran it as far as possible."""
 
 
 @dataclass(slots=True)
 class _Losses:
     in_a_row: int
     at_ms: int
-    """Of the last one, in the cluster's time."""
+    """The cluster time of the latest loss."""
     done: int = 0
-    """How many executions went as far as they could there since."""
+    """How many executions completed or started waiting on the node since the latest loss."""
 
     def left(self, node: Node, time_ms: int) -> int:
-        """Those that no quiet time has made up for; it begins when the node is back."""
+        """Return the losses not yet cancelled by quiet time, counted from the node's return."""
         quiet_ms = time_ms - max(self.at_ms, node.registered_at_ms)
         return max(0, self.in_a_row - max(0, quiet_ms) // QUIET_MS)
 
 
 class SlowStart:
-    """One per voter. `note` after each entry, in order."""
+    """The slow start state of one voter. Call `record` after applying each entry, in order."""
 
     __slots__ = ("_known",)
 
@@ -48,7 +51,7 @@ class SlowStart:
         self._known: dict[NodeId, _Losses] = {}
 
     def room(self, node: Node, *, time_ms: int) -> int:
-        """How many executions it may hold now: its slots, or fewer."""
+        """Return how many executions `node` may own now: at most its number of slots."""
         known = self._known.get(node.id)
         halved = known.left(node, time_ms) - 1 if known is not None else 0
         if known is None or halved <= 0:
@@ -56,7 +59,7 @@ class SlowStart:
         return min(node.slots, max(1, node.slots >> halved) + known.done)
 
     def note(self, state: ClusterState, changes: Changes) -> None:
-        """Look at what an entry changed; `state` is the state behind it."""
+        """Update the limits from an entry's changes. `state` is the state after that entry."""
         if self._known:
             self._count(state, changes)
         for name in _lost(state, changes):
@@ -88,12 +91,12 @@ class SlowStart:
         if known is not None and at_ms - known.at_ms < _ONE_LOSS_MS:
             return
         before = known.left(node, at_ms) if known is not None else 0
-        # By then it gets one, and each more would only take longer to make up for.
+        # Cap the count where the limit reaches one. More losses would only delay recovery.
         self._known[node.id] = _Losses(min(before, node.slots.bit_length()) + 1, at_ms)
 
 
 def _lost(state: ClusterState, changes: Changes) -> set[NodeId]:
-    """Who lost work because a lease ran out, as the leader or the node itself said."""
+    """Return the nodes that lost work in this entry because a lease expired."""
     lost = set()
     for loss in reversed(state.losses.values()):
         if loss.index != changes.index:

@@ -1,8 +1,9 @@
-"""Why an execution that is pending or before a gate does not run now, read off the state.
+"""Explain from the current state why a pending or gated execution is not running.
 
-Nobody decided that it waits: it is what the state at its index comes to. What stays true: each
-cause that a decision brought about names the log index of that decision, and tells nothing that
-changes while the decision stands.
+Waiting is usually not a logged decision, but a consequence of the state at its current index.
+
+Invariant: a cause that results from a decision cites the log index of that decision, and includes
+nothing that changes while the decision is in effect.
 """
 
 from collections.abc import Iterator, Mapping
@@ -24,17 +25,20 @@ from molecule.scheduler.liveness import Liveness
 from molecule.scheduler.slow_start import SlowStart
 
 Decided = tuple[int, int]
-"""The log index of a decision, and when it was made."""
+"""The log index and the time of a decision."""
 
 _TOLD_MAX: Final = 10
 _COUNTED_MAX: Final = 10_000
 _TIMING: Final = Timing()
-"""Never read for a verdict: without heartbeats no node counts as silent."""
+"""This does not affect the result, because without heartbeats no node counts as silent."""
 
 
 @dataclass(frozen=True, slots=True)
 class Cause:
-    """What keeps it from running. `index` 0: nobody decided it, the state as a whole says so."""
+    """One reason why an execution is not running.
+
+    An `index` of 0 means that it follows from the current state, not from a single decision.
+    """
 
     text: str
     index: int = 0
@@ -49,7 +53,7 @@ def causes(
     blockers: Mapping[str, Decided],
     slow_start: SlowStart | None = None,
 ) -> Iterator[Cause]:
-    """Of a pending one: its key, a pause, the reason of each node, what goes before it."""
+    """Yield why a pending execution waits: its key, a pause, the nodes, or work ahead of it."""
     execution = state.executions.get(ExecutionId(execution_id))
     if execution is None:
         return
@@ -69,10 +73,10 @@ def causes(
     before, ahead = _ahead(state, execution)
     if free:
         facts = {"reason": "others_first", **before, "not_chosen": told}
-        text = f"{free[0]} could run it; it is its turn with the next round of the leader"
+        text = f"{free[0]} can run it; it is queued for the leader's next scheduling pass"
     else:
         facts = {"reason": "no_node", **before, "not_chosen": told}
-        text = f"no node can take it now: {nodes or 'none has registered'}"
+        text = f"no node can run it now: {nodes or 'no node has registered'}"
     yield Cause(text + ahead, facts=facts)
     for one in choice:
         node = state.nodes.get(one.node)
@@ -81,16 +85,16 @@ def causes(
 
 
 def drain_of(node: Node) -> Cause:
-    """By which command a node is being emptied."""
+    """Return the cause that describes the drain of `node`."""
     why = f" by {node.drain_actor}" if node.drain_actor else ""
-    why += ", because its process is about to end" if node.drain_life else ""
+    why += ", because it is shutting down" if node.drain_life else ""
     facts = {"reason": "draining", "node": node.id, "actor": node.drain_actor}
-    text = f"{node.id} is being emptied{why}"
+    text = f"{node.id} is being drained{why}"
     return Cause(text, node.drain_index, node.drain_at_ms, facts)
 
 
 def rounds(state: ClusterState, execution_id: str) -> Iterator[Cause]:
-    """Of one that waits for its parts: where the first of them are."""
+    """Yield the status of the first unfinished children that an execution is waiting for."""
     execution = state.executions.get(ExecutionId(execution_id))
     open_ = parts.open_of(state, execution) if execution is not None else []
     if not open_:
@@ -101,14 +105,14 @@ def rounds(state: ClusterState, execution_id: str) -> Iterator[Cause]:
     ]
     more = f"; and {len(open_) - len(told)} more" if len(open_) > len(told) else ""
     facts = {"reason": "dispatched", "parts": len(open_)}
-    yield Cause(f"rounds of it run as parts: {'; '.join(told)}{more}", facts=facts)
+    yield Cause(f"its iterations run as child executions: {'; '.join(told)}{more}", facts=facts)
 
 
 def gate(state: ClusterState, execution_id: str) -> Iterator[Cause]:
-    """Of one that waits before the gate of a connection: breaker, rate, and who goes first."""
+    """Yield why an execution waits at a connection gate: breaker, limits and queue position."""
     execution = state.executions.get(ExecutionId(execution_id))
     if execution is None or execution.state is not ExecutionState.WAITING:
-        return  # it was let through since somebody looked at it
+        return  # it was released after the caller read its status
     connection = gates.connection_of(state, execution)
     if connection is None:
         return
@@ -120,8 +124,8 @@ def gate(state: ClusterState, execution_id: str) -> Iterator[Cause]:
         yield from _held(connection)
     elif connection.open_until_ms == connection.opened_at_ms > 0:
         facts: dict[str, Any] = {"reason": "let_go", "connection": name}
-        text = f"all calls of {name} were held back; now one goes first, and with each that goes "
-        text += "well one more"
+        text = f"all calls to {name} were blocked; they are resuming with a single call, "
+        text += "and each success allows one more"
         yield Cause(text, connection.opened_index, connection.opened_at_ms, facts)
     elif gates.is_closed(connection):
         open_ms = connection.open_until_ms - connection.opened_at_ms
@@ -132,16 +136,16 @@ def gate(state: ClusterState, execution_id: str) -> Iterator[Cause]:
             "open_until_ms": connection.open_until_ms,
         }
         text = (
-            f"too many calls of {name} failed, so its breaker opened for {open_ms} ms, until "
-            f"{instants.shown(connection.open_until_ms)}; after them one at a time tries, and with "
-            "each call that goes well one more"
+            f"too many calls to {name} failed, so its circuit breaker opened for "
+            f"{open_ms} ms, until {instants.shown(connection.open_until_ms)}; calls then "
+            "resume with a single probe, and each success allows one more"
         )
         yield Cause(text, connection.opened_index, connection.opened_at_ms, facts)
     yield _place_before(state, execution, connection)
 
 
 def _held(connection: Connection) -> Iterator[Cause]:
-    """By whom all calls are held back, and why."""
+    """Yield the operator overrides that block all calls on `connection`."""
     for lever in ("pause", "trip"):
         moved = connection.levers.get(lever)
         if moved is not None:
@@ -156,12 +160,15 @@ def _held(connection: Connection) -> Iterator[Cause]:
                 "actor": moved.actor,
                 "at_ms": moved.at_ms,
             }
-            text = f"all calls of {name} are held back{by}{because}; `{end}` lets them go"
+            text = (
+                f"all calls to {name} are blocked{by}{because}; run `molecule {end}` to allow "
+                "them again"
+            )
             yield Cause(text, moved.index, moved.at_ms, facts)
 
 
 def _place_before(state: ClusterState, execution: Execution, connection: Connection) -> Cause:
-    """Where it stands, and what is free; it changes with every call."""
+    """Return the execution's queue position at the gate and the gate's current capacity."""
     place_now = connection.waiting.index((execution.accepted_serial, execution.id)) + 1
     phase = gates.phase(connection, time_ms=state.time_ms)
     policy = connection.policy
@@ -173,13 +180,16 @@ def _place_before(state: ClusterState, execution: Execution, connection: Connect
         "waiting": len(connection.waiting),
         "let_through": len(connection.passes),
     }
-    text = f"it is number {place_now} of {len(connection.waiting)} before {policy.connection}"
+    text = (
+        f"it is number {place_now} of {len(connection.waiting)} in the queue for "
+        f"{policy.connection}"
+    )
     if policy.has_breaker:
-        text += f", whose breaker is {gates.breaker(connection, time_ms=state.time_ms)}"
+        text += f", whose circuit breaker is {gates.breaker(connection, time_ms=state.time_ms)}"
     if policy.at_once:
         under_way = gates.under_way(state, connection, time_ms=state.time_ms)
         facts |= {"at_once": policy.at_once, "under_way": under_way}
-        text += f"; {under_way} of {policy.at_once} requests are under way that may be at a time"
+        text += f"; {under_way} of at most {policy.at_once} concurrent requests are in flight"
     if policy.has_rate:
         booked_ms = max(0, connection.next_permit_us - state.time_ms * 1_000) // 1_000
         turn_us = rates.turn_us(
@@ -195,8 +205,8 @@ def _place_before(state: ClusterState, execution: Execution, connection: Connect
             "expected_at_ms": turn_us // 1_000,
         }
         text += (
-            f"; its rate allows {policy.rate_limit} per {policy.rate_per_ms} ms, and calls are "
-            f"booked for the next {booked_ms} ms, so its turn is at about "
+            f"; the rate limit is {policy.rate_limit} per {policy.rate_per_ms} ms and is "
+            f"reserved for the next {booked_ms} ms, so its turn is expected at about "
             f"{instants.shown(turn_us // 1_000)}"
         )
     return Cause(text, facts=facts)
@@ -208,13 +218,18 @@ def _pause(state: ClusterState, execution: Execution) -> Cause | None:
         lever = maintenance.lever
         because = f": {lever.reason}" if lever.reason else ""
         facts = {"reason": "maintenance", "actor": lever.actor, "at_ms": lever.at_ms}
-        text = f"the cluster is in maintenance, by {lever.actor or 'somebody'}{because}"
+        text = (
+            f"the cluster was put into maintenance mode by {lever.actor or 'an operator'}{because}"
+        )
         return Cause(text, lever.index, lever.at_ms, facts)
     deployment = state.deployments.get((execution.environment, execution.process))
     if deployment is None:
         return None
     if deployment.held is not None and not deployment.held.trigger_only:
-        told = "the process is held since the cluster was restored: molecule cluster release"
+        told = (
+            "the process is on hold because the cluster was restored; release it with "
+            "`molecule cluster release`"
+        )
         index, at_ms = state.generation.from_index, deployment.held.from_ms
         return Cause(told, index, at_ms, {"reason": "restored"})
     if deployment.pause is None:
@@ -227,7 +242,7 @@ def _pause(state: ClusterState, execution: Execution) -> Cause | None:
 
 
 def _ahead(state: ClusterState, execution: Execution) -> tuple[dict[str, int], str]:
-    """What goes before it: higher priorities, its own process, others by their shares."""
+    """Return facts and text about the work ahead: by priority, process and fair share."""
     mine = queues.lane_of(execution)
     lanes = [
         lane for lane in state.lanes if not queues.is_paused(state, lane.environment, lane.process)
@@ -246,15 +261,18 @@ def _ahead(state: ClusterState, execution: Execution) -> tuple[dict[str, int], s
     )
     own = next(one for one in rivals if one.name == (mine.environment, mine.process))
     told = {"before": before, "higher": first, "held": own.held, "part": own.part}
-    text = f"; {first} of a higher priority go first" if first else ""
-    text += f"; {before} of its process go before it" if before else ""
+    text = f"; higher-priority executions ahead of it: {first}" if first else ""
+    text += f"; executions of the same process ahead of it: {before}" if before else ""
     if len(rivals) > 1 and own.held >= own.part:
-        text += f"; its process has {own.held} slots, and its share of them is {own.part}"
+        text += f"; its process is using {own.held} slots, and its fair share is {own.part}"
     return told, text
 
 
 def holders(state: ClusterState, execution_id: str) -> list[ExecutionId]:
-    """Which executions hold the key that it wants; some have ended, and hold it for a reason."""
+    """Return the executions that hold the concurrency key that this execution needs.
+
+    Some of them may have finished, and hold the key as stragglers or for dead letters.
+    """
     execution = state.executions.get(ExecutionId(execution_id))
     key = queues.key_of(execution) if execution is not None else None
     if execution is None or key is None or execution.ready_serial:
@@ -267,15 +285,15 @@ def holders(state: ClusterState, execution_id: str) -> list[ExecutionId]:
 
 
 def _straggler(state: ClusterState, late: Straggler) -> tuple[dict[str, Any], str]:
-    """Why a key is not free although what held it has ended, or lets others pass."""
-    is_over = "is parked" if late.execution in state.executions else "has ended"
-    held = f"its key {late.key.key} is still held by {late.execution}, which {is_over}"
+    """Explain why a finished or parked execution still holds a concurrency key."""
+    is_over = "is parked" if late.execution in state.executions else "has finished"
+    held = f"its concurrency key {late.key.key} is still held by {late.execution}, which {is_over}"
     if late.node:
         facts: dict[str, Any] = {"reason": "key_held_by_straggler", "node": late.node}
-        return facts, f"{held}, but whose node {late.node} has not said that it stopped"
+        return facts, f"{held}, but node {late.node} has not confirmed that it stopped running"
     facts = {"reason": "key_held_by_straggler", "until_ms": late.until_ms}
     until = instants.shown(late.until_ms)
-    return facts, f"{held}, but whose last request may be under way until {until}"
+    return facts, f"{held}, but its last request may be in flight until {until}"
 
 
 def _key(
@@ -289,8 +307,8 @@ def _key(
         if hold is not None:
             facts |= {"reason": "key_held_for_dead_letters", "dead_letters": hold.dead_letters}
             text = (
-                f"its key {execution.concurrency_key} is held for {hold.dead_letters} dead letters "
-                f"of {name} until they are settled"
+                f"its concurrency key {execution.concurrency_key} is held until "
+                f"{hold.dead_letters} dead letters of {name} are redriven or discarded"
             )
         elif name in state.stragglers:
             told, text = _straggler(state, state.stragglers[name])
@@ -298,5 +316,8 @@ def _key(
         else:
             holder = state.executions[name].state.value
             facts |= {"reason": "key_held", "state": holder}
-            text = f"its key {execution.concurrency_key} is held by {name}, which is {holder}"
+            text = (
+                f"its concurrency key {execution.concurrency_key} is held by {name}, which is "
+                f"{holder}"
+            )
         yield Cause(text, index, at_ms, facts)

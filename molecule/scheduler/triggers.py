@@ -1,7 +1,8 @@
-"""Which node should run the trigger of each deployment.
+"""Choose the node that runs the trigger of each deployment.
 
-Running it belongs to the node's worker. What stays true: a deployment that is switched on has its
-trigger on exactly one node that can run it, as soon as there is one.
+A worker on that node runs the trigger.
+
+Invariant: each enabled trigger runs on exactly one eligible node, as soon as one exists.
 """
 
 from collections import Counter
@@ -17,7 +18,10 @@ from molecule.wire.v1 import commands_pb2 as wire
 def plan_triggers(
     state: ClusterState, liveness: Liveness, *, now_ms: int, timing: Timing
 ) -> list[wire.AssignTrigger]:
-    """Give every trigger without a node to the fitting node with the fewest triggers, then load."""
+    """Assign each unplaced trigger to the eligible node with the fewest triggers.
+
+    Ties go to the node with the fewest executions.
+    """
     if state.steering.maintenance is not None:
         return []
     usable = [
@@ -52,6 +56,6 @@ def plan_triggers(
 
 
 def choose(version: Version, usable: list[Node], running: Counter[NodeId]) -> Node | None:
-    """The node for one trigger, `running` counting those that each has; None when none fits."""
+    """Return the node for one trigger, or None. `running` counts the triggers on each node."""
     fit = [node for node in usable if placement.fits(version, node)]
     return min(fit, key=lambda node: (running[node.id], len(node.held), node.id), default=None)

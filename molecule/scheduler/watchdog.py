@@ -1,9 +1,11 @@
-"""Who is alive and yet gets nowhere: a leader with a slow disk, a node whose work stands still.
+"""Detect gray failures: a leader with a slow disk, or a live node whose work is stalled.
 
-Pure: the state and what the leader heard come in, at most one measure goes out. What stays true:
-nobody is judged by time alone, only by what others do meanwhile with the same; so a slow target,
-which is slow for all, moves nothing. At most one node is emptied at a time, and only while all
-others are up and two of them take work.
+The module is pure. It takes the state and the leader's observations, and returns at most one
+action.
+
+Invariant: a node is judged by comparison with other nodes that do the same work, never by time
+alone, so a target system that is slow for all nodes triggers nothing. At most one node is drained
+at a time, and only while all others are schedulable and at least two remain.
 """
 
 from collections import Counter, deque
@@ -17,37 +19,37 @@ from molecule.config import Limits
 from molecule.model.ids import ExecutionId, NodeId
 
 _TIMES_FASTER: Final = 4
-"""So much faster the syncs of a voter must be that takes over from a slow leader."""
+"""How many times faster a voter's syncs must be for it to replace a slow leader."""
 _OTHERS_MIN: Final = 2
-"""Nodes that go on taking work while one is emptied."""
+"""The minimum number of nodes that must remain schedulable while one is drained."""
 
 _Process = tuple[str, str]
 
 
 class HandOver(NamedTuple):
-    """Let another voter lead."""
+    """An action that transfers leadership to another voter."""
 
     to: NodeId
     evidence: str
 
 
 class Empty(NamedTuple):
-    """Drain the node."""
+    """An action that drains a stalled node."""
 
     node: NodeId
     evidence: str
 
 
 class Voters(NamedTuple):
-    """What the leader knows of the voters: who follows now, and their average syncs."""
+    """The voters that currently follow the leader, and their average sync times."""
 
     following: frozenset[NodeId]
     sync_us: Mapping[NodeId, int]
-    """0 or missing: too few syncs to tell."""
+    """The average sync time of each voter. It is 0 or missing if there were too few syncs."""
 
 
 class _Work(NamedTuple):
-    """How far an execution is that somebody holds: any change is a sign of life."""
+    """The progress of an assigned execution. Any change shows that it is not stalled."""
 
     token: int
     sequence: int
@@ -63,22 +65,22 @@ class _Held:
 
 @dataclass(slots=True)
 class Watchdog:
-    """The memory of one leadership; `now_ms` is the leader's monotonic clock."""
+    """The watchdog state of one leadership. `now_ms` is the leader's monotonic clock."""
 
     me: NodeId
     limits: Limits
     _slow_since_ms: int | None = None
     _held: dict[NodeId, dict[ExecutionId, _Held]] = field(default_factory=dict)
     _moved: deque[tuple[int, NodeId, _Process]] = field(default_factory=deque)
-    """When work of a process went on at a node, the oldest first."""
+    """The time, node and process of each recent progress event, oldest first."""
     _moved_at_ms: dict[NodeId, int] = field(default_factory=dict)
 
     def look(self, state: ClusterState, voters: Voters, *, now_ms: int) -> HandOver | Empty | None:
-        """Call it about once a second while this node leads."""
+        """Return the action to take, if any. The leader calls this about once a second."""
         self._follow(state, now_ms=now_ms)
         return self._hand_over(state, voters, now_ms=now_ms) or self._empty(state, now_ms=now_ms)
 
-    # --- a leader whose disk is slow ------------------------------------------------------------
+    # --- slow disk on the leader --------------------------------------------------------------
 
     def _hand_over(self, state: ClusterState, voters: Voters, *, now_ms: int) -> HandOver | None:
         own_us = voters.sync_us.get(self.me, 0)
@@ -98,19 +100,19 @@ class Watchdog:
         lasted_ms = now_ms - self._slow_since_ms
         if lasted_ms < self.limits.watchdog_sync_lasts_ms:
             return None
-        # Should the other not take over, it is tried again after the same time.
+        # If the transfer fails, it is retried after the same period.
         self._slow_since_ms = None
         their_us, best = min(faster)
         return HandOver(
             best,
-            f"its syncs took {own_us // 1_000} ms on average for {lasted_ms // 1_000} s, "
-            f"those of {best} {their_us / 1_000:.1f} ms",
+            f"its disk syncs averaged {own_us // 1_000} ms for {lasted_ms // 1_000} s, "
+            f"compared with {their_us / 1_000:.1f} ms on {best}",
         )
 
-    # --- a node whose work stands still ---------------------------------------------------------
+    # --- stalled work on a node ---------------------------------------------------------------
 
     def _follow(self, state: ClusterState, *, now_ms: int) -> None:
-        """Note what went on, and where, since the look before."""
+        """Record which executions made progress, and on which node, since the last check."""
         for name in [name for name in self._held if name not in state.nodes]:
             del self._held[name]
         for node in state.nodes.values():
@@ -146,7 +148,7 @@ class Watchdog:
         return None
 
     def _stands_still(self, node: Node, *, now_ms: int) -> str:
-        """The evidence; empty when something went on, or when it is not only here."""
+        """Return evidence that only this node is stalled, or an empty string."""
         limits, held = self.limits, self._held[node.id]
         since_ms = now_ms - limits.watchdog_stuck_ms
         stuck = [each for each in held.values() if each.since_ms <= since_ms]
@@ -164,8 +166,9 @@ class Watchdog:
                 return ""
         moved = sum(elsewhere[process] for process in processes)
         return (
-            f"{len(stuck)} executions stood still there for {limits.watchdog_stuck_ms // 1_000} s, "
-            f"and none ended; of the same processes {moved} went on elsewhere"
+            f"{len(stuck)} executions on this node made no progress for "
+            f"{limits.watchdog_stuck_ms // 1_000} s and none finished, while the same "
+            f"processes made progress {moved} times on other nodes"
         )
 
 

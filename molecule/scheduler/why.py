@@ -1,8 +1,10 @@
-"""Why an execution is where it is: answers, each with the decision of the log that it rests on.
+"""Build the answers of `molecule why`: why an execution is in its current state.
 
-Pure: the execution as surfaces show it, the lines of its timeline and, while it is pending, the
-state go in. What stays true: an answer from committed decisions is the same on every voter and
-after every restart; what nobody decided is told as the view at the index of the state.
+Each answer cites the log entry that it is based on. The module is pure: it takes the execution's
+API view, its timeline and the replicated state.
+
+Invariant: an answer based on committed decisions is the same on every voter and after every
+restart. Any other answer is marked as an observation at the current index.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -17,17 +19,15 @@ from molecule.scheduler.accounting import Line
 from molecule.scheduler.slow_start import SlowStart
 from molecule.scheduler.standing import Cause, Decided
 
-_MORE_MEMORY: Final = (
-    ". With a higher own_worker_memory_bytes_max it can be released, and goes on where it stopped"
-)
+_MORE_MEMORY: Final = ". Raise own_worker_memory_bytes_max, then release the execution to resume it"
 _RESTS: Final = frozenset(WaitReason) - {WaitReason.RETRY}
-"""Why an attempt ends between two steps, so that the next one begins nothing again."""
+"""Wait reasons that end an attempt between two steps, so that the next attempt repeats nothing."""
 _LEAVING: Final = ("pending", "waiting", "held", "quarantined", "in_doubt", "ended")
 _PARTS: Final = {
-    accounting.QUEUED: "pending, before a node had it",
+    accounting.QUEUED: "pending, waiting for a node",
     accounting.RUNNING: "assigned to a node",
-    accounting.WAITING: "waiting, without a slot",
-    accounting.PARKED: "parked, for a person or a rule",
+    accounting.WAITING: "waiting, without using a worker slot",
+    accounting.PARKED: "parked, waiting for an operator or a rule",
 }
 _MOVING: Final = frozenset({"deadline_at_ms", "answer_not_before_ms"})
 _REFUSED_TOLD: Final = 10
@@ -35,7 +35,11 @@ _REFUSED_TOLD: Final = 10
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """One answer. `decided`: the entry at `index` decided it; else it is the view at that index."""
+    """One answer to `molecule why`.
+
+    If `decided` is true, the log entry at `index` made the decision. Otherwise the answer describes
+    the state at that index.
+    """
 
     question: str
     text: str
@@ -54,10 +58,10 @@ def explain(
     leader: str = "",
     slow_start: SlowStart | None = None,
 ) -> dict[str, Any]:
-    """All answers for an execution, as plain JSON.
+    """Return all answers for an execution as JSON-compatible data.
 
-    `blockers`: the decision by which others hold its key, by execution. `leader`: as the voter
-    that is asked knows it; empty: it knows of none.
+    `blockers` maps each execution that holds its concurrency key to the decision behind that.
+    `leader` is the leader known to this voter, or an empty string.
     """
     answers: list[Answer] = [
         *_leaderless(view, state, leader),
@@ -81,11 +85,11 @@ def explain(
 
 
 def _incomplete(lines: Sequence[Line]) -> str:
-    """What is missing of the timeline; empty when it is whole."""
+    """Describe which part of the timeline is missing, or return an empty string."""
     if not lines or lines[0]["kind"] != "accepted":
-        return "the beginning of the timeline was purged, so earlier decisions cannot be told"
+        return "the start of the timeline was purged, so earlier decisions cannot be shown"
     if any(line["kind"] == "truncated" for line in lines):
-        return "the timeline reached its bound, so later decisions were not kept"
+        return "the timeline reached its size limit, so later decisions were not recorded"
     return ""
 
 
@@ -100,7 +104,7 @@ def _accepted(lines: Sequence[Line]) -> Iterator[Answer]:
     actor, hint = first["facts"].get("actor", ""), first["facts"].get("hint", "")
     text = f"accepted from {actor}" if actor else "accepted"
     if hint and hint not in ("valid", "no_hint"):
-        text += f"; not started at once: {reasons.told(hint)}"
+        text += f"; not started immediately: {reasons.told(hint)}"
     yield _of(first, "accepted", text, actor=actor, hint=hint)
 
 
@@ -122,7 +126,7 @@ def _pending(
 
 
 def _stands(state: ClusterState, question: str, cause: Cause) -> Answer:
-    """A cause as an answer: from a decision, or as the view of the state."""
+    """Convert a cause into an answer that cites either its decision or the current index."""
     if cause.index:
         return Answer(question, cause.text, cause.index, cause.at_ms, facts=cause.facts)
     return Answer(
@@ -134,8 +138,9 @@ def _leaderless(view: Mapping[str, Any], state: ClusterState, leader: str) -> It
     if leader or view["state"] in TERMINAL:
         return
     text = (
-        "this voter knows of no leader: without a majority nothing is accepted, started, moved or "
-        "ended, and all that is told here is as of this entry or older"
+        "this voter knows of no leader. Without a majority, nothing can be accepted, "
+        "started, moved or finished, and these answers reflect this log entry or earlier "
+        "ones"
     )
     facts = {"reason": "no_leader", "epoch": state.epoch}
     yield Answer("no_leader", text, state.index, state.time_ms, decided=False, facts=facts)
@@ -149,7 +154,7 @@ def _here(view: Mapping[str, Any], lines: Sequence[Line], state: ClusterState) -
     others = [
         f"{other['node']}: {reasons.told(other['reason'])}" for other in facts.get("not_chosen", ())
     ]
-    verb = "is on" if view["state"] == "ASSIGNED" else "was last on"
+    verb = "is assigned to" if view["state"] == "ASSIGNED" else "was last assigned to"
     reason = facts.get("reason", "")
     text = f"{verb} {line['node']} (attempt {line['attempt']}): {reasons.told(reason)}"
     if others:
@@ -167,12 +172,15 @@ def _here(view: Mapping[str, Any], lines: Sequence[Line], state: ClusterState) -
     node = state.nodes.get(line["node"])
     if view["state"] == "ASSIGNED" and node is not None and node.is_draining:
         drain = standing.drain_of(node)
-        text = f"{drain.text}: it goes on there to a place where it can stop, and then elsewhere"
+        text = (
+            f"{drain.text}: the execution continues there until it can stop safely, then "
+            "moves to another node"
+        )
         yield Answer("here", text, drain.index, drain.at_ms, facts=drain.facts)
 
 
 def _moves(lines: Sequence[Line], state: ClusterState) -> Iterator[Answer]:
-    """Each time it was taken from a holder, and on which evidence."""
+    """Yield an answer, with evidence, for each time the execution was taken from its owner."""
     died: Line | None = None
     told: set[int] = set()
     by_place = {(loss.index, loss.node): loss for loss in state.losses.values()}
@@ -184,11 +192,12 @@ def _moves(lines: Sequence[Line], state: ClusterState) -> Iterator[Answer]:
             continue
         if reason not in reasons.OWNER_LOST and reason not in ("drained", "handed_back"):
             continue
-        # What was taken is told again with where it went, and a doubt ends for the same reason.
+        # Report each fencing token once. The same reason appears again in the next state's event,
+        # and when an in-doubt effect is resolved.
         if line["token"] in told:
             continue
         told.add(line["token"])
-        text = f"left {line['node']} (token {line['token']}): {reasons.told(reason)}"
+        text = f"moved off {line['node']} (fencing token {line['token']}): {reasons.told(reason)}"
         evidence: dict[str, Any] = {}
         loss = by_place.get((line["index"], line["node"]))
         if reason == "worker_died" and died is not None and died["index"] == line["index"]:
@@ -197,7 +206,7 @@ def _moves(lines: Sequence[Line], state: ClusterState) -> Iterator[Answer]:
         elif reason in reasons.OWNER_LOST and loss is not None:
             known_by = loss.evidence or (f"{loss.silent_for_ms} ms" if loss.silent_for_ms else "")
             text += f" ({known_by})" if known_by else ""
-            text += f"; post-mortem {loss.id}"
+            text += f"; failover report {loss.id}"
             evidence = {
                 "postmortem": loss.id,
                 "evidence": loss.evidence,
@@ -216,7 +225,7 @@ def _moves(lines: Sequence[Line], state: ClusterState) -> Iterator[Answer]:
 
 
 def _repeats(lines: Sequence[Line]) -> Iterator[Answer]:
-    """What later attempts went through again, and which late words were refused."""
+    """Yield answers about steps that may have been repeated, and rejected stale commands."""
     sequence, resumed, rested = 0, None, False
     for line in lines:
         if line["kind"] == "checkpoint":
@@ -229,8 +238,8 @@ def _repeats(lines: Sequence[Line]) -> Iterator[Answer]:
         elif line["kind"] == "step" and resumed is not None:
             step = line["facts"]["step"]
             text = (
-                f"attempt {resumed['attempt']} went on behind checkpoint {sequence} with step "
-                f"{step}, which the attempt before may have begun"
+                f"attempt {resumed['attempt']} resumed after checkpoint {sequence} at "
+                f"step {step}, which the previous attempt may have started"
             )
             facts = {"attempt": resumed["attempt"], "step": step, "sequence": sequence}
             yield _of(resumed, "repeated", text, **facts)
@@ -238,7 +247,10 @@ def _repeats(lines: Sequence[Line]) -> Iterator[Answer]:
     refused = [line for line in lines if line["kind"] == "refused"]
     for line in refused[:_REFUSED_TOLD]:
         word, token = line["facts"].get("word", ""), line["facts"].get("said_token", 0)
-        text = f"late word {word} under token {token} was refused: {reasons.told('stale_token')}"
+        text = (
+            f"worker command {word} with fencing token {token} was rejected: "
+            f"{reasons.told('stale_token')}"
+        )
         yield _of(line, "refused", text, word=word, token=token)
 
 
@@ -248,7 +260,7 @@ def _waits(view: Mapping[str, Any], lines: Sequence[Line], state: ClusterState) 
         return
     facts = line["facts"]
     reason, until_ms = facts.get("reason", ""), facts.get("until_ms", 0)
-    text = f"waits: {reasons.awaited(reason)}"
+    text = f"waiting: {reasons.awaited(reason)}"
     if facts.get("signals"):
         text += f" ({', '.join(facts['signals'])})"
     if facts.get("connection"):
@@ -258,8 +270,8 @@ def _waits(view: Mapping[str, Any], lines: Sequence[Line], state: ClusterState) 
     doubts = view.get("doubts", ())
     if doubts:
         text += (
-            "; a request of the last holder may still be under way, so nobody may ask or answer "
-            "before its deadline and the lease are over"
+            "; a request from the previous owner may still be in flight, so its effect "
+            "cannot be verified or resolved until its deadline and the lease have passed"
         )
     effects = [doubt["effect_key"] for doubt in doubts]
     yield _of(line, "waiting", text, reason=reason, until_ms=until_ms, effects=effects)
@@ -282,22 +294,24 @@ def _parked(view: Mapping[str, Any], lines: Sequence[Line]) -> Iterator[Answer]:
             f"{doubt['target'] or 'its target'} after the intent was committed"
         )
         if begun is not None:
-            # From when it may be answered is no part of the decision: that moves when a leader has
-            # to set the cluster's time.
+            # Omit the times from which the effect can be resolved. They are not part of the
+            # decision, and they change when a leader adjusts the cluster time.
             facts = {name: fact for name, fact in doubt.items() if name not in _MOVING}
             yield _of(begun, "parked", text, **facts)
 
 
 def _death(facts: Mapping[str, Any]) -> str:
-    """What is known of the end of a worker; that it was killed says nothing of its memory."""
+    """Describe how a worker died. Being killed does not imply that it ran out of memory."""
     told = str(facts.get("evidence") or facts.get("cause"))
     if facts.get("cause") != "memory":
         return told
-    return f"out of memory, it had {int(facts.get('memory_bytes') or 0) // 1_000_000:,} MB; {told}"
+    return (
+        f"out of memory while using {int(facts.get('memory_bytes') or 0) // 1_000_000:,} MB; {told}"
+    )
 
 
 def _place(step: str) -> str:
-    """Where in a process a worker died, as its node told it."""
+    """Describe where in the process a worker died, as reported by its node."""
     return step if step == BETWEEN_STEPS else f"in step {step}"
 
 
@@ -305,8 +319,9 @@ def _parked_text(view: Mapping[str, Any], facts: Mapping[str, Any]) -> str:
     match view["state"]:
         case "QUARANTINED":
             return (
-                f"quarantined: {facts.get('crashes')} workers of its own died while they ran it, "
-                f"the last {_place(str(facts.get('step')))} on {facts.get('node')} "
+                f"quarantined: {facts.get('crashes')} dedicated workers died while "
+                f"running it, the last {_place(str(facts.get('step')))} on "
+                f"{facts.get('node')} "
                 f"({_death(facts)}){_MORE_MEMORY if facts.get('cause') == 'memory' else ''}"
             )
         case "HELD" if facts["reason"] == "restored":
@@ -317,11 +332,11 @@ def _parked_text(view: Mapping[str, Any], facts: Mapping[str, Any]) -> str:
             )
         case "COMPENSATION_FAILED":
             error = facts.get("error") or facts.get("error_code")
-            return f"what it did could not be undone: step {facts.get('step')} failed ({error})"
+            return f"compensation failed at step {facts.get('step')} ({error})"
         case "IN_DOUBT":
             count = facts.get("effects")
-            told = "effect waits" if count == 1 else "effects wait"
-            return f"in doubt: {count} {told} for an answer by a person"
+            told = "effect is" if count == 1 else "effects are"
+            return f"in doubt: {count} {told} waiting to be resolved by an operator"
     return reasons.told(facts.get("reason", ""))
 
 
@@ -334,7 +349,7 @@ def _ended(view: Mapping[str, Any], lines: Sequence[Line]) -> Iterator[Answer]:
     facts = line["facts"]
     text = f"{view['state'].lower()}"
     said = accounting.last(lines, "cancel", "given_up", "replaced")
-    # Who undoes first ends later than it was cancelled.
+    # An execution that compensates first finishes in a later entry than its cancellation.
     is_cancelled = view["state"] == "CANCELLED" and said is not None and said["kind"] == "cancel"
     if said is not None and (is_cancelled or said["index"] == line["index"]):
         by = said["facts"].get("actor") or said["facts"].get("by")
@@ -346,25 +361,28 @@ def _ended(view: Mapping[str, Any], lines: Sequence[Line]) -> Iterator[Answer]:
     if facts.get("error") or facts.get("error_code"):
         text += f" ({' '.join(filter(None, (facts.get('error_code'), facts.get('error'))))})"
     if view.get("dead_letters"):
-        text += f"; {view['dead_letters']} documents failed on the way and are dead letters: "
+        text += f"; {view['dead_letters']} documents failed and became dead letters: "
         text += f"`molecule deadletter list --execution {view['id']}`"
     yield _of(line, "ended", text, **{name: value for name, value in facts.items() if value})
 
 
 def _slow(lines: Sequence[Line], state: ClusterState) -> Iterator[Answer]:
-    """Where the time went; of one that has ended, the answer stays the same for ever."""
+    """Yield where the time was spent. For a finished execution, the answer never changes."""
     end = accounting.last(lines, "ended")
     told = accounting.account(lines, until_ms=end["at_ms"] if end is not None else state.time_ms)
     part = told.largest()
     if not part:
         return
     spent, line = told.longest[part]
-    text = f"{told.parts[part]} of {told.total_ms} ms it was {_PARTS[part]}"
+    text = f"for {told.parts[part]} of {told.total_ms} ms it was {_PARTS[part]}"
     if part == accounting.RUNNING and told.slowest is not None:
         slowest = told.slowest["facts"]
-        text += f"; its slowest step is {slowest['step']} with {slowest['duration_us'] // 1000} ms"
+        text += (
+            f"; its slowest step was {slowest['step']}, which took "
+            f"{slowest['duration_us'] // 1000} ms"
+        )
     elif spent < told.parts[part]:
-        text += f", {spent} ms of them at a stretch"
+        text += f"; the longest single period was {spent} ms"
     slowest_step = told.slowest["facts"]["step"] if told.slowest is not None else ""
     yield Answer(
         "slow",
