@@ -1,6 +1,7 @@
-"""Steps that need nothing but the document, one file each; registered by being here.
+"""Built-in steps that need no connector of their own, with one module per step.
 
-Layer 3: imports `component`, `expression`, `model`. Each file has one order: docstring, spec with a
-runnable example, class, private helpers. Start with `decision.py`. What several steps need stands
-beside them: `data_content.py`, `data_charsets.py`; `sql_transform.py` has its database in `sql_*`.
+The registry discovers every step in this package and its sub-packages. This is layer 3: it imports
+`component`, `expression` and `model`. Each module has the same order: docstring, spec with a
+runnable example, class, private helpers. Start with `control/decision.py`. Helpers that several
+steps share are in the same folder as those steps.
 """

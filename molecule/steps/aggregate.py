@@ -1,4 +1,4 @@
-"""`aggregate`: one document for each group, with what is told of the group as a whole."""
+"""The `aggregate` step: group documents and compute one summary document per group."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -23,40 +23,64 @@ _WITH_NULL: Final = ("first", "last", "list")
 @step(
     "aggregate",
     Spec(
-        summary="Make one document of each group of the list: counts, sums, the least, the last.",
+        summary=(
+            "Group the documents and output one per group, with counts, sums and other aggregates."
+        ),
         fields={
             "by": Field.mapping(
-                "Fields that name the group: documents that agree in all of them belong together. "
-                "Each must yield a value, null too. Without it all are one group.",
+                "Grouping fields, mapped to expressions that must each return a value or "
+                "null. By default, all documents form one group.",
                 required=False,
             ),
-            "count": Field.text("The field for the number of documents.", required=False),
+            "count": Field.text(
+                "Output field that receives the number of documents in the group.", required=False
+            ),
             "sum": Field.mapping(
-                "Fields to the number that each document adds. Decimal texts such as 12.30 are "
-                "numbers too, and make the sum a text; no digit is lost.",
+                "Output fields mapped to the numbers to add up. Decimal strings such as "
+                "`12.30` are added exactly, and make the sum a string.",
                 required=False,
             ),
             "min": Field.mapping(
-                "The least: of numbers and decimal texts by value, of other texts by their "
-                "letters. Both together are an error.",
+                "Output fields mapped to the values to take the minimum of. Numbers and "
+                "decimal strings compare by value and other strings by character; mixing "
+                "the two is an error.",
                 required=False,
             ),
-            "max": Field.mapping("The greatest, as for min.", required=False),
+            "max": Field.mapping(
+                "Output fields mapped to the values to take the maximum of. Numbers and "
+                "decimal strings compare by value and other strings by character; mixing the "
+                "two is an error.",
+                required=False,
+            ),
             "average": Field.mapping(
-                "The sum divided by how many added to it, rounded: texts to 28 digits.",
+                "Output fields mapped to the numbers to average. An average of decimal "
+                "strings is rounded to 28 digits.",
                 required=False,
             ),
-            "first": Field.mapping("Of the first document that yields it.", required=False),
-            "last": Field.mapping("Of the last document that yields it.", required=False),
-            "list": Field.mapping("All of them, in order.", required=False),
+            "first": Field.mapping(
+                "Output fields mapped to expressions; each takes the first value in the group.",
+                required=False,
+            ),
+            "last": Field.mapping(
+                "Output fields mapped to expressions; each takes the last value in the group.",
+                required=False,
+            ),
+            "list": Field.mapping(
+                "Output fields mapped to expressions; each lists all values in the group, in "
+                "order.",
+                required=False,
+            ),
             "to": Field.mapping(
-                "Fields to JSONata over the list of the group's values, such as "
-                "$count($distinct(article)). JSONata rounds fractions; sum and average do better.",
+                "Output fields mapped to JSONata over the list of the group's values, "
+                "such as `$count($distinct(article))`. JSONata rounds fractions, so "
+                "prefer `sum` and `average` for those.",
                 required=False,
             ),
         },
         per="list",
-        errors="data: a value that cannot be added or compared, or a document without its group.",
+        errors=(
+            "`data`: a value cannot be added or compared, or a document has no value for `by`."
+        ),
         example=Example(
             config="""
                 type: aggregate
@@ -78,10 +102,11 @@ _WITH_NULL: Final = ("first", "last", "list")
     ),
 )
 class Aggregate:
-    """Groups stand in the order of their first documents, whose id and properties they keep.
+    """Computes aggregates per group.
 
-    Null and nothing are left out of sums, averages and comparisons. The sum of nothing is 0;
-    every other field that has nothing to tell is left out.
+    Groups are ordered by their first document, whose id and properties they keep. Sums, averages
+    and comparisons ignore null and missing values. An empty sum is 0; any other aggregate without
+    values is omitted.
     """
 
     def __init__(self, config: Config) -> None:
@@ -92,15 +117,17 @@ class Aggregate:
         columns = [*self._by.items, *([self._count] if self._count else ())]
         columns += [name for function in self._functions.values() for name in function.items]
         if any(name.endswith("[]") for name in columns):
-            raise InvalidConfig("a name may end in [] in to alone; list gives a list by itself")
+            raise InvalidConfig(
+                "only names under `to` may end in []; use `list` to collect values into a list"
+            )
         told_of = [*columns, *(name.removesuffix("[]") for name in self._to.items)]
         if len(told_of) == len(self._by.items):
             raise InvalidConfig("aggregate needs count, to or one of " + ", ".join(_FUNCTIONS))
         if twice := sorted({name for name in told_of if told_of.count(name) > 1}):
-            raise InvalidConfig(f"two fields are called {twice[0]}")
+            raise InvalidConfig(f"more than one output field is named {twice[0]}")
 
     def process_list(self, documents: Sequence[Document], context: StepContext) -> list[Emit]:
-        """One document for each group."""
+        """Emit one document per group."""
         groups: dict[bytes, _Group] = {}
         for place, document in enumerate(documents):
             key = self._key(document, place, context)
@@ -123,8 +150,8 @@ class Aggregate:
         for name, expression in self._by.items.items():
             if name not in key:
                 raise data_error(
-                    f"{expression.field}: {expression.source} yields nothing for document "
-                    f"{document.id}",
+                    f"{expression.field}: {expression.source} returned no value for "
+                    f"document {document.id}",
                     field=expression.field,
                 )
         return key
@@ -146,7 +173,7 @@ class Aggregate:
 
 @dataclass(slots=True)
 class _Group:
-    """What is gathered of a group: only ever appended to, by `process_list`."""
+    """The values accumulated for one group. Only `process_list` appends to them."""
 
     key: dict[str, Any]
     first: int
@@ -154,14 +181,14 @@ class _Group:
     found: dict[tuple[str, str], list[Any]] = field(default_factory=dict)
 
     def add(self, function: str, found: Mapping[str, Any]) -> None:
-        """What one document yields."""
+        """Record the values that one document contributes to an aggregate function."""
         for name, value in found.items():
             if value is not None or function in _WITH_NULL:
                 self.found.setdefault((function, name), []).append(value)
 
 
 def _told_of(function: str, values: list[Any], where: str) -> Any:
-    """What a function makes of the values of a group, or `NOTHING`."""
+    """Apply an aggregate function to a group's values. Returns `NOTHING` if there is no result."""
     match function:
         case "list":
             return values
@@ -186,7 +213,9 @@ def _sum(values: list[Any], where: str) -> Decimal:
     for value in values:
         number = decimal_of(value)
         if number is None:
-            raise data_error(f"{where}: must give numbers, gave {told(value)}", field=where)
+            raise data_error(
+                f"{where}: must return numbers, but returned {told(value)}", field=where
+            )
         numbers.append(number)
     try:
         return total(numbers)
@@ -199,7 +228,7 @@ def _has_text(values: list[Any]) -> bool:
 
 
 def _comparable(values: list[Any], where: str) -> list[Any]:
-    """The same values so that they can be compared: all as numbers, or all as they are."""
+    """Return the values in comparable form: all as numbers, or all as strings."""
     numbers = [decimal_of(value) for value in values]
     found = [number for number in numbers if number is not None]
     if len(found) == len(values):
@@ -207,6 +236,7 @@ def _comparable(values: list[Any], where: str) -> list[Any]:
     if found or not all(isinstance(value, str) for value in values):
         odd = next(value for value, number in zip(values, numbers, strict=True) if number is None)
         raise data_error(
-            f"{where}: {told(odd)} cannot be compared with the others of its group", field=where
+            f"{where}: {told(odd)} cannot be compared with the other values of its group",
+            field=where,
         )
     return values

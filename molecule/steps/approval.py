@@ -1,4 +1,4 @@
-"""`approval`: documents wait until a person decides, and hold no slot meanwhile."""
+"""The `approval` step: wait for a human decision without holding a worker slot."""
 
 from typing import Final
 
@@ -21,32 +21,34 @@ _FAIL: Final = "fail"
 @step(
     "approval",
     Spec(
-        summary="Let documents wait until a person decides; the decision becomes a field of them.",
+        summary=("Pause documents until a user decides, and write the decision to a field."),
         fields={
             "show": Field.mapping(
-                "What whoever decides sees: names with expressions over the document.",
+                "Values shown to the approver, as a mapping of names to expressions.",
                 required=False,
             ),
             "choices": Field.texts(
-                "What can be chosen; `approve` and `reject` unless it is given.", required=False
+                "Choices offered to the approver. Default: `approve` and `reject`.", required=False
             ),
             "on_timeout": Field.text(
-                "What happens when nobody decided within `timeout`: `fail` (`approval_timeout`, "
-                "class `limit`), or one of the choices, which then counts as chosen.",
+                "Action when `timeout` passes without a decision: `fail` "
+                "(`approval_timeout`, class `limit`), or a choice to apply "
+                "automatically.",
                 default=_FAIL,
             ),
             "notify": Field.text(
-                "Route of the environment by which people are told that something waits.",
+                "Notification route that announces the pending approval.",
                 required=False,
             ),
             "into": Field.text(
-                "The field that gets `{choice, by, at, comment}`; `output` may say otherwise.",
+                "Document field that receives `{choice, by, at, comment}`, "
+                "unless `output` overrides it.",
                 default="decision",
             ),
         },
         waits=True,
         has_timeout=True,
-        errors="limit: approval_timeout, approval_show_bytes_max.",
+        errors="`limit`: `approval_timeout`, `approval_show_bytes_max`.",
         example=Example(
             config="{type: approval, show: {amount: total}, timeout: 2d, on_timeout: reject}",
             given=({"order": 7, "total": 1200},),
@@ -61,11 +63,13 @@ _FAIL: Final = "fail"
                 ),
             ),
         ),
-        across_failover="The question stays; each decision is taken once, in a checkpoint.",
+        across_failover=(
+            "The approval stays pending; each decision is consumed once, in a checkpoint."
+        ),
     ),
 )
 class Approval:
-    """Says what is asked; the cluster keeps the decision, and the engine takes it."""
+    """Defines the approval request. The cluster stores the decision and the engine applies it."""
 
     def __init__(self, config: Config) -> None:
         self._show = config.expressions("show")
@@ -76,19 +80,22 @@ class Approval:
         self.default_into = config.text("into")
         for choice in self._choices:
             if not is_signal_name(choice) or choice == _FAIL:
-                raise InvalidConfig(f"choices: {choice!r} is no choice; use letters, digits, - _ .")
+                raise InvalidConfig(
+                    f"choices: {choice!r} is not a valid choice; use letters, digits "
+                    "and - _ . ('fail' is reserved)"
+                )
         if len(set(self._choices)) != len(self._choices):
-            raise InvalidConfig("choices: one of them stands twice")
+            raise InvalidConfig("choices: contains a duplicate")
         if self._on_timeout and self._on_timeout not in self._choices:
             known = ", ".join((_FAIL, *self._choices))
             raise InvalidConfig(f"on_timeout: {on_timeout!r} is not one of {known}")
 
     def process(self, document: Document, context: StepContext) -> Question:
-        """The document goes on with what somebody chose."""
+        """Return the approval request that the document waits for."""
         try:
             text = orjson.dumps(self._show.values(document, context.names)).decode()
         except orjson.JSONEncodeError as error:
-            raise data_error(f"show: cannot be shown as JSON: {error}", field="show") from None
+            raise data_error(f"show: cannot be serialized as JSON: {error}", field="show") from None
         return Question(
             choices=self._choices, show=text, on_timeout=self._on_timeout, notify=self._notify
         )

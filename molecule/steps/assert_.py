@@ -1,4 +1,4 @@
-"""`assert`: a contract that must hold at this place of the process."""
+"""The `assert` step: check conditions that must hold at this point of the process."""
 
 from collections.abc import Sequence
 
@@ -18,17 +18,25 @@ _CODE = "assert"
 @step(
     "assert",
     Spec(
-        summary="Fail, with evidence, when a contract does not hold for the list.",
+        summary=(
+            "Fail if a condition does not hold for the documents, and report the offending values."
+        ),
         fields={
-            "that": Field.expression("Must be true for each document.", required=False),
+            "that": Field.expression(
+                "Condition that must be true for each document.", required=False
+            ),
             "together": Field.expression(
-                "Must be true over the list of all values, such as $sum($.amount) = 100.",
+                "Condition that must be true for the list of all document values, such "
+                "as `$sum($.amount) = 100`.",
                 required=False,
             ),
         },
         per="list",
         keeps=True,
-        errors="data: the contract does not hold, code assert; it names the first that break it.",
+        errors=(
+            "`data` (`assert`): a condition is false. The message shows the first offending "
+            "documents."
+        ),
         example=Example(
             config="{type: assert, that: amount > 0, together: $sum($.amount) = 3}",
             given=({"amount": 1}, {"amount": 2}),
@@ -37,16 +45,16 @@ _CODE = "assert"
     ),
 )
 class Assert:
-    """Documents go on unchanged when it holds."""
+    """Checks conditions on the list, and passes the documents on unchanged if they hold."""
 
     def __init__(self, config: Config) -> None:
         self._that = config.optional_expression("that")
         self._together = config.optional_expression("together")
         if self._that is None and self._together is None:
-            raise InvalidConfig("assert needs that or together")
+            raise InvalidConfig("assert needs at least one of that and together")
 
     def process_list(self, documents: Sequence[Document], context: StepContext) -> list[Emit]:
-        """The list as it is."""
+        """Emit the documents unchanged, or raise `StepError` if a condition is false."""
         if self._that is not None:
             _check_each(self._that, documents, context)
         if self._together is not None:
@@ -72,7 +80,7 @@ def _check_all(that: Expression, documents: Sequence[Document], context: StepCon
     if not that.is_true(whole, context.names):
         shown = ", ".join(told(item.value) for item in documents[:_SHOWN])
         count = f"{len(documents)} documents"
-        raise _broken(f"{that.source} does not hold for the {count}, which begin {shown}")
+        raise _broken(f"{that.source} does not hold for the {count}, starting with {shown}")
 
 
 def _broken(message: str) -> StepError:

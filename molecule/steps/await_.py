@@ -1,4 +1,4 @@
-"""`await`: documents wait for a signal from outside, and hold no slot meanwhile."""
+"""The `await` step: wait for an external signal without holding a worker slot."""
 
 from molecule.component.config import Config
 from molecule.component.contract import Pause, StepContext
@@ -13,21 +13,23 @@ from molecule.model.signals import CORRELATION_LENGTH_MAX, is_signal_name
 @step(
     "await",
     Spec(
-        summary="Let documents wait for a signal; its payload becomes the document.",
+        summary=(
+            "Pause documents until a signal arrives. The signal's payload becomes the document."
+        ),
         fields={
             "signal": Field.text(
-                "Its name. It is told by `POST /api/v1/executions/{id}/signals/{name}`, the "
-                "callback to hand out, or `molecule execution signal`; one that comes before "
-                "its `await` is kept."
+                "Name of the signal, sent with `POST "
+                "/api/v1/executions/{id}/signals/{name}` or `molecule execution signal`. "
+                "A signal that arrives early is stored."
             ),
             "correlation": Field.expression(
-                "Gives a text that the signal must carry too, so that each of several documents "
-                "gets its own.",
+                "Expression for a string that the signal must also carry, so that each "
+                "document receives its own signal.",
                 required=False,
             ),
             "on_timeout": Field.choice(
-                "What happens when no signal came within `timeout`: the document fails with "
-                "`await_timeout` (class `limit`), or goes on unchanged.",
+                "Action when `timeout` passes without a signal: fail with "
+                "`await_timeout` (class `limit`), or continue unchanged.",
                 ("fail", "continue"),
                 default="fail",
             ),
@@ -40,11 +42,11 @@ from molecule.model.signals import CORRELATION_LENGTH_MAX, is_signal_name
             given=({"order": 7},),
             gives=(("waits", {"signal": "approved", "fails": True}),),
         ),
-        across_failover="Signals are kept by the cluster; each is taken once, in a checkpoint.",
+        across_failover="The cluster stores signals; each is consumed once, in a checkpoint.",
     ),
 )
 class Await:
-    """Says for which signal; the engine takes it and puts the payload where `output` says."""
+    """Names the signal to wait for. The engine consumes it and applies `output` to its payload."""
 
     def __init__(self, config: Config) -> None:
         self._signal = config.text("signal")
@@ -52,11 +54,12 @@ class Await:
         self._fails = config.text("on_timeout") == "fail"
         if not is_signal_name(self._signal):
             raise InvalidConfig(
-                f"signal: {self._signal!r} is no name; use letters, digits, - _ . (at most 128)"
+                f"signal: {self._signal!r} is not a valid name; use at most 128 letters, "
+                "digits and - _ ."
             )
 
     def process(self, document: Document, context: StepContext) -> Pause:
-        """The document goes on with the first such signal."""
+        """Pause the document until the first matching signal arrives."""
         correlation = ""
         if self._correlation is not None:
             correlation = self._correlation.text(document, context.names)

@@ -1,4 +1,4 @@
-"""`branch`: the same documents down several paths, one path after the other."""
+"""The `branch` step: send the same documents down several paths in sequence."""
 
 from molecule.component.config import Config
 from molecule.component.registry import step
@@ -9,13 +9,15 @@ from molecule.model.errors import InvalidConfig
 @step(
     "branch",
     Spec(
-        summary="Send the same documents down each path, one path after the other.",
+        summary="Send the same documents down each path, one path at a time.",
         fields={
             "take": Field.text(
-                "The path whose documents go on; without it those that came in do.", required=False
+                "Path whose output continues to the next step. By default, the input "
+                "documents continue.",
+                required=False,
             ),
             "into": Field.text(
-                "The field of the document that gets what the paths made of it, each by its name.",
+                "Document field that receives the output of every path, keyed by path name.",
                 required=False,
             ),
         },
@@ -32,7 +34,7 @@ from molecule.model.errors import InvalidConfig
     ),
 )
 class Branch:
-    """A path begins when the one before has ended; a failure ends the step."""
+    """Runs its paths in sequence. A failure in one path ends the step."""
 
     at_once = 1
 
@@ -40,8 +42,8 @@ class Branch:
         self.take = config.optional_text("take")
         self.into = config.optional_text("into")
         if self.take is not None and self.into is not None:
-            raise InvalidConfig("take and into: only one of both says what goes on")
+            raise InvalidConfig("take and into: cannot be used together; remove one of them")
         self.wanted = len(config.named)
         if self.take is not None and self.take not in config.named:
             known = ", ".join(config.named)
-            raise InvalidConfig(f"take: no path is called {self.take}; there is {known}")
+            raise InvalidConfig(f"take: there is no path named {self.take}; the paths are {known}")

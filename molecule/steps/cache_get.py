@@ -1,4 +1,4 @@
-"""`cache.get`: what this worker remembers under a key."""
+"""The `cache.get` step: read a value from this worker's cache."""
 
 from molecule.component.config import Config
 from molecule.component.contract import Cache, CallContext, Reply, Request, StepContext
@@ -11,15 +11,17 @@ from molecule.model.effect import Effect
 @operation(
     "cache.get",
     Spec(
-        summary="Take what a cache of this worker remembers under a key, or null.",
+        summary="Read a value from a worker-local cache, or null if the key is absent.",
         fields={
-            "cache": Field.text("The cache's name in this environment; it needs no declaration."),
-            "key": Field.expression("Gives the key."),
+            "cache": Field.text(
+                "Name of the cache in this environment. Caches need no declaration."
+            ),
+            "key": Field.expression("Expression for the cache key."),
         },
         effect=None,
         inside="worker",
-        errors="data: the key is no text. transient.definite: never.",
-        across_failover="Another worker remembers other things: never rely on what a cache has.",
+        errors="`data`: the key is not a string. `transient.definite`: never.",
+        across_failover="Each worker has its own cache, so never rely on an entry being present.",
         example=Example(
             config="{type: cache.get, cache: rates, key: currency, output: {into: rate}}",
             given=({"currency": "EUR"},),
@@ -28,7 +30,10 @@ from molecule.model.effect import Effect
     ),
 )
 class CacheGet:
-    """Null when it was never put, is too old, or was forgotten; use `output: {into: ...}`."""
+    """Reads a cache entry, or null if it was never written, has expired or was evicted.
+
+    Use `output: {into: ...}` to keep the rest of the document.
+    """
 
     effect = Effect.PURE
     default_output = "replace"
@@ -38,12 +43,12 @@ class CacheGet:
         self._key = config.expression("key")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """Cache and key."""
+        """Build a request with the cache name and the key."""
         key = self._key.text(document, context.names)
         return Request(f"get {key} of {self._cache}", {"name": self._cache, "key": key})
 
     async def perform(self, client: Cache, request: Request, call: CallContext) -> Reply:
-        """The value, or null."""
+        """Return the cached value, or null."""
         call.before_send()
         is_there, value = client.get(**request.body)
-        return Reply((value,), request.target if is_there else f"{request.target}: not there")
+        return Reply((value,), request.target if is_there else f"{request.target}: cache miss")

@@ -1,4 +1,4 @@
-"""`cache.put`: have this worker remember something for a while."""
+"""The `cache.put` step: write a value to this worker's cache."""
 
 from molecule.component.config import Config
 from molecule.component.contract import Cache, CallContext, Reply, Request, StepContext
@@ -11,17 +11,21 @@ from molecule.model.effect import Effect
 @operation(
     "cache.put",
     Spec(
-        summary="Have this worker remember a value under a key for a while; it may forget it.",
+        summary=(
+            "Store a value in a worker-local cache. The entry may be evicted before it expires."
+        ),
         fields={
-            "cache": Field.text("The cache's name in this environment; it needs no declaration."),
-            "key": Field.expression("Gives the key."),
-            "value": Field.template("What to remember instead of the document.", required=False),
-            "for": Field.duration("How long at most.", default="5m"),
+            "cache": Field.text(
+                "Name of the cache in this environment. Caches need no declaration."
+            ),
+            "key": Field.expression("Expression for the cache key."),
+            "value": Field.template("Value to cache. Default: the document.", required=False),
+            "for": Field.duration("Time to live of the cache entry.", default="5m"),
         },
         effect=None,
         inside="worker",
-        errors="data: the key is no text. transient.definite: never.",
-        across_failover="Another worker remembers other things: never rely on what a cache has.",
+        errors="`data`: the key is not a string. `transient.definite`: never.",
+        across_failover="Each worker has its own cache, so never rely on an entry being present.",
         example=Example(
             config="{type: cache.put, cache: rates, key: currency, value: '${rate}', for: 1m}",
             given=({"currency": "EUR", "rate": 1.1},),
@@ -35,7 +39,10 @@ from molecule.model.effect import Effect
     ),
 )
 class CachePut:
-    """The least used are forgotten when there is no room; the document goes on as it was."""
+    """Writes a cache entry and leaves the document unchanged.
+
+    A full cache evicts its least recently used entries.
+    """
 
     effect = Effect.PURE
     default_output = "keep"
@@ -47,7 +54,7 @@ class CachePut:
         self._for_ms = config.duration_ms("for")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """Cache, key and value."""
+        """Build a request with the cache name, the key and the value."""
         key = self._key.text(document, context.names)
         value = self._value.value(document, context.names) if self._value else document.value
         return Request(
@@ -56,7 +63,7 @@ class CachePut:
         )
 
     async def perform(self, client: Cache, request: Request, call: CallContext) -> Reply:
-        """Remembered, for the time being."""
+        """Store the value in the cache."""
         call.before_send()
         client.put(**request.body)
         return Reply((), request.target)

@@ -1,4 +1,4 @@
-"""`cache.remove`: have this worker forget something."""
+"""The `cache.remove` step: remove an entry from this worker's cache."""
 
 from molecule.component.config import Config
 from molecule.component.contract import Cache, CallContext, Reply, Request, StepContext
@@ -11,15 +11,15 @@ from molecule.model.effect import Effect
 @operation(
     "cache.remove",
     Spec(
-        summary="Have this worker forget what a cache has under a key.",
+        summary="Remove a key from this worker's cache.",
         fields={
-            "cache": Field.text("The cache's name in this environment."),
-            "key": Field.expression("Gives the key."),
+            "cache": Field.text("Name of the cache in this environment."),
+            "key": Field.expression("Expression for the cache key."),
         },
         effect=None,
         inside="worker",
-        errors="data: the key is no text. transient.definite: never.",
-        across_failover="Another worker goes on remembering it for as long as it was told to.",
+        errors="`data`: the key is not a string. `transient.definite`: never.",
+        across_failover="Other workers keep their own entries until those expire.",
         example=Example(
             config="{type: cache.remove, cache: rates, key: currency}",
             given=({"currency": "EUR"},),
@@ -28,7 +28,7 @@ from molecule.model.effect import Effect
     ),
 )
 class CacheRemove:
-    """Nothing happens when it is not there; the document goes on as it was."""
+    """Removes a cache entry if it exists, and leaves the document unchanged."""
 
     effect = Effect.PURE
     default_output = "keep"
@@ -38,12 +38,12 @@ class CacheRemove:
         self._key = config.expression("key")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """Cache and key."""
+        """Build a request with the cache name and the key."""
         key = self._key.text(document, context.names)
         return Request(f"remove {key} of {self._cache}", {"name": self._cache, "key": key})
 
     async def perform(self, client: Cache, request: Request, call: CallContext) -> Reply:
-        """Forgotten here."""
+        """Remove the entry from this worker's cache."""
         call.before_send()
         client.remove(**request.body)
         return Reply((), request.target)

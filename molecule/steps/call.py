@@ -1,4 +1,4 @@
-"""`call`: the steps of another process, at this place."""
+"""The `call` step: run the steps of another process inline."""
 
 from molecule.component.config import Config
 from molecule.component.registry import step
@@ -8,17 +8,21 @@ from molecule.component.spec import Example, Field, Spec
 @step(
     "call",
     Spec(
-        summary="Run a process with trigger `called` here; hand on what it hands back.",
+        summary="Run a process that has the `called` trigger inline, and output what it returns.",
         fields={
-            "process": Field.text("A process of the same repository."),
+            "process": Field.text("Name of the process to call, in the same repository."),
             "into": Field.text(
-                "The field of the document that gets what is handed back, instead of its place.",
+                "Document field that receives the result. By default, the result "
+                "replaces the document.",
                 required=False,
             ),
         },
         calls="process",
         per="block",
-        errors="Those of its steps; data, code invalid: input or returns do not fit their schema.",
+        errors=(
+            "Any error of the called steps. `data` (`invalid`): the input or the result does "
+            "not match its schema."
+        ),
         example=Example(
             config="{type: call, process: price}",
             processes={
@@ -33,7 +37,11 @@ from molecule.component.spec import Example, Field, Spec
     ),
 )
 class Call:
-    """Its steps stand in the version that calls, so they change only with a new version of that."""
+    """Runs the steps of a called process inside the current execution.
+
+    The called steps are packed into the caller's version, so they change only when a new version of
+    the caller is deployed.
+    """
 
     def __init__(self, config: Config) -> None:
         self.process = config.text("process")

@@ -1,4 +1,4 @@
-"""`collect`: documents of many executions become one list."""
+"""The `collect` step: gather documents from many executions into one list."""
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
@@ -11,25 +11,31 @@ from molecule.model.effect import Effect
 from molecule.model.ids import DocumentId
 
 PROPERTY = "collected"
-"""The property of documents that were collected: the path of the step that did it."""
+"""The property that marks a collected document. Its value is the path of the collecting step."""
 
 
 @operation(
     "collect",
     Spec(
-        summary="Bring documents of many executions together; one execution goes on with the list.",
+        summary=(
+            "Gather documents from many executions, and continue with the list in one execution."
+        ),
         fields={
-            "by": Field.expression("Gives the key: documents with the same one belong together."),
+            "by": Field.expression(
+                "Expression for the grouping key. Documents with the same key join the same list."
+            ),
             "max": Field.expression(
-                "The list is complete with so many: a number, or where each document says it.",
+                "Number of documents that completes the list: a constant, or an "
+                "expression over each document.",
                 required=False,
             ),
             "until": Field.expression(
-                "The list is complete with the first document for which this is true.",
+                "Condition that completes the list as soon as it is true for a document.",
                 required=False,
             ),
             "timeout": Field.duration(
-                "It is complete so long after its first document, whatever it holds.",
+                "Time after its first document at which the list is completed regardless "
+                "of its contents.",
                 default="1d",
             ),
         },
@@ -37,10 +43,11 @@ PROPERTY = "collected"
         inside="cluster",
         at_top=True,
         errors=(
-            "limit: queue_item_bytes_max, collection_bytes_max. data: `by` gives no key. "
-            "transient.definite `queue_full`, `overloaded`: there is no room now."
+            "`limit`: `queue_item_bytes_max`, `collection_bytes_max`. `data`: `by` "
+            "returns no key. `transient.definite` (`queue_full`, `overloaded`): the "
+            "cluster has no capacity right now."
         ),
-        across_failover="Added once for each effect key; each list begins one execution.",
+        across_failover="Added once per effect key; each list starts exactly one execution.",
         example=Example(
             config="{type: collect, by: order, max: parts, timeout: 2h}",
             given=({"order": "A1", "parts": 3},),
@@ -66,7 +73,7 @@ PROPERTY = "collected"
     ),
 )
 class Collect:
-    """A document's way ends here, and goes on in the execution that has its list."""
+    """Moves a document out of its execution and into the one that receives the whole list."""
 
     effect = Effect.IDEMPOTENT
     default_output = "replace"
@@ -78,7 +85,10 @@ class Collect:
         self._timeout_ms = config.duration_ms("timeout")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """The document with its key; nothing to ask for one that comes with its list."""
+        """Build the request that adds the document to its list.
+
+        A document that was already collected by this step only passes through.
+        """
         if document.properties.get(PROPERTY) == context.step:
             return Request("go on with the list", {"value": document.value})
         names = context.names
@@ -102,7 +112,7 @@ class Collect:
         )
 
     async def perform(self, client: Collector, request: Request, call: CallContext) -> Reply:
-        """Added, now or by an earlier owner."""
+        """Add the document to its list, unless a previous owner already did."""
         body = dict(request.body)
         if "value" in body:
             return Reply((body["value"],), request.target)
@@ -112,7 +122,7 @@ class Collect:
             DocumentId(whole["id"]), whole["value"], whole["media_type"], whole["properties"]
         )
         began = await client.collect(Added(document, **body), effect_key=call.effect_key)
-        told = f"{request.target}: complete, {began} goes on" if began else request.target
+        told = f"{request.target}: complete, continued by {began}" if began else request.target
         return Reply((), told, ends=True)
 
     def _count(self, document: Document, context: StepContext) -> int:
@@ -120,5 +130,7 @@ class Collect:
             return 0
         found = self._max.value(document, context.names)
         if isinstance(found, bool) or not isinstance(found, int) or found < 1:
-            raise data_error(f"max: must give a whole number from 1 on, gave {found}", field="max")
+            raise data_error(
+                f"max: must return a positive integer, but returned {found}", field="max"
+            )
         return found

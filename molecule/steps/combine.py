@@ -1,4 +1,4 @@
-"""`combine`: many documents into one."""
+"""The `combine` step: merge many documents into one."""
 
 from collections.abc import Iterator, Sequence
 from typing import Any, Final
@@ -18,20 +18,26 @@ _SIZE_MAX: Final = 100_000
 @step(
     "combine",
     Spec(
-        summary="Make one document of many: those with an equal key, or so many at a time.",
+        summary="Combine many documents into one, by key or in batches of a fixed size.",
         fields={
             "by": Field.expression(
-                "Gives the key; without it all belong together.", required=False
+                "Expression for the grouping key. By default, all documents form one group.",
+                required=False,
             ),
             "size": Field.integer(
-                "Documents of one key in one; 0: all of them.", default=0, maximum=_SIZE_MAX
+                "Maximum number of documents to combine into one; 0 means no limit.",
+                default=0,
+                maximum=_SIZE_MAX,
             ),
             "format": Field.choice(
-                "Write the list as bytes in this format; without it the value is the list.",
+                "Format in which to serialize the list as bytes. By default, the value "
+                "is the list itself.",
                 tuple(name for name in FORMATS if name not in {"text", "bytes"}),
                 required=False,
             ),
-            "charset": Field.choice("Of all but JSON.", CHARSETS, default="utf-8"),
+            "charset": Field.choice(
+                "Character encoding of the output. Ignored for JSON.", CHARSETS, default="utf-8"
+            ),
             "layout": Field.layout(),
         },
         per="list",
@@ -46,7 +52,7 @@ _SIZE_MAX: Final = 100_000
     ),
 )
 class Combine:
-    """The one keeps id and properties of the first that went into it."""
+    """Combines documents. The result keeps the id and properties of the first one."""
 
     def __init__(self, config: Config) -> None:
         self._by = config.optional_expression("by")
@@ -56,7 +62,7 @@ class Combine:
         self._layout = read_layout(self._format or "", config.anything("layout"))
 
     def process_list(self, documents: Sequence[Document], context: StepContext) -> list[Emit]:
-        """One document per key and batch, in the order of the first of each."""
+        """Emit one document per key and batch, ordered by the first document of each."""
         groups: dict[str, list[Document]] = {}
         for place, document in enumerate(documents):
             key = self._by.text(document, context.names_of(place)) if self._by else ""

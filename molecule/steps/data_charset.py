@@ -1,4 +1,4 @@
-"""`data.charset`: bytes in one charset into a text or another charset."""
+"""The `data.charset` step: convert between strings and bytes, or between charsets."""
 
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
@@ -13,28 +13,32 @@ from molecule.steps.data_content import FROM, bytes_of, handed_on, text_of
 @step(
     "data.charset",
     Spec(
-        summary="Read bytes as a text, write a text as bytes, or both.",
+        summary="Decode bytes to a string, encode a string to bytes, or convert between charsets.",
         fields={
             "read": Field.choice(
-                "What the bytes are in; a byte order mark is taken off. Without it there must be a "
-                "text.",
+                "Charset of the input bytes; a byte order mark is removed. If omitted, "
+                "the input must be a string.",
                 CHARSETS,
                 required=False,
             ),
             "write": Field.choice(
-                "What the bytes shall be in; utf-16 has a mark and is little endian, the others "
-                "have none. Without it the result is a text.",
+                "Charset of the output bytes; only `utf-16` gets a byte order mark "
+                "(little endian). If omitted, the output is a string.",
                 CHARSETS,
                 required=False,
             ),
             "lacking": Field.choice(
-                "What happens to characters that write does not have; replace: a question mark.",
+                "Action for characters that the output charset lacks: fail, or replace "
+                "them with `?`.",
                 ("fail", "replace"),
                 default="fail",
             ),
             "from": FROM,
         },
-        errors="data: a byte that read does not know, a character that write does not have.",
+        errors=(
+            "`data`: a byte is invalid in the `read` charset, or the `write` charset lacks a "
+            "character."
+        ),
         example=Example(
             config="{type: data.charset, write: iso-8859-1}",
             given=("Gr\u00fc\u00dfe",),
@@ -43,7 +47,7 @@ from molecule.steps.data_content import FROM, bytes_of, handed_on, text_of
     ),
 )
 class DataCharset:
-    """Gives a text without `write`, else bytes."""
+    """Converts charsets. The output is bytes if `write` is set, and otherwise a string."""
 
     def __init__(self, config: Config) -> None:
         self._read = config.optional_text("read")
@@ -54,7 +58,7 @@ class DataCharset:
             raise InvalidConfig("data.charset needs read, write or both")
 
     def process(self, document: Document, context: StepContext) -> Emit:
-        """The text or bytes."""
+        """Emit the converted string or bytes."""
         del context
         if self._read:
             text = decoded(bytes_of(document, self._from), self._read)

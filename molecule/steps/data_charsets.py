@@ -1,4 +1,4 @@
-"""Texts to bytes and back, in the charsets that partners use."""
+"""Encode and decode strings in the charsets that partner systems use."""
 
 import codecs
 from typing import Final
@@ -12,7 +12,7 @@ CHARSETS: Final = (
     "ibm037", "ibm273", "ibm437", "ibm500", "ibm850", "ibm1140",
     "koi8-r", "shift_jis", "euc-jp", "gb18030", "big5", "euc-kr",
 )  # fmt: skip
-"""Names as the registry of charsets has them."""
+"""The supported charsets, by their IANA names."""
 _LITTLE: Final = codecs.BOM_UTF16_LE
 _MARKS: Final = {
     "utf-8": codecs.BOM_UTF8,
@@ -20,11 +20,14 @@ _MARKS: Final = {
     "utf-16be": codecs.BOM_UTF16_BE,
     "gb18030": "\ufeff".encode("gb18030"),
 }
-"""Byte order marks, which some write although the charset has one order only."""
+"""Byte order marks, which some systems write even if the charset has only one byte order."""
 
 
 def decoded(content: bytes, charset: str) -> str:
-    """The text without its byte order mark; a data error that tells the first wrong byte."""
+    """Decode `content` without its byte order mark.
+
+    Raises a `data` error that gives the offset of the first invalid byte.
+    """
     codec, mark = charset, _MARKS.get(charset, b"")
     if charset == "utf-16":
         is_big = content.startswith(codecs.BOM_UTF16_BE)
@@ -33,11 +36,14 @@ def decoded(content: bytes, charset: str) -> str:
         return content.removeprefix(mark).decode(codec)
     except UnicodeDecodeError as error:
         where = error.start + (len(mark) if content.startswith(mark) else 0)
-        raise data_error(f"not {charset}: byte {where}", field="charset") from None
+        raise data_error(f"not valid {charset} at byte {where}", field="charset") from None
 
 
 def encoded(text: str, charset: str, *, replace: bool = False) -> bytes:
-    """The bytes; what the charset lacks is a data error, or becomes a question mark."""
+    """Encode `text` in `charset`.
+
+    A character that the charset lacks raises a `data` error or, with `replace`, becomes `?`.
+    """
     errors = "replace" if replace else "strict"
     try:
         if charset == "utf-16":
@@ -45,4 +51,4 @@ def encoded(text: str, charset: str, *, replace: bool = False) -> bytes:
         return text.encode(charset, errors)
     except UnicodeEncodeError as error:
         lacking = text[error.start]
-        raise data_error(f"{charset} has no {lacking!r}", field="charset") from None
+        raise data_error(f"{charset} cannot represent {lacking!r}", field="charset") from None

@@ -1,4 +1,4 @@
-"""`data.compress`: a text or bytes, packed."""
+"""The `data.compress` step: compress a string or bytes."""
 
 import bz2
 import io
@@ -23,13 +23,13 @@ _BEGINNING: Final = (1980, 1, 1, 0, 0, 0)
 @step(
     "data.compress",
     Spec(
-        summary="Pack a text or bytes: gzip, zip with one file, bz2, zlib.",
+        summary="Compress a string or bytes as gzip, single-file zip, bz2 or zlib.",
         fields={
-            "as": Field.choice("The form.", COMPRESSIONS, default="gzip"),
-            "name": Field.template("Of the file in a zip.", default="data"),
+            "as": Field.choice("Compression format.", COMPRESSIONS, default="gzip"),
+            "name": Field.template("Name of the file inside a zip archive.", default="data"),
             "from": FROM,
         },
-        errors="data: neither a text nor bytes, or no name for the file in a zip.",
+        errors="`data`: the input is not a string or bytes, or the zip file name is invalid.",
         slow=True,
         example=Example(
             config="{type: data.compress, as: bz2}",
@@ -46,7 +46,10 @@ _BEGINNING: Final = (1980, 1, 1, 0, 0, 0)
     ),
 )
 class DataCompress:
-    """Gives bytes that tell no time, so a repeat gives the same ones. Texts are taken as UTF-8."""
+    """Compresses content. Strings are encoded as UTF-8.
+
+    The output contains no current timestamp, so a retry produces the same bytes.
+    """
 
     def __init__(self, config: Config) -> None:
         self._as = config.text("as")
@@ -54,7 +57,7 @@ class DataCompress:
         self._from = config.texts("from")
 
     def process(self, document: Document, context: StepContext) -> Emit:
-        """The packed bytes."""
+        """Emit the compressed bytes."""
         content = bytes_of(document, self._from)
         match self._as:
             case "zip":
@@ -69,10 +72,10 @@ class DataCompress:
 
 
 def _zip(content: bytes, name: str) -> bytes:
-    # Who unpacks it may believe its name: none may lead out of their folder.
+    # The recipient may trust the name, so it must not escape their target directory.
     climbs = ".." in name.replace("\\", "/").split("/")
     if not name or name.endswith("/") or "\0" in name or climbs:
-        raise data_error(f"name: {name!r} names no file", field="name")
+        raise data_error(f"name: {name!r} is not a valid file name", field="name")
     packed = io.BytesIO()
     with zipfile.ZipFile(packed, "w", zipfile.ZIP_DEFLATED) as archive:
         member = zipfile.ZipInfo(name, _BEGINNING)

@@ -1,4 +1,4 @@
-"""What a `data.*` step works on: a text or bytes somewhere in a document."""
+"""Read the string or bytes that a `data.*` step works on, and emit the step's result."""
 
 from dataclasses import replace
 from typing import Any, Final
@@ -9,21 +9,24 @@ from molecule.expression.expression import data_error, told
 from molecule.model.document import Document
 
 FROM: Final = Field.texts(
-    "The field that holds it, or the names on the way to it; without it the whole value.",
+    "Field that holds the input, or a list of names for a nested field. Default: the whole value.",
     required=False,
 )
 
 
 def text_of(document: Document, names: tuple[str, ...]) -> str:
-    """The text; a data error for anything else."""
+    """Return the string at the path `names`. Raises a `data` error for any other value."""
     found = _found(document, names)
     if isinstance(found, str):
         return found
-    raise data_error(f"from: must be a text, is {_told(found)}", field="from")
+    raise data_error(f"from: must be a string, but is {_told(found)}", field="from")
 
 
 def bytes_of(document: Document, names: tuple[str, ...]) -> bytes:
-    """The bytes, those of a text in UTF-8; a data error for anything else."""
+    """Return the bytes at the path `names`, encoding a string as UTF-8.
+
+    Raises a `data` error for any other value.
+    """
     found = _found(document, names)
     if isinstance(found, bytes):
         return found
@@ -31,12 +34,14 @@ def bytes_of(document: Document, names: tuple[str, ...]) -> bytes:
         try:
             return found.encode()
         except UnicodeEncodeError:
-            raise data_error("from: the text holds half a character", field="from") from None
-    raise data_error(f"from: must be a text or bytes, is {_told(found)}", field="from")
+            raise data_error(
+                "from: the string contains an unpaired surrogate", field="from"
+            ) from None
+    raise data_error(f"from: must be a string or bytes, but is {_told(found)}", field="from")
 
 
 def handed_on(document: Document, result: str | bytes) -> Emit:
-    """The result as the document's value; `output` may put it elsewhere."""
+    """Emit `result` as the document's value. The step's `output` may move it elsewhere."""
     media_type = "text/plain" if isinstance(result, str) else "application/octet-stream"
     return Emit(None, replace(document, value=result, media_type=media_type))
 

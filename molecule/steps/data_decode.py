@@ -1,4 +1,4 @@
-"""`data.decode`: what `data.encode` does, undone."""
+"""The `data.decode` step: reverse the encodings of `data.encode`."""
 
 import binascii
 import html
@@ -34,7 +34,7 @@ def _base64(content: bytes) -> bytes:
 
 def _base64url(content: bytes) -> bytes:
     if b"+" in content or b"/" in content:
-        raise binascii.Error("+ and / are letters of base64, not of base64url")
+        raise binascii.Error("+ and / are valid in base64, but not in base64url")
     bare = _SPACE.sub(b"", content).rstrip(b"=").translate(_URL)
     return binascii.a2b_base64(bare + b"=" * (-len(bare) % 4), strict_mode=True)
 
@@ -51,13 +51,13 @@ def _character(found: re.Match[str]) -> str:
     number = int(found["number"] or 0) or int(found["hex"] or "0", 16)
     letter = chr(number) if 0 < number <= sys.maxunicode else _XML_NAMES.get(found["name"] or "")
     if letter is None or NOT_XML.search(letter):
-        raise ValueError(f"{found[0]} stands for no character of XML")
+        raise ValueError(f"{found[0]} is not a valid XML character reference")
     return letter
 
 
 def _url(content: bytes) -> bytes:
     if _HALF_ESCAPE.search(content):
-        raise ValueError("a % without two digits behind it")
+        raise ValueError("a % is not followed by two hex digits")
     return unquote_to_bytes(content)
 
 
@@ -73,22 +73,22 @@ _TO_TEXT: Final[dict[str, Callable[[str], str]]] = {"html": html.unescape, "xml"
 @step(
     "data.decode",
     Spec(
-        summary="Read what is written as base64, hex, part of a URL, or escaped for HTML or XML.",
+        summary="Decode base64, hex, URL encoding, or HTML or XML escapes.",
         fields={
             "as": Field.choice(
-                "Line ends and blanks inside of base64 and hex are passed over; in url, + stays +; "
-                "html is read as browsers do, xml strictly.",
+                "Encoding of the input. Base64 and hex ignore whitespace, `url` leaves "
+                "`+` unchanged, `html` is lenient and `xml` is strict.",
                 ENCODINGS,
             ),
             "from": FROM,
             "charset": Field.choice(
-                "Give a text that was in this charset; without it url gives a text of UTF-8, the "
-                "others bytes.",
+                "Charset for turning the decoded bytes into a string. Default: UTF-8 for "
+                "`url`; base64 and hex output bytes.",
                 CHARSETS,
                 required=False,
             ),
         },
-        errors="data: it is not written like that, or not in this charset.",
+        errors="`data`: the input is not valid in this encoding or charset.",
         slow=True,
         example=Example(
             config="{type: data.decode, as: base64, charset: utf-8}",
@@ -98,22 +98,24 @@ _TO_TEXT: Final[dict[str, Callable[[str], str]]] = {"html": html.unescape, "xml"
     ),
 )
 class DataDecode:
-    """Refuses what is damaged instead of giving what could be read of it."""
+    """Decodes content. Malformed input is rejected instead of being decoded in part."""
 
     def __init__(self, config: Config) -> None:
         self._as = config.text("as")
         self._from = config.texts("from")
         self._charset = config.optional_text("charset") or ("utf-8" if self._as == "url" else None)
         if self._as in _TO_TEXT and self._charset:
-            raise InvalidConfig(f"as: {self._as} reads and gives a text, which has no charset")
+            raise InvalidConfig(
+                f"as: {self._as} converts strings to strings, so charset does not apply; remove it"
+            )
 
     def process(self, document: Document, context: StepContext) -> Emit:
-        """The text or bytes."""
+        """Emit the decoded string or bytes."""
         del context
         try:
             if self._as in _TO_TEXT:
                 return handed_on(document, _TO_TEXT[self._as](text_of(document, self._from)))
             content = _TO_BYTES[self._as](bytes_of(document, self._from))
         except ValueError as error:
-            raise data_error(f"as: not {self._as}: {error}", field="as") from None
+            raise data_error(f"as: not valid {self._as}: {error}", field="as") from None
         return handed_on(document, decoded(content, self._charset) if self._charset else content)

@@ -1,4 +1,4 @@
-"""`data.decompress`: packed bytes, unpacked up to a bound."""
+"""The `data.decompress` step: decompress bytes up to a size limit."""
 
 import bz2
 import gzip
@@ -25,7 +25,7 @@ _BYTES_MAX: Final = 64 * 1024 * 1024
 _DAMAGED: Final = (
     OSError, EOFError, ValueError, RuntimeError, struct.error, zlib.error, zipfile.BadZipFile
 )  # fmt: skip
-"""What the libraries raise, one for this damage and one for that."""
+"""The exceptions that the compression libraries raise for corrupt input."""
 _PIECE_BYTES: Final = 1024
 _ENCRYPTED: Final = 0x41
 _PLAIN_FORMS: Final = (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED)
@@ -34,21 +34,26 @@ _PLAIN_FORMS: Final = (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED)
 @step(
     "data.decompress",
     Spec(
-        summary="Unpack bytes: gzip, zip with one file, bz2, zlib.",
+        summary="Decompress gzip, single-file zip, bz2 or zlib data.",
         fields={
-            "as": Field.choice("The form.", COMPRESSIONS, default="gzip"),
+            "as": Field.choice("Compression format.", COMPRESSIONS, default="gzip"),
             "charset": Field.choice(
-                "Give a text that was in this charset; without it bytes.", CHARSETS, required=False
+                "Charset for turning the result into a string. By default, the output is bytes.",
+                CHARSETS,
+                required=False,
             ),
             "bytes_max": Field.integer(
-                "More than this is an error of class limit, however small it was packed.",
+                "Maximum decompressed size in bytes. Exceeding it is a `limit` error.",
                 default=_BYTES_DEFAULT,
                 minimum=1,
                 maximum=_BYTES_MAX,
             ),
             "from": FROM,
         },
-        errors="data: damaged, encrypted, cut off, or a zip of several files. limit: bytes_max.",
+        errors=(
+            "`data`: the input is corrupt, encrypted, truncated or a zip with several files. "
+            "`limit`: `bytes_max`."
+        ),
         slow=True,
         example=Example(
             config="{type: data.decompress, as: zlib, charset: utf-8}",
@@ -58,7 +63,7 @@ _PLAIN_FORMS: Final = (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED)
     ),
 )
 class DataDecompress:
-    """Nothing is given of what is damaged."""
+    """Decompresses content. Corrupt input produces no partial output."""
 
     def __init__(self, config: Config) -> None:
         self._as = config.text("as")
@@ -67,23 +72,25 @@ class DataDecompress:
         self._from = config.texts("from")
 
     def process(self, document: Document, context: StepContext) -> Emit:
-        """The unpacked bytes, or their text."""
+        """Emit the decompressed bytes, or a string if `charset` is set."""
         del context
         packed = bytes_of(document, self._from)
         if not packed:
-            raise data_error(f"as: not {self._as}: there is nothing in it", field="as")
+            raise data_error(f"as: not valid {self._as}: the input is empty", field="as")
         try:
             content = _unpacked(packed, self._as, self._bytes_max + 1)
         except _DAMAGED as error:
-            raise data_error(f"as: not {self._as}: {error}", field="as") from None
+            raise data_error(f"as: not valid {self._as}: {error}", field="as") from None
         if len(content) > self._bytes_max:
-            message = f"data.decompress: more than {self._bytes_max} bytes (bytes_max)"
+            message = (
+                f"data.decompress: the output has more than {self._bytes_max} bytes (bytes_max)"
+            )
             raise StepError(message, error_class=ErrorClass.LIMIT, field="bytes_max")
         return handed_on(document, decoded(content, self._charset) if self._charset else content)
 
 
 def _unpacked(packed: bytes, form: str, size: int) -> bytes:
-    """The first `size` bytes; memory never holds more."""
+    """Decompress the first `size` bytes, without ever holding more in memory."""
     match form:
         case "gzip":
             with gzip.GzipFile(fileobj=io.BytesIO(packed)) as file:
@@ -96,12 +103,15 @@ def _unpacked(packed: bytes, form: str, size: int) -> bytes:
             machine = zlib.decompressobj()
             content = machine.decompress(packed, size)
             if len(content) < size and (not machine.eof or machine.unused_data):
-                raise ValueError("more or less than one whole stream")
+                raise ValueError("the input is not exactly one complete stream")
             return content
 
 
 def _unpacked_streams(packed: bytes, size: int) -> bytes:
-    """Of bz2, one after the other. The library's own reader passes over a later one with damage."""
+    """Decompress concatenated bz2 streams.
+
+    The standard library's reader is not used, because it ignores a corrupt stream after the first.
+    """
     found: list[bytes] = []
     at = 0
     while size and not (at and _is_padding(packed, at)):
@@ -110,17 +120,18 @@ def _unpacked_streams(packed: bytes, size: int) -> bytes:
         while size and not machine.eof:
             part = packed[at : at + length]
             if not part:
-                raise EOFError("it is cut off")
+                raise EOFError("the input is truncated")
             found.append(machine.decompress(part, size))
             size -= len(found[-1])
             at += len(part) - len(machine.unused_data)
-            # What is not used is copied: little, should there be very many small ones.
+            # Unused input is copied, so start with small pieces in case there are many small
+            # streams.
             length *= 2
     return b"".join(found)
 
 
 def _is_padding(packed: bytes, at: int) -> bool:
-    """Nothing, or the zeros that fill up a block, as they may stand behind gzip."""
+    """Return whether the rest is empty or zero padding, which gzip also allows at the end."""
     return not packed[at : at + 1].strip(b"\0") and not packed[at:].strip(b"\0")
 
 
@@ -128,10 +139,10 @@ def _unzipped(packed: bytes, size: int) -> bytes:
     with zipfile.ZipFile(io.BytesIO(packed)) as archive:
         files = [item for item in archive.infolist() if not item.is_dir()]
         if len(files) != 1:
-            raise ValueError(f"it holds {len(files)} files, not one")
+            raise ValueError(f"the archive contains {len(files)} files instead of one")
         (item,) = files
-        # Other forms cannot be unpacked piece by piece.
+        # Other compression methods cannot be decompressed incrementally.
         if item.flag_bits & _ENCRYPTED or item.compress_type not in _PLAIN_FORMS:
-            raise ValueError("it is encrypted, or packed in an unusual form")
+            raise ValueError("the archive is encrypted or uses an unsupported compression method")
         with archive.open(item) as file:
             return file.read(size)

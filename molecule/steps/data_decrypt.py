@@ -1,4 +1,4 @@
-"""`data.decrypt`: what `data.encrypt` did, undone; damage and forgery are refused."""
+"""The `data.decrypt` step: reverse `data.encrypt`, rejecting corrupt or forged input."""
 
 from typing import Any
 
@@ -29,24 +29,26 @@ from molecule.steps.data_keys import (
 @operation(
     "data.decrypt",
     Spec(
-        summary="Decrypt what was encrypted by AES-256-GCM with the key of a connection.",
+        summary="Decrypt AES-256-GCM content with the key of a connection.",
         fields={
             "associated": ASSOCIATED,
             "written": Field.choice(
-                "How the encrypted content comes.", ("bytes", "base64"), default="bytes"
+                "Encoding of the encrypted input.", ("bytes", "base64"), default="bytes"
             ),
             "charset": Field.choice(
-                "Give a text that was in this charset; without it bytes.", CHARSETS, required=False
+                "Charset for turning the result into a string. By default, the output is bytes.",
+                CHARSETS,
+                required=False,
             ),
             "from": FROM,
         },
         effect=None,
         connection=True,
         errors=(
-            "data `not_decrypted`: encrypted with another key or for another `associated`, or "
-            f"changed since. data: not in this charset. {ERRORS}"
+            "`data` (`not_decrypted`): the key or `associated` is wrong, or the content "
+            f"was modified. `data`: the result is not valid in `charset`. {ERRORS}"
         ),
-        across_failover="Decrypted again.",
+        across_failover="The content is decrypted again.",
         example=Example(
             config="{type: data.decrypt, connection: vault, associated: customer, from: sealed}",
             given=({"customer": "C7", "sealed": b"\x01\x02"},),
@@ -55,7 +57,7 @@ from molecule.steps.data_keys import (
     ),
 )
 class DataDecrypt:
-    """Takes 12 bytes of nonce, the encrypted content and its 16 bytes of tag."""
+    """Decrypts input that consists of a 12-byte nonce, the ciphertext and a 16-byte tag."""
 
     effect = Effect.PURE
     default_output = "replace"
@@ -67,7 +69,7 @@ class DataDecrypt:
         self._from = config.texts("from")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """The content as it came, and what it shall be bound to."""
+        """Build a request with the encrypted content and its associated data."""
         content = bytes_of(document, self._from)
         associated = self._associated.text(document, context.names) if self._associated else ""
         return Request(
@@ -75,14 +77,14 @@ class DataDecrypt:
         )
 
     async def perform(self, client: Keys, request: Request, call: CallContext) -> Reply:
-        """The content as it was."""
+        """Return the decrypted content."""
         call.before_send()
         content, associated = request.body["content"], request.body["associated"].encode()
         if self._is_text:
             try:
                 content = read(content.decode("ascii", "replace"), "base64")
             except ValueError:
-                raise _refused("it is not written as base64") from None
+                raise _refused("the input is not valid base64") from None
         found: Any = await worked_out(lambda: _opened(client, content, associated), len(content))
         if self._charset:
             found = decoded(found, self._charset)
@@ -91,18 +93,18 @@ class DataDecrypt:
 
 def _opened(client: Keys, content: bytes, associated: bytes) -> bytes:
     if len(content) < NONCE_BYTES + TAG_BYTES:
-        raise _refused("it is too short")
+        raise _refused("the input is too short")
     nonce, sealed = content[:NONCE_BYTES], content[NONCE_BYTES:]
     for key in sealing_keys(client):
         try:
             return AESGCM(key).decrypt(nonce, sealed, associated)
         except InvalidTag:
             continue
-    told = "encrypted with another key or for another `associated`, or changed since"
+    told = "the key or `associated` is wrong, or the content was modified"
     raise _refused(told)
 
 
 def _refused(why: str) -> StepError:
     return StepError(
-        f"it cannot be decrypted: {why}", error_class=ErrorClass.DATA, error_code="not_decrypted"
+        f"cannot decrypt: {why}", error_class=ErrorClass.DATA, error_code="not_decrypted"
     )

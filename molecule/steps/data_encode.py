@@ -1,4 +1,4 @@
-"""`data.encode`: bytes or a text so that it can stand where only some letters may."""
+"""The `data.encode` step: encode content for contexts that allow only some characters."""
 
 import base64
 import html
@@ -23,22 +23,28 @@ _OF_BYTES: Final[dict[str, Callable[[bytes], str]]] = {
 }
 ENCODINGS: Final = (*_OF_BYTES, "html", "xml")
 NOT_XML: Final = re.compile("[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
-"""Characters that no XML 1.0 document may hold, escaped or not."""
+"""Matches characters that XML 1.0 forbids even when they are escaped."""
 
 
 @step(
     "data.encode",
     Spec(
-        summary="Write bytes or a text as base64, hex, part of a URL, or escaped for HTML and XML.",
+        summary=(
+            "Encode a string or bytes as base64, hex or URL encoding, or escape it for HTML or XML."
+        ),
         fields={
             "as": Field.choice(
-                "base64url has no padding; url escapes all but letters, digits and -._~; html and "
-                "xml escape & < > and both quotes, and xml refuses what no XML may hold.",
+                "Encoding of the output. `base64url` has no padding, `url` escapes all "
+                "but letters, digits and `-._~`, and `html` and `xml` escape `&`, `<`, "
+                "`>` and quotes.",
                 ENCODINGS,
             ),
             "from": FROM,
         },
-        errors="data: neither a text nor bytes; for html and xml, no text, or one XML cannot hold.",
+        errors=(
+            "`data`: the input is not a string or bytes, is not a string for `html` or "
+            "`xml`, or contains a character that XML forbids."
+        ),
         slow=True,
         example=Example(
             config="{type: data.encode, as: base64, from: photo, output: {into: photo}}",
@@ -48,18 +54,18 @@ NOT_XML: Final = re.compile("[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ff
     ),
 )
 class DataEncode:
-    """Gives a text. Texts are taken as UTF-8."""
+    """Encodes content as a string. Input strings are converted to bytes as UTF-8."""
 
     def __init__(self, config: Config) -> None:
         self._as = config.text("as")
         self._from = config.texts("from")
 
     def process(self, document: Document, context: StepContext) -> Emit:
-        """The encoded text."""
+        """Emit the encoded string."""
         del context
         if self._as in _OF_BYTES:
             return handed_on(document, _OF_BYTES[self._as](bytes_of(document, self._from)))
         text = text_of(document, self._from)
         if self._as == "xml" and (wrong := NOT_XML.search(text)):
-            raise data_error(f"as: XML cannot hold {wrong[0]!r}", field="as")
+            raise data_error(f"as: XML does not allow the character {wrong[0]!r}", field="as")
         return handed_on(document, html.escape(text))

@@ -1,4 +1,4 @@
-"""`data.encrypt`: a text or bytes that only who has the key can read, or change unseen."""
+"""The `data.encrypt` step: authenticated encryption of a string or bytes."""
 
 import hashlib
 import hmac
@@ -30,18 +30,22 @@ _NONCES: Final = b"molecule: nonces of data.encrypt"
 @operation(
     "data.encrypt",
     Spec(
-        summary="Encrypt a text or bytes with the key of a connection: AES-256-GCM.",
+        summary=("Encrypt a string or bytes with AES-256-GCM, using the key of a connection."),
         fields={
             "associated": ASSOCIATED,
             "written": Field.choice(
-                "bytes, or a text that can stand in JSON.", ("bytes", "base64"), default="bytes"
+                "Encoding of the encrypted output. Use `base64` to embed it in JSON.",
+                ("bytes", "base64"),
+                default="bytes",
             ),
             "from": FROM,
         },
         effect=None,
         connection=True,
-        errors=f"data: neither a text nor bytes. {ERRORS}",
-        across_failover="Encrypted again, to the same bytes unless the key is another one.",
+        errors=f"`data`: the input is not a string or bytes. {ERRORS}",
+        across_failover=(
+            "The content is encrypted again, to the same bytes unless the key has changed."
+        ),
         example=Example(
             config="""
                 type: data.encrypt
@@ -57,7 +61,7 @@ _NONCES: Final = b"molecule: nonces of data.encrypt"
     ),
 )
 class DataEncrypt:
-    """Gives 12 bytes of nonce, the encrypted content and 16 bytes by which damage is seen."""
+    """Encrypts content to a 12-byte nonce, the ciphertext and a 16-byte authentication tag."""
 
     effect = Effect.PURE
     default_output = "replace"
@@ -68,7 +72,7 @@ class DataEncrypt:
         self._from = config.texts("from")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """The content as it is, and what it is bound to."""
+        """Build a request with the plaintext and its associated data."""
         content = bytes_of(document, self._from)
         associated = self._associated.text(document, context.names) if self._associated else ""
         return Request(
@@ -76,7 +80,7 @@ class DataEncrypt:
         )
 
     async def perform(self, client: Keys, request: Request, call: CallContext) -> Reply:
-        """The encrypted content."""
+        """Return the encrypted content."""
         call.before_send()
         content, associated = request.body["content"], request.body["associated"].encode()
 
@@ -90,10 +94,11 @@ class DataEncrypt:
 
 
 def _nonce(key: bytes, effect: EffectKey, *, content: bytes, associated: bytes) -> bytes:
-    """Never the same for two contents, which would give them away.
+    """Derive a nonce from the key, the effect key, the content and the associated data.
 
-    Made of all that goes in instead of chance: so a step that is repeated after a crash gives the
-    same bytes, and what is sent further on stays the same request.
+    Different contents must never share a nonce, because that would expose them. The nonce is
+    derived instead of random so that a retry after a crash produces the same bytes, and later
+    requests that include them do not change.
     """
     own = hmac.new(hmac.digest(key, _NONCES, hashlib.sha256), digestmod=hashlib.sha256)
     for part in (effect.encode(), associated, content):

@@ -1,4 +1,4 @@
-"""`data.hash`: a short text that changes whenever the content does."""
+"""The `data.hash` step: compute the digest of a string or bytes."""
 
 import base64
 import hashlib
@@ -17,18 +17,17 @@ _ALGORITHMS: Final = {"sha256": "sha256", "sha512": "sha512", "md5_checksum": "m
 @step(
     "data.hash",
     Spec(
-        summary="Compute the hash of a text or bytes.",
+        summary="Compute the hash of a string or bytes.",
         fields={
             "as": Field.choice(
-                "md5_checksum finds damage on the way for partners that ask for it; it protects "
-                "from nobody who means harm.",
+                "Hash algorithm. `md5_checksum` detects accidental corruption only, not tampering.",
                 tuple(_ALGORITHMS),
                 default="sha256",
             ),
-            "written": Field.choice("How the hash is written.", ("hex", "base64"), default="hex"),
+            "written": Field.choice("Encoding of the hash.", ("hex", "base64"), default="hex"),
             "from": FROM,
         },
-        errors="data: neither a text nor bytes.",
+        errors="`data`: the input is not a string or bytes.",
         example=Example(
             config="{type: data.hash, from: text, output: {into: sum}}",
             given=({"text": "abc"},),
@@ -37,7 +36,10 @@ _ALGORITHMS: Final = {"sha256": "sha256", "sha512": "sha512", "md5_checksum": "m
     ),
 )
 class DataHash:
-    """Texts are taken as UTF-8. Hashes of secrets need a key, which this step does not know."""
+    """Hashes content, with strings encoded as UTF-8.
+
+    The hash is unkeyed, so it is not suitable for secrets.
+    """
 
     def __init__(self, config: Config) -> None:
         self._algorithm = _ALGORITHMS[config.text("as")]
@@ -45,7 +47,7 @@ class DataHash:
         self._from = config.texts("from")
 
     def process(self, document: Document, context: StepContext) -> Emit:
-        """The hash as a text."""
+        """Emit the hash as a string."""
         del context
         content = bytes_of(document, self._from)
         digest = hashlib.new(self._algorithm, content, usedforsecurity=False).digest()

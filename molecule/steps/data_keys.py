@@ -1,7 +1,8 @@
-"""What operations with a key have in common: the client that has it, and how its results are told.
+"""Shared parts of the steps that use a key: the key client, common fields and encodings.
 
-The client is that of a connection of the connector `data`. What must stay true: a request holds no
-key, so nothing that is kept or shown of it does.
+The client belongs to a connection of the `data` connector.
+
+Invariant: a request never contains a key, so a stored or displayed request cannot leak one.
 """
 
 import asyncio
@@ -18,19 +19,22 @@ from molecule.model.errors import StepError
 
 ALGORITHMS: Final = ("hmac-sha256", "ed25519")
 AS: Final = Field.choice(
-    "hmac-sha256: who checks has the same key; ed25519: who checks has its public half alone.",
+    "Signature algorithm. `hmac-sha256` verifies with the shared key, and `ed25519` with "
+    "the public key.",
     ALGORITHMS,
     default="hmac-sha256",
 )
 WRITTEN: Final = Field.choice(
-    "How the signature is written.", ("hex", "base64", "base64url"), default="hex"
+    "Encoding of the signature.", ("hex", "base64", "base64url"), default="hex"
 )
 ASSOCIATED: Final = Field.expression(
-    "Gives a text, such as an id, to which the content is bound: only who gives the same one can "
-    "decrypt it. It is not hidden.",
+    "Expression for associated data, such as an id, that must be the same to encrypt and "
+    "decrypt. It is not kept secret.",
     required=False,
 )
-ERRORS: Final = "permanent `bad_key`: no such key, or of another kind. transient.definite: never."
+ERRORS: Final = (
+    "`permanent` (`bad_key`): the key is missing or of the wrong type. `transient.definite`: never."
+)
 NONCE_BYTES: Final = 12
 TAG_BYTES: Final = 16
 _KEY_BYTES: Final = 32
@@ -40,28 +44,28 @@ _Found = TypeVar("_Found")
 
 
 class Keys(Protocol):
-    """The keys of one connection, the newest first. All raise `StepError` for unfit ones."""
+    """The keys of one connection, newest first. Methods raise `StepError` for an unusable key."""
 
     def secrets(self) -> Sequence[bytes]:
-        """Those that both sides know."""
+        """Return the shared secret keys."""
         ...
 
     def signing_key(self) -> Ed25519PrivateKey:
-        """The newest."""
+        """Return the newest private key."""
         ...
 
     def checking_keys(self) -> Sequence[Ed25519PublicKey]:
-        """The public halves."""
+        """Return the public keys."""
         ...
 
 
 def sealing_keys(keys: Keys) -> Sequence[bytes]:
-    """Keys of AES-256. Raises `StepError` for one of another length."""
+    """Return the AES-256 keys. Raises `StepError` if a key has the wrong length."""
     found = keys.secrets()
     for key in found:
         if len(key) != _KEY_BYTES:
-            told = f"a key of AES-256 has {_KEY_BYTES} bytes, this one has another length"
-            hint = "say how it is written in the connection's field `written`"
+            told = f"an AES-256 key must be {_KEY_BYTES} bytes long"
+            hint = "check that the connection's `written` field matches the encoding of the key"
             raise StepError(
                 f"{told}: {hint}", error_class=ErrorClass.PERMANENT, error_code="bad_key"
             )
@@ -69,12 +73,12 @@ def sealing_keys(keys: Keys) -> Sequence[bytes]:
 
 
 async def worked_out(work: Callable[[], _Found], size_bytes: int) -> _Found:
-    """What the work gives; that on large contents does not hold up the worker's loop."""
+    """Return the result of `work`, run in a thread if large content would block the event loop."""
     return work() if size_bytes <= _ON_LOOP_BYTES_MAX else await asyncio.to_thread(work)
 
 
 def written(content: bytes, how: str) -> str:
-    """The bytes as a text."""
+    """Encode bytes as hex, base64 or base64url."""
     match how:
         case "hex":
             return content.hex()
@@ -85,7 +89,7 @@ def written(content: bytes, how: str) -> str:
 
 
 def read(text: str, how: str) -> bytes:
-    """The reverse of `written`. Raises `ValueError`."""
+    """Decode hex, base64 or base64url. Raises `ValueError` for invalid input."""
     if how == "hex":
         return binascii.a2b_hex(text.strip())
     letters = text.strip().encode()

@@ -1,4 +1,4 @@
-"""`data.replace`: other words in a text."""
+"""The `data.replace` step: search and replace in a string."""
 
 from collections.abc import Iterable
 from typing import Final
@@ -24,26 +24,28 @@ _IN_CLASS: Final = "/([{})"
 @step(
     "data.replace",
     Spec(
-        summary="Replace words, or what fits a pattern, in a text.",
+        summary="Replace literal strings or regular expression matches in a string.",
         fields={
             "texts": Field.text_map(
-                "Words to what stands for each, the longest first; what was put in is not replaced "
-                "again."
+                "Literal strings mapped to their replacements. Longer strings are "
+                "replaced first, and inserted text is not searched again."
             ),
             "pattern": Field.text(
-                "Instead of texts: a regular expression as in JavaScript, without the slashes.",
+                "JavaScript regular expression without slashes, used instead of `texts`.",
                 required=False,
             ),
             "with": Field.text(
-                "What stands for each place that fits; $1 is its first group, $0 all of it, $$ a "
-                "dollar sign.",
+                "Replacement for each match of `pattern`. `$0` is the match, `$1` its "
+                "first group and `$$` a dollar sign.",
                 default="",
             ),
-            "ignore_case": Field.boolean("For pattern: capitals or not, it fits."),
+            "ignore_case": Field.boolean("Match `pattern` case-insensitively."),
             "from": FROM,
         },
-        errors="data: no text. limit: a pattern takes longer than an expression may, or the result "
-        "is larger than one may be.",
+        errors=(
+            "`data`: the input is not a string. `limit`: the time or result size limit of "
+            "expressions is exceeded."
+        ),
         slow=True,
         example=Example(
             config="{type: data.replace, pattern: '([0-9]+)/([0-9]+)', with: $2-$1}",
@@ -53,14 +55,17 @@ _IN_CLASS: Final = "/([{})"
     ),
 )
 class DataReplace:
-    """A pattern runs within the limits of expressions, whatever it is and whatever text it gets."""
+    """Replaces text. A pattern always runs within the limits that apply to expressions."""
 
     def __init__(self, config: Config) -> None:
         texts = config.text_map("texts")
         pattern = config.optional_text("pattern")
         self._from = config.texts("from")
         if bool(texts) == (pattern is not None) or "" in texts:
-            raise InvalidConfig("data.replace needs one of texts and pattern; no text is empty")
+            raise InvalidConfig(
+                "data.replace needs exactly one of texts and pattern, and no key of texts "
+                "may be empty"
+            )
         self._texts = sorted(texts.items(), key=lambda item: len(item[0]), reverse=True)
         self._length_max = Limits().expression_result_bytes_max
         self._pattern = None
@@ -69,21 +74,21 @@ class DataReplace:
             self._pattern = _compiled(pattern, flags, config.text("with"))
 
     def process(self, document: Document, context: StepContext) -> Emit:
-        """The text with its replacements."""
+        """Emit the string with all replacements applied."""
         text = text_of(document, self._from)
         if self._pattern is not None:
             return handed_on(document, self._pattern.of(text, {}, context.names))
         parts = _replaced(text, self._texts)
         if sum(map(len, parts)) > self._length_max:
-            message = f"data.replace: more than {self._length_max} characters"
+            message = f"data.replace: the result has more than {self._length_max} characters"
             raise StepError(message, error_class=ErrorClass.LIMIT, field="texts")
         return handed_on(document, "".join(parts))
 
 
 def _replaced(text: str, texts: Iterable[tuple[str, str]]) -> list[str]:
-    """The parts of the new text: by turns one that stayed, and one that was put in.
+    """Return the parts of the new string, alternating between original and inserted text.
 
-    Not one pattern of all words: that would hold the interpreter as long as it searches.
+    A single regular expression is not used, because it would hold the GIL for the whole search.
     """
     parts = [text]
     for old, new in texts:
@@ -101,19 +106,19 @@ def _replaced(text: str, texts: Iterable[tuple[str, str]]) -> list[str]:
 
 
 def _compiled(pattern: str, flags: str, replacement: str) -> Expression:
-    """As an expression, for the patterns of Python's own library know no limit of time."""
+    """Compile the pattern as an expression, because Python's `re` has no time limit."""
     source = (
         f"$replace($, /{_between_slashes(pattern)}/{flags}, {orjson.dumps(replacement).decode()})"
     )
     try:
         return compile_one(source, make("jlens", Limits()), field="pattern")
     except Fault:
-        message = f"pattern: {pattern!r} is no regular expression as JavaScript knows them"
+        message = f"pattern: {pattern!r} is not a valid JavaScript regular expression"
         raise InvalidConfig(message) from None
 
 
 def _between_slashes(pattern: str) -> str:
-    """Escapes what would end the pattern early: slashes, and brackets inside of a class."""
+    """Escape slashes, and brackets inside a character class, which would end the pattern early."""
     found: list[str] = []
     in_class = escaped = False
     for letter in pattern:

@@ -1,4 +1,4 @@
-"""`data.sign`: a signature by which others know who made a text or bytes, and that none changed."""
+"""The `data.sign` step: sign a string or bytes to prove its origin and integrity."""
 
 import hashlib
 import hmac
@@ -16,12 +16,14 @@ from molecule.steps.data_keys import AS, ERRORS, WRITTEN, Keys, worked_out, writ
 @operation(
     "data.sign",
     Spec(
-        summary="Sign a text or bytes with the key of a connection.",
+        summary="Sign a string or bytes with the key of a connection.",
         fields={"as": AS, "written": WRITTEN, "from": FROM},
         effect=None,
         connection=True,
-        errors=f"data: neither a text nor bytes. {ERRORS}",
-        across_failover="Signed again; the signature is the same, unless the key is another one.",
+        errors=f"`data`: the input is not a string or bytes. {ERRORS}",
+        across_failover=(
+            "The content is signed again, with the same result unless the key has changed."
+        ),
         example=Example(
             config="{type: data.sign, connection: partner, from: body, output: {into: signature}}",
             given=({"body": "abc"},),
@@ -30,7 +32,7 @@ from molecule.steps.data_keys import AS, ERRORS, WRITTEN, Keys, worked_out, writ
     ),
 )
 class DataSign:
-    """Gives the signature as a text. Texts are taken as UTF-8."""
+    """Outputs the signature as a string. Input strings are encoded as UTF-8."""
 
     effect = Effect.PURE
     default_output = "replace"
@@ -41,13 +43,13 @@ class DataSign:
         self._from = config.texts("from")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """What is signed."""
+        """Build a request with the content to sign."""
         del context
         content = bytes_of(document, self._from)
         return Request(f"sign {len(content)} bytes", {"content": content})
 
     async def perform(self, client: Keys, request: Request, call: CallContext) -> Reply:
-        """The signature."""
+        """Return the encoded signature."""
         call.before_send()
         content: bytes = request.body["content"]
 

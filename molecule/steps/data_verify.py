@@ -1,4 +1,4 @@
-"""`data.verify`: only what has a right signature goes on."""
+"""The `data.verify` step: pass on only documents that have a valid signature."""
 
 import hashlib
 import hmac
@@ -19,17 +19,22 @@ from molecule.steps.data_keys import AS, ERRORS, WRITTEN, Keys, read, worked_out
 @operation(
     "data.verify",
     Spec(
-        summary="Check the signature of a text or bytes with the key of a connection.",
+        summary="Verify the signature of a string or bytes with the key of a connection.",
         fields={
-            "signature": Field.expression("Gives the signature; nothing is a wrong one."),
+            "signature": Field.expression(
+                "Expression for the signature. A missing signature counts as invalid."
+            ),
             "as": AS,
             "written": WRITTEN,
             "from": FROM,
         },
         effect=None,
         connection=True,
-        errors=f"data `bad_signature`: not made with this key, or of other content. {ERRORS}",
-        across_failover="Checked again.",
+        errors=(
+            "`data` (`bad_signature`): the signature does not match the key or the content. "
+            f"{ERRORS}"
+        ),
+        across_failover="The signature is verified again.",
         example=Example(
             config="{type: data.verify, connection: partner, from: body, signature: signed}",
             given=({"body": "abc", "signed": "0f1e"},),
@@ -38,7 +43,7 @@ from molecule.steps.data_keys import AS, ERRORS, WRITTEN, Keys, read, worked_out
     ),
 )
 class DataVerify:
-    """The document goes on as it was. A signature that cannot be read is a wrong one."""
+    """Verifies a signature and leaves the document unchanged. A malformed signature is invalid."""
 
     effect = Effect.PURE
     default_output = "keep"
@@ -50,24 +55,24 @@ class DataVerify:
         self._from = config.texts("from")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """What was signed, and the signature as it came."""
+        """Build a request with the signed content and its signature."""
         content = bytes_of(document, self._from)
         found = self._signature.value(document, context.names)
-        # None at all is a wrong one, too: whoever catches those must not miss it.
+        # Treat a missing signature as invalid, so that a catch for `bad_signature` handles it too.
         signature = found if isinstance(found, str) else ""
         return Request(f"verify {len(content)} bytes", {"content": content, "signature": signature})
 
     async def perform(self, client: Keys, request: Request, call: CallContext) -> Reply:
-        """Nothing, when it is right."""
+        """Return an empty reply if the signature is valid; otherwise raise `StepError`."""
         call.before_send()
         content: bytes = request.body["content"]
         try:
             signature = read(request.body["signature"], self._written)
         except ValueError:
-            raise _wrong(f"it is not written as {self._written}") from None
+            raise _wrong(f"it is not valid {self._written}") from None
         check = _has_signed if self._by_pair else _has_hashed
         if not await worked_out(lambda: check(client, content, signature), len(content)):
-            raise _wrong("made with another key, or of other content")
+            raise _wrong("it does not match the key or the content")
         return Reply((), request.target)
 
 
@@ -88,5 +93,5 @@ def _has_signed(client: Keys, content: bytes, signature: bytes) -> bool:
 
 def _wrong(why: str) -> StepError:
     return StepError(
-        f"the signature is wrong: {why}", error_class=ErrorClass.DATA, error_code="bad_signature"
+        f"invalid signature: {why}", error_class=ErrorClass.DATA, error_code="bad_signature"
     )

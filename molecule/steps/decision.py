@@ -1,4 +1,4 @@
-"""`decision`: two ways by a condition."""
+"""The `decision` step: choose one of two paths by a condition."""
 
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
@@ -10,8 +10,12 @@ from molecule.model.document import Document
 @step(
     "decision",
     Spec(
-        summary="Send each document down `then` or `else` by a condition.",
-        fields={"if": Field.expression("Must give true or false for each document.")},
+        summary="Send each document down `then` or `else`, depending on a condition.",
+        fields={
+            "if": Field.expression(
+                "Condition to evaluate for each document. Must return true or false."
+            )
+        },
         paths=("then", "else"),
         required_paths=("then",),
         example=Example(
@@ -26,13 +30,13 @@ from molecule.model.document import Document
     ),
 )
 class Decision:
-    """Without `else`, the others go on unchanged."""
+    """Routes documents by a condition. Without `else`, non-matching documents pass unchanged."""
 
     def __init__(self, config: Config) -> None:
         self._condition = config.expression("if")
         self._else = "else" if config.has_path("else") else None
 
     def process(self, document: Document, context: StepContext) -> Emit:
-        """`then`, `else`, or straight on."""
+        """Emit the document to `then`, to `else` or, without `else`, to the next step."""
         holds = self._condition.is_true(document, context.names)
         return Emit("then" if holds else self._else, document)

@@ -1,4 +1,4 @@
-"""`dedup`: work on what comes twice once, whoever brings it."""
+"""The `dedup` step: process duplicate documents only once across executions."""
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, ClusterKeys, Reply, Request, StepContext
@@ -11,25 +11,25 @@ from molecule.model.effect import Effect
 @operation(
     "dedup",
     Spec(
-        summary="Let a document go on only when no other one has claimed its key.",
+        summary="Pass on a document only if no other document has claimed its key.",
         fields={
-            "key": Field.expression("Gives the key that says what is the same."),
+            "key": Field.expression("Expression for the key that identifies duplicates."),
             "scope": Field.text(
-                "Keys of other scopes have nothing to do with it; all processes of an environment "
-                "share one.",
+                "Namespace of the keys, shared by all processes in the environment.",
                 default="default",
             ),
             "window": Field.duration(
-                "How long the key counts once its execution has completed.", default="1d"
+                "How long a key stays claimed after its execution completes.", default="1d"
             ),
             "duplicate": Field.choice(
-                "A duplicate ends here, or goes on and `output` gets `{duplicate, execution}`.",
+                "Action for a duplicate: `drop` discards it, and `tell` passes it on "
+                "with `{duplicate, execution}` available to `output`.",
                 ("drop", "tell"),
                 default="drop",
             ),
             "under_way": Field.choice(
-                "Another execution has the key and has not ended: a duplicate, or an error to be "
-                "tried again.",
+                "Action when an unfinished execution holds the key: treat the document "
+                "as a duplicate, or fail with a retryable error.",
                 ("duplicate", "fail"),
                 default="duplicate",
             ),
@@ -38,10 +38,12 @@ from molecule.model.effect import Effect
         inside="cluster",
         of_whole=True,
         errors=(
-            "transient.definite `under_way`, with `under_way: fail`. limit: claims_max. "
-            "data: the key is no text."
+            "`transient.definite` (`under_way`): only with `under_way: fail`. `limit`: "
+            "`claims_max`. `data`: the key is not a string."
         ),
-        across_failover="The claim is of the effect, so a later owner and a re-drive have it, too.",
+        across_failover=(
+            "The claim is tied to the effect key, so the next owner or a redrive still holds it."
+        ),
         example=Example(
             config="{type: dedup, key: id, window: 1h}",
             given=({"id": "A1"},),
@@ -55,7 +57,10 @@ from molecule.model.effect import Effect
     ),
 )
 class Dedup:
-    """The claim counts from the end of an execution that completed; else the key is free again."""
+    """Claims a key in the cluster.
+
+    The window starts when the execution completes. If it does not complete, the key is released.
+    """
 
     effect = Effect.IDEMPOTENT
 
@@ -68,7 +73,7 @@ class Dedup:
         self.default_output = "keep"
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """The key in its scope."""
+        """Build a request that claims the key in its scope."""
         key = self._key.text(document, context.names)
         return Request(
             f"claim {key}",
@@ -76,7 +81,7 @@ class Dedup:
         )
 
     async def perform(self, client: ClusterKeys, request: Request, call: CallContext) -> Reply:
-        """Claimed, or a duplicate of what another execution did or does."""
+        """Claim the key, or report that another execution holds it."""
         call.before_send()
         found = await client.claim(**request.body, effect_key=call.effect_key)
         is_duplicate = found.answer == "duplicate"

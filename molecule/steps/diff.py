@@ -1,4 +1,4 @@
-"""`diff`: what has changed since the last whole set."""
+"""The `diff` step: find what changed since the previous complete list."""
 
 import asyncio
 from collections.abc import Callable
@@ -16,7 +16,7 @@ from molecule.model.document import Document
 from molecule.model.effect import Effect
 
 _Entry = tuple[str, Any, Any]
-"""Key, value, and what of it is compared."""
+"""A document's key, its value and the part of the value that is compared."""
 _Found = TypeVar("_Found")
 _ON_LOOP_MAX: Final = 500
 
@@ -24,11 +24,14 @@ _ON_LOOP_MAX: Final = 500
 @operation(
     "diff",
     Spec(
-        summary="Compare the list with the last one of this step; what was changed goes on.",
+        summary=(
+            "Compare the list with the previous list that this step saw, and output the changes."
+        ),
         fields={
-            "by": Field.expression("Gives the key of a document; no two have the same."),
+            "by": Field.expression("Expression for the key of a document. Keys must be unique."),
             "compare": Field.expression(
-                "What of a document counts, instead of all of it.", required=False
+                "Expression for the part of a document to compare. Default: the whole value.",
+                required=False,
             ),
         },
         per="list",
@@ -36,12 +39,13 @@ _ON_LOOP_MAX: Final = 500
         inside="cluster",
         of_whole=True,
         errors=(
-            "data: no key, or two documents with the same; incomplete: one of the list failed "
-            "before. limit: document_bytes_max for the whole list. transient.definite: never."
+            "`data`: a key is missing or duplicated, or (`incomplete`) a document of the "
+            "list failed earlier. `limit`: the whole list exceeds `document_bytes_max`. "
+            "`transient.definite`: never."
         ),
         across_failover=(
-            "The next owner compares with the same set. The new one counts from the completion of "
-            "the execution on."
+            "The next owner compares with the same baseline. The new list becomes the "
+            "baseline when the execution completes."
         ),
         example=Example(
             config="{type: diff, by: id}",
@@ -62,7 +66,7 @@ _ON_LOOP_MAX: Final = 500
     ),
 )
 class Diff:
-    """Each change is a document `{change, key, value, before}`; `change` says which it is."""
+    """Outputs each change as `{change, key, value, before}`, where `change` is its kind."""
 
     effect = Effect.IDEMPOTENT
     default_output = "replace"
@@ -72,7 +76,7 @@ class Diff:
         self._compare = config.optional_expression("compare")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """The whole set, by keys."""
+        """Build a request that holds the whole list with its keys."""
         entries: dict[str, list[Any]] = {}
         for one in whole.separated(document):
             key = self._by.text(one, context.names)
@@ -85,9 +89,9 @@ class Diff:
         )
 
     async def perform(self, client: Comparer, request: Request, call: CallContext) -> Reply:
-        """The changes: added and changed in the order of the list, then removed."""
+        """Return the added and changed entries in list order, followed by the removed ones."""
         entries: list[_Entry] = request.body["entries"]
-        # Long lists take seconds, in which the worker has to answer.
+        # A long list takes seconds, so use a thread to keep the worker responsive.
         beside = asyncio.to_thread if len(entries) > _ON_LOOP_MAX else _here
         brought = await beside(payload.encode_value, entries)
         call.before_send()
@@ -114,7 +118,7 @@ async def _here(work: Callable[..., _Found], *given: Any) -> _Found:
 
 
 def _same(one: Any, other: Any) -> bool:
-    """Python takes true for 1, which JSON does not, and 2.0 for 2, as JSON does."""
+    """Compare by JSON rules: 2.0 equals 2 but, unlike in Python, true does not equal 1."""
     if one != other:
         return False
     if payload.encode_value(one) == payload.encode_value(other):

@@ -1,4 +1,4 @@
-"""`dispatch`: each document starts an execution of another process."""
+"""The `dispatch` step: start an execution of another process for each document."""
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Request, StepContext
@@ -15,26 +15,31 @@ from molecule.model.ids import DocumentId
 @operation(
     "dispatch",
     Spec(
-        summary="Start another process for each document, as an execution of its own.",
+        summary="Start a separate execution of another process for each document.",
         fields={
             "process": Field.template(
-                "A process that is deployed in the same environment; `${...}` lets the document "
-                "choose it."
+                "Process to start, deployed in the same environment. Use `${...}` to "
+                "choose it per document."
             ),
-            "input": Field.template("What it begins with instead of the document.", required=False),
+            "input": Field.template(
+                "Input of the new execution. Default: the document.", required=False
+            ),
             "wait": Field.boolean(
-                "Wait for its end, without a slot, and hand on its result; it fails as that fails. "
-                "Else the step gives `{execution: ID}`."
+                "Wait for the execution without holding a worker slot, then output its "
+                "result or fail with its error. If false, the output is `{execution: "
+                "ID}`."
             ),
         },
         effect=None,
         inside="cluster",
         errors=(
-            "data: no such process. limit: dispatch_depth_max, submission_body_bytes_max. "
-            "transient.definite `overloaded`, `storage_full`: nothing new is accepted now. "
-            "permanent `waits_for_itself`; with `wait` the code of its failure."
+            "`data`: the process does not exist. `limit`: `dispatch_depth_max`, "
+            "`submission_body_bytes_max`. `transient.definite` (`overloaded`, "
+            "`storage_full`): the cluster is rejecting new executions. `permanent` "
+            "(`waits_for_itself`): waiting would deadlock. With `wait`, also the error "
+            "code of the failed execution."
         ),
-        across_failover="Started once for each effect key; a repeat gets the first one.",
+        across_failover="Started once per effect key; a retry returns the same execution.",
         example=Example(
             config="{type: dispatch, process: 'orders-${region}', input: {order: '${id}'}}",
             given=({"id": "A1", "region": "north"},),
@@ -43,7 +48,10 @@ from molecule.model.ids import DocumentId
     ),
 )
 class Dispatch:
-    """The cluster starts it with the answer; nobody has to ask what became of the request."""
+    """Starts another execution through the cluster.
+
+    The request is idempotent, so its outcome is never in doubt.
+    """
 
     effect = Effect.IDEMPOTENT
 
@@ -54,15 +62,15 @@ class Dispatch:
         self.default_output = "replace" if self.waits_for_end else "keep"
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """Which process, and what it begins with."""
+        """Build a request with the name of the target process and its input."""
         process = self._process.text(document, context.names)
         if not process:
-            raise data_error("process: is empty", field="process")
+            raise data_error("process: the template produced an empty name", field="process")
         value = self._input.value(document, context.names) if self._input else document.value
         return Request(f"start {process}", {"process": process, "value": value})
 
     async def perform(self, client: Dispatcher, request: Request, call: CallContext) -> Started:
-        """Started, now or by an earlier owner."""
+        """Start the execution, or return the one that a previous owner already started."""
         given = [Document(DocumentId("0"), request.body["value"])]
         call.before_send()
         execution = await client.dispatch(

@@ -1,4 +1,4 @@
-"""`filter`: keep the documents for which a condition is true."""
+"""The `filter` step: keep the documents for which a condition is true."""
 
 from collections.abc import Sequence
 
@@ -12,8 +12,12 @@ from molecule.model.document import Document
 @step(
     "filter",
     Spec(
-        summary="Keep the documents of the list for which `if` is true.",
-        fields={"if": Field.expression("Must give true or false for each document.")},
+        summary="Keep only the documents for which `if` is true.",
+        fields={
+            "if": Field.expression(
+                "Condition to evaluate for each document. Must return true or false."
+            )
+        },
         per="list",
         keeps=True,
         example=Example(
@@ -24,7 +28,7 @@ from molecule.model.document import Document
     ),
 )
 class Filter:
-    """Order is kept."""
+    """Filters the list and preserves its order."""
 
     sees_each = True
 
@@ -32,7 +36,7 @@ class Filter:
         self._condition = config.expression("if")
 
     def process_list(self, documents: Sequence[Document], context: StepContext) -> list[Emit]:
-        """Those that are kept."""
+        """Emit the documents that satisfy the condition."""
         return [
             Emit(None, document)
             for place, document in enumerate(documents)

@@ -1,4 +1,4 @@
-"""`foreach`: the same steps for each document, or for batches of them."""
+"""The `foreach` step: run the same steps for each document or batch of documents."""
 
 from typing import Final
 
@@ -14,24 +14,31 @@ _AT_ONCE_MAX: Final = 1_000
 @step(
     "foreach",
     Spec(
-        summary="Run `steps` per document or batch; a failed one fails alone.",
+        summary=(
+            "Run `steps` for each document or batch. A failed iteration does not stop the others."
+        ),
         fields={
             "size": Field.integer(
-                "Documents per round of the steps.", default=1, minimum=1, maximum=_SIZE_MAX
+                "Number of documents per iteration.", default=1, minimum=1, maximum=_SIZE_MAX
             ),
             "at_once": Field.integer(
-                "Rounds that may run at the same time.", default=1, minimum=1, maximum=_AT_ONCE_MAX
+                "Maximum number of iterations that run concurrently.",
+                default=1,
+                minimum=1,
+                maximum=_AT_ONCE_MAX,
             ),
             "ordered": Field.boolean(
-                "Hand on in input order; false: in the order in which the rounds ended.",
+                "Output results in input order. If false, output them in order of completion.",
                 default=True,
             ),
             "hand_on": Field.boolean(
-                "False: what its rounds hand on ends there, so it needs no memory.", default=True
+                "Pass the output of the iterations to the next step. Set to false to "
+                "discard it and save memory.",
+                default=True,
             ),
             "spread": Field.boolean(
-                "Let any node run a round, `at_once` of them at a time; meanwhile the execution "
-                "waits without a slot."
+                "Distribute iterations across nodes, `at_once` at a time. The parent "
+                "execution waits without holding a worker slot."
             ),
         },
         paths=("steps",),
@@ -43,7 +50,7 @@ _AT_ONCE_MAX: Final = 1_000
     ),
 )
 class Foreach:
-    """Its numbers; the engine does the rounds and checkpoints each."""
+    """Holds the settings of a `foreach`. The engine runs and checkpoints each iteration."""
 
     def __init__(self, config: Config) -> None:
         self.size = config.integer("size")
@@ -52,4 +59,4 @@ class Foreach:
         self.ordered = config.boolean("ordered")
         self.spread = config.boolean("spread")
         if self.spread and self.at_once == 1:
-            raise InvalidConfig("spread: rounds run one by one; write at_once, from 2 on")
+            raise InvalidConfig("spread: requires concurrent iterations; set at_once to 2 or more")

@@ -1,4 +1,4 @@
-"""`guard`: what the steps inside send is counted and held back together."""
+"""The `guard` step: apply shared limits to the requests of the steps inside it."""
 
 from molecule.component.config import Config
 from molecule.component.registry import step
@@ -11,21 +11,27 @@ from molecule.model.gate import AT_ONCE_MAX
 @step(
     "guard",
     Spec(
-        summary="Hold back requests of the steps in `body`: by rate, by number, after failures.",
+        summary=(
+            "Apply a rate limit, concurrency limit or circuit breaker to the requests made "
+            "in `body`."
+        ),
         fields={
             "name": Field.text(
-                "Guards of the same name count together, in all processes of the environment."
+                "Name of the guard. Guards with the same name share their limits across "
+                "the environment."
             ),
             "rate": Field.any(
-                "{limit: 50, per: 1s, burst: 10}: at most so many requests in any such time."
+                "Rate limit, such as `{limit: 50, per: 1s, burst: 10}`: at most `limit` "
+                "requests in any `per` interval."
             ),
             "breaker": Field.any(
-                "{failures: 5, within: 30s, open: 1m}: after so many failures nothing is sent "
-                "for a while, then one request, then more."
+                "Circuit breaker, such as `{failures: 5, within: 30s, open: 1m}`. After "
+                "that many failures it blocks requests for the `open` time, then sends "
+                "one probe request."
             ),
             "at_once": Field(
                 FieldKind.INTEGER,
-                "At most so many requests are under way at a time; the others wait in order.",
+                "Maximum number of concurrent requests. Further requests wait in order.",
                 required=False,
                 minimum=1,
                 maximum=AT_ONCE_MAX,
@@ -46,12 +52,12 @@ from molecule.model.gate import AT_ONCE_MAX
     ),
 )
 class Guard:
-    """The gate is that of connections; errors of the body go through."""
+    """Limits the requests of its body with the same gate that connections use."""
 
     def __init__(self, config: Config) -> None:
         if not any(config.has(name) for name in ("rate", "breaker", "at_once")):
-            raise InvalidConfig("guard needs rate, breaker or at_once")
+            raise InvalidConfig("guard needs at least one of rate, breaker and at_once")
 
     def catch_for(self, _error_class: ErrorClass, _error_code: str) -> str | None:
-        """Nothing is caught here."""
+        """Return None, because a guard lets all errors of its body propagate."""
         return None

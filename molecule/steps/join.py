@@ -1,4 +1,4 @@
-"""`join`: complete the documents of a list by rows of a table, or by other documents of it."""
+"""The `join` step: enrich documents from table rows or from other documents in the list."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -21,41 +21,46 @@ _MATCHES_MAX: Final = 1_000_000
 @step(
     "join",
     Spec(
-        summary="Write fields from matching rows of a table, or from other documents of the list.",
+        summary="Add fields from matching rows of a table, or from other documents in the list.",
         fields={
-            "by": Field.expression("Gives the key of a document; nothing and null match nothing."),
-            "table": Field.table("A table of the repository.", required=False),
+            "by": Field.expression(
+                "Expression for the join key of a document. A null or missing key matches nothing."
+            ),
+            "table": Field.table("Lookup table to join with.", required=False),
             "others": Field.expression(
-                "Instead of table: true for the documents that the rest is joined to. They are "
-                "not handed on.",
+                "Condition that selects the documents to join with, instead of a "
+                "`table`. These documents are not output.",
                 required=False,
             ),
             "on": Field.expression(
-                "Gives the key of a row or of one of the others; without it the first column of "
-                "the table, or by.",
+                "Expression for the join key of a row or of a document selected by "
+                "`others`. Default: the table's first column, or `by`.",
                 required=False,
             ),
-            "set": Field.mapping("Fields to write: expressions over what matches."),
+            "set": Field.mapping("Fields to write, as expressions over the match."),
             "rows": Field.choice(
-                "Of several matches: each makes a document of its own; all: set sees them "
-                "together, as a list; one: more than one is an error.",
+                "How to handle several matches: `each` outputs one document per match, "
+                "`all` gives `set` the list of matches, and `one` fails.",
                 ("each", "all", "one"),
                 default="each",
             ),
             "missing": Field.choice(
-                "What happens to a document without a match: keep hands it on as it is.",
+                "Action for a document without a match: fail it, keep it unchanged or drop it.",
                 ("fail", "keep", "drop"),
                 default="fail",
             ),
             "max": Field.integer(
-                "More matches than this, all documents together, are an error of class limit.",
+                "Maximum total number of matches for the list. Exceeding it is a `limit` error.",
                 default=_MATCHES_DEFAULT,
                 minimum=1,
                 maximum=_MATCHES_MAX,
             ),
         },
         per="list",
-        errors="data: no match, or several, where there must be one. limit: more matches than max.",
+        errors=(
+            "`data`: no match or several matches where one is required. `limit`: more than "
+            "`max` matches."
+        ),
         example=Example(
             config="""
                 type: join
@@ -74,10 +79,10 @@ _MATCHES_MAX: Final = 1_000_000
     ),
 )
 class Join:
-    """Order is kept; a document's matches stand in the order of the table or list.
+    """Joins documents in list order, with matches in the order of the table or list.
 
-    With `rows: each` documents get ids below that of the one they come from, also when there is
-    one alone: so a match keeps its effect keys when another one is added behind it.
+    With `rows: each`, every output gets a child id of its source document, even if there is only
+    one match. A match therefore keeps its effect keys when another match is added after it.
     """
 
     def __init__(self, config: Config) -> None:
@@ -91,12 +96,14 @@ class Join:
         self._missing = config.text("missing")
         self._max = config.integer("max")
         self._known: tuple[Table, dict[str, list[Any]]] | None = None
-        """The rows of the table by their keys: of a large one, to find them takes a second."""
+        """The table and its rows indexed by key. Cached, because indexing a large table takes a
+        second.
+        """
         if (self._table is None) == (self._others is None):
-            raise InvalidConfig("join needs one of table and others")
+            raise InvalidConfig("join needs exactly one of table and others")
 
     def process_list(self, documents: Sequence[Document], context: StepContext) -> list[Emit]:
-        """The completed documents."""
+        """Emit the joined documents."""
         if self._others is None:
             places: Iterable[int] = range(len(documents))
             matches = self._of_table(context)
@@ -126,7 +133,7 @@ class Join:
 
     def _of_table(self, context: StepContext) -> dict[str, list[Any]]:
         name = self._table or ""
-        invariant(name in context.tables, "a checked table is missing", table=name)
+        invariant(name in context.tables, "a table that passed validation is missing", table=name)
         table, on = context.tables[name], self._on
         if self._known is not None and self._known[0] is table:
             return self._known[1]
@@ -135,7 +142,7 @@ class Join:
         else:
             rows = table.rows.values()
             matches = _by_key(on, (_Match(row, {}, context.names) for row in rows))
-        # A function may tell the time, also one of the user's own.
+        # Do not cache if `on` may call a function: any function, even a user's, can read the time.
         if on is None or "$" not in on.source:
             self._known = table, matches
         return matches
@@ -151,7 +158,9 @@ class Join:
                 yield document
             return
         if self._rows == "one" and len(rows) > 1:
-            message = f"rows: document {document.id}: {len(rows)} match {key!r}, not one"
+            message = (
+                f"rows: document {document.id}: expected one match for {key!r}, found {len(rows)}"
+            )
             raise data_error(message, field="rows")
         if self._rows == "each":
             for at, row in enumerate(rows):
@@ -163,13 +172,15 @@ class Join:
     def _written(self, document: Document, matched: Any, names: Names) -> dict[str, Any]:
         fields = document.fields
         if fields is None:
-            raise data_error("set: the document has no fields to write to", field="set")
+            raise data_error(
+                "set: cannot write fields, because the document is not an object", field="set"
+            )
         return {**fields, **self._set.of(matched, document.properties, names)}
 
 
 @dataclass(frozen=True, slots=True)
 class _Match:
-    """Something to be joined, and what expressions see with it."""
+    """A candidate for the join, with the context in which its expressions are evaluated."""
 
     value: Any
     properties: Mapping[str, Any]
@@ -188,7 +199,10 @@ def _by_key(on: Expression, found: Iterable[_Match]) -> dict[str, list[Any]]:
 def _key(
     expression: Expression, value: Any, properties: Mapping[str, Any], names: Names
 ) -> str | None:
-    """A key as text, so that 7 matches "7"; None for nothing, null and an empty text."""
+    """Return the key as a string, so that 7 matches "7".
+
+    Returns None for a missing value, null or an empty string.
+    """
     found = expression.of(value, properties, names)
     match found:
         case bool():
@@ -201,5 +215,7 @@ def _key(
             return None
         case _:
             where = expression.field
-            message = f"{where}: {expression.source} must give a text, gave {told(found)}"
+            message = (
+                f"{where}: {expression.source} must return a string, but returned {told(found)}"
+            )
             raise data_error(message, field=where)

@@ -1,4 +1,4 @@
-"""`log`: a line in the timeline of the execution."""
+"""The `log` step: write a line to the execution's timeline."""
 
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
@@ -10,8 +10,8 @@ from molecule.model.document import Document
 @step(
     "log",
     Spec(
-        summary="Write a line into the timeline; documents pass unchanged.",
-        fields={"message": Field.template("The line.")},
+        summary="Write a line to the execution's timeline, and pass documents on unchanged.",
+        fields={"message": Field.template("Message to write to the timeline.")},
         example=Example(
             config='{type: log, message: "order ${number}"}',
             given=({"number": 7},),
@@ -20,12 +20,12 @@ from molecule.model.document import Document
     ),
 )
 class Log:
-    """One line per document; the engine bounds lines and their length."""
+    """Logs one line per document. The engine limits the number and length of lines."""
 
     def __init__(self, config: Config) -> None:
         self._message = config.template("message")
 
     def process(self, document: Document, context: StepContext) -> Emit:
-        """The document as it came."""
+        """Log the message and emit the document unchanged."""
         context.log(self._message.text(document, context.names))
         return Emit(None, document)

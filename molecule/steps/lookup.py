@@ -1,4 +1,4 @@
-"""`lookup`: complete documents from a table of the repository."""
+"""The `lookup` step: enrich documents from a lookup table in the repository."""
 
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
@@ -12,13 +12,17 @@ from molecule.model.errors import invariant
 @step(
     "lookup",
     Spec(
-        summary="Take the row of a table by key and write fields from it.",
+        summary="Look up a table row by key and copy values from it into the document.",
         fields={
-            "table": Field.table("A table of the repository; its first column is the key."),
-            "by": Field.expression("Gives the key."),
-            "set": Field.mapping("Fields to write: expressions over the row, all of it text."),
+            "table": Field.table("Lookup table in the repository. Its first column is the key."),
+            "by": Field.expression("Expression for the key to look up."),
+            "set": Field.mapping(
+                "Fields to write, as expressions over the row. All row values are strings."
+            ),
             "missing": Field.choice(
-                "What happens to a document whose key has no row.", ("fail", "keep"), default="fail"
+                "Action when the key has no row: fail the document, or keep it unchanged.",
+                ("fail", "keep"),
+                default="fail",
             ),
         },
         example=Example(
@@ -30,7 +34,7 @@ from molecule.model.errors import invariant
     ),
 )
 class Lookup:
-    """A key without a row is an error of the document, unless `missing: keep`."""
+    """Enriches documents from a table. A missing key fails the document unless `missing: keep`."""
 
     def __init__(self, config: Config) -> None:
         self._table = config.text("table")
@@ -39,8 +43,12 @@ class Lookup:
         self._keep = config.text("missing") == "keep"
 
     def process(self, document: Document, context: StepContext) -> Emit:
-        """The document with the fields written."""
-        invariant(self._table in context.tables, "a checked table is missing", table=self._table)
+        """Emit the document with the fields computed from its row."""
+        invariant(
+            self._table in context.tables,
+            "a table that passed validation is missing",
+            table=self._table,
+        )
         table = context.tables[self._table]
         key = self._by.text(document, context.names)
         row = table.rows.get(key)
@@ -50,6 +58,8 @@ class Lookup:
             raise data_error(f"by: {key!r} is not in table {self._table}", field="by")
         fields = document.fields
         if fields is None:
-            raise data_error("set: the document has no fields to write to", field="set")
+            raise data_error(
+                "set: cannot write fields, because the document is not an object", field="set"
+            )
         found = self._set.of(row, document.properties, context.names)
         return Emit(None, document.with_value({**fields, **found}))

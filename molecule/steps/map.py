@@ -1,4 +1,4 @@
-"""`map`: a document into another."""
+"""The `map` step: transform each document with expressions."""
 
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
@@ -11,18 +11,15 @@ from molecule.model.document import Document
 @step(
     "map",
     Spec(
-        summary="Make a new value from each document.",
+        summary="Build a new value for each document from expressions.",
         fields={
             "to": Field.mapping(
-                "Field names to expressions, or one expression that gives the whole value. "
-                "A name that ends in [] is always a list; a field that yields nothing is left out. "
-                "An object inside is written as it will look.",
+                "Field names mapped to expressions or nested objects, or one expression "
+                "for the whole value. A name ending in `[]` is always a list, and a "
+                "field with no result is omitted.",
                 or_expression=True,
             ),
-            "merge": Field.boolean(
-                "Keep the fields of the document that `to` does not name, or for which it yields "
-                "nothing."
-            ),
+            "merge": Field.boolean("Keep the existing fields that `to` does not set."),
         },
         example=Example(
             config="""
@@ -35,7 +32,7 @@ from molecule.model.document import Document
     ),
 )
 class Map:
-    """Gives each document a new value; its id and properties stay."""
+    """Replaces the value of each document, and keeps its id and properties."""
 
     def __init__(self, config: Config) -> None:
         one = config.is_one_expression("to")
@@ -44,11 +41,11 @@ class Map:
         self._merge = config.boolean("merge")
 
     def process(self, document: Document, context: StepContext) -> Emit:
-        """The document with its new value."""
+        """Emit the document with its new value."""
         if self._fields is None:
             value = self._whole.value(document, context.names) if self._whole else NOTHING
             if value is NOTHING:
-                raise data_error("to: yields nothing", field="to")
+                raise data_error("to: the expression returned no value", field="to")
         else:
             value = self._fields.values(document, context.names)
         if self._merge:
@@ -58,5 +55,7 @@ class Map:
 
 def _merged(old: dict[str, object] | None, new: object) -> dict[str, object]:
     if old is None or not isinstance(new, dict):
-        raise data_error("merge: needs a document and a result that have fields", field="merge")
+        raise data_error(
+            "merge: both the document and the result of `to` must be objects", field="merge"
+        )
     return {**old, **new}

@@ -1,4 +1,4 @@
-"""`message`: a new value from a template."""
+"""The `message` step: build a new value from a template."""
 
 from dataclasses import replace
 
@@ -12,11 +12,15 @@ from molecule.model.document import Document
 @step(
     "message",
     Spec(
-        summary="Make each document's value from a template.",
+        summary="Replace each document's value with a rendered template.",
         fields={
-            "value": Field.template("The new value, of any shape, with ${...} replaced."),
+            "value": Field.template(
+                "Template for the new value, of any JSON shape, with `${...}` placeholders."
+            ),
             "media_type": Field.text(
-                "Of the new value; text/plain for a text, else application/json.", required=False
+                "Media type of the new value. Default: `text/plain` for a string, "
+                "otherwise `application/json`.",
+                required=False,
             ),
         },
         example=Example(
@@ -30,14 +34,14 @@ from molecule.model.document import Document
     ),
 )
 class Message:
-    """Id and properties of the document stay."""
+    """Renders a template as the document's value, and keeps its id and properties."""
 
     def __init__(self, config: Config) -> None:
         self._value = config.template("value")
         self._media_type = config.optional_text("media_type")
 
     def process(self, document: Document, context: StepContext) -> Emit:
-        """The document with its new value."""
+        """Emit the document with its new value."""
         value = self._value.value(document, context.names)
         usual = "text/plain" if isinstance(value, str) else "application/json"
         media_type = self._media_type or usual

@@ -1,4 +1,4 @@
-"""`notify`: tell people something by a route of the environment."""
+"""The `notify` step: send a notification through a route of the environment."""
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
@@ -15,24 +15,33 @@ _TITLE_MAX = 200
 @operation(
     "notify",
     Spec(
-        summary="Tell people something by a route: mail, Slack, PagerDuty or a webhook.",
+        summary="Send a notification by mail, Slack, PagerDuty or webhook.",
         fields={
-            "route": Field.text("A route of the environment's file."),
-            "title": Field.template("What is the matter, in one line."),
-            "text": Field.template("More of it, and what to do.", required=False),
+            "route": Field.text("Notification route defined in the environment file."),
+            "title": Field.template("One-line title of the notification."),
+            "text": Field.template(
+                "Body of the notification, with details and what to do.", required=False
+            ),
             "severity": Field.choice(
-                "`page` wakes somebody; tickets and infos wait for the end of quiet hours.",
+                "Urgency of the notification. `page` is sent at once; `ticket` and "
+                "`info` wait until quiet hours end.",
                 ("page", "ticket", "info"),
                 default="info",
             ),
-            "labels": Field.mapping("Names with expressions, for whoever sorts.", required=False),
+            "labels": Field.mapping(
+                "Labels for classifying the notification, as names mapped to expressions.",
+                required=False,
+            ),
         },
         effect=None,
         inside="cluster",
-        errors="data: the title is empty. transient.definite: never. permanent: it is refused.",
+        errors=(
+            "`data`: the title is empty. `transient.definite`: never. `permanent`: the "
+            "cluster rejected the notification."
+        ),
         across_failover=(
-            "Kept once for each effect key; delivered at least once, with a key by which "
-            "receivers tell a repeat."
+            "Stored once per effect key, and delivered at least once with a key that "
+            "lets receivers detect duplicates."
         ),
         example=Example(
             config='{type: notify, route: desk, title: "Order ${id} waits", severity: ticket}',
@@ -53,7 +62,10 @@ _TITLE_MAX = 200
     ),
 )
 class Notify:
-    """Done when a majority keeps it; the document goes on as it was."""
+    """Sends a notification and leaves the document unchanged.
+
+    The step completes when a majority of voters has stored the notification.
+    """
 
     effect = Effect.IDEMPOTENT
     default_output = "keep"
@@ -66,11 +78,11 @@ class Notify:
         self._labels = config.expressions("labels")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """Everything that people will read."""
+        """Build a request with the rendered notification."""
         names = context.names
         title = " ".join(self._title.text(document, names).split())[:_TITLE_MAX]
         if not title:
-            raise data_error("title: is empty", field="title")
+            raise data_error("title: the template produced an empty title", field="title")
         labels = {name: item.text(document, names) for name, item in self._labels.items.items()}
         body = {
             "route": self._route,
@@ -82,7 +94,7 @@ class Notify:
         return Request(f"notify {self._route}: {title}", body)
 
     async def perform(self, client: People, request: Request, call: CallContext) -> Reply:
-        """Kept, now or by an earlier owner."""
+        """Store the notification, unless a previous owner already did."""
         call.before_send()
         await client.notify(**request.body, effect_key=call.effect_key)
         return Reply((), request.target)

@@ -1,4 +1,4 @@
-"""`parallel`: the same documents down several paths at once."""
+"""The `parallel` step: send the same documents down several paths concurrently."""
 
 from molecule.component.config import Config
 from molecule.component.registry import step
@@ -11,20 +11,22 @@ _PATHS_MAX = 1_000
 @step(
     "parallel",
     Spec(
-        summary="Send the same documents down all paths at once.",
+        summary="Send the same documents down all paths concurrently.",
         fields={
             "wait_for": Field.choice(
-                "How many paths must end; the others are left where they are, and one may fail "
-                "as long as enough can still end.",
+                "Number of paths that must complete; the rest are then abandoned. A path "
+                "may fail as long as enough others can still complete.",
                 ("all", "any"),
                 default="all",
                 or_number_max=_PATHS_MAX,
             ),
             "take": Field.text(
-                "The path whose documents go on; without it those that came in do.", required=False
+                "Path whose output continues to the next step. By default, the input "
+                "documents continue.",
+                required=False,
             ),
             "into": Field.text(
-                "The field of the document that gets what the paths made of it, each by its name.",
+                "Document field that receives the output of every path, keyed by path name.",
                 required=False,
             ),
         },
@@ -42,7 +44,10 @@ _PATHS_MAX = 1_000
     ),
 )
 class Parallel:
-    """In a path that is left, what was sent is waited for and nothing more begins."""
+    """Runs its paths concurrently.
+
+    An abandoned path waits for the requests that it has already sent, and starts nothing new.
+    """
 
     def __init__(self, config: Config) -> None:
         paths, wait_for = config.named, config.text("wait_for")
@@ -51,10 +56,16 @@ class Parallel:
         self.take = config.optional_text("take")
         self.into = config.optional_text("into")
         if self.take is not None and self.into is not None:
-            raise InvalidConfig("take and into: only one of both says what goes on")
+            raise InvalidConfig("take and into: cannot be used together; remove one of them")
         if self.wanted > len(paths):
-            raise InvalidConfig(f"wait_for: {wait_for} of {len(paths)} paths can never end")
+            raise InvalidConfig(
+                f"wait_for: cannot wait for {wait_for} paths, because there are only {len(paths)}"
+            )
         if self.take is not None and self.take not in paths:
-            raise InvalidConfig(f"take: no path is called {self.take}; there is {', '.join(paths)}")
+            raise InvalidConfig(
+                f"take: there is no path named {self.take}; the paths are {', '.join(paths)}"
+            )
         if self.take is not None and self.wanted < len(paths):
-            raise InvalidConfig("take: needs wait_for: all, or its path might not have ended")
+            raise InvalidConfig(
+                "take: requires wait_for: all, because otherwise the path might not complete"
+            )

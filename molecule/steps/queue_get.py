@@ -1,4 +1,4 @@
-"""`queue.get`: take what others put into a queue."""
+"""The `queue.get` step: take items from a cluster queue."""
 
 from dataclasses import replace
 
@@ -15,12 +15,14 @@ from molecule.steps.queue_put import checked_name
 @operation(
     "queue.get",
     Spec(
-        summary="Take the next items out of a queue of the cluster; each becomes a document.",
+        summary="Take the next items from a cluster queue, and output each as a document.",
         fields={
-            "queue": Field.template("The queue's name in this environment."),
-            "max": Field.integer("So many at most.", default=1, minimum=1, maximum=1_000),
+            "queue": Field.template("Name of the queue in this environment."),
+            "max": Field.integer(
+                "Maximum number of items to take.", default=1, minimum=1, maximum=1_000
+            ),
             "tries": Field.integer(
-                "Executions that may fail with an item before it goes to the queue `NAME.failed`.",
+                "Number of failed executions after which an item moves to the queue `NAME.failed`.",
                 default=5,
                 minimum=1,
                 maximum=100,
@@ -30,10 +32,10 @@ from molecule.steps.queue_put import checked_name
         inside="cluster",
         of_whole=True,
         reads_outside=True,
-        errors="data: no name of a queue. transient.definite: never.",
+        errors="`data`: the queue name is invalid. `transient.definite`: never.",
         across_failover=(
-            "The next owner gets the same items. They are gone when the execution completes, and "
-            "back in the queue when it fails or is cancelled."
+            "The next owner gets the same items. They are removed when the execution "
+            "completes, and return to the queue if it fails or is cancelled."
         ),
         example=Example(
             config="{type: queue.get, queue: parcels, max: 50}",
@@ -43,7 +45,7 @@ from molecule.steps.queue_put import checked_name
     ),
 )
 class QueueGet:
-    """An empty queue gives no document; nobody waits for one."""
+    """Takes items from a queue. An empty queue outputs no documents and does not block."""
 
     effect = Effect.IDEMPOTENT
     default_output = "replace"
@@ -54,13 +56,13 @@ class QueueGet:
         self._tries = config.integer("tries")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """From where, and how many."""
+        """Build a request with the queue name and the number of items."""
         queue = checked_name(self._queue.text(document, context.names))
         body = {"queue": queue, "count": self._count, "tries": self._tries}
         return Request(f"take from {queue}", body)
 
     async def perform(self, client: Queues, request: Request, call: CallContext) -> Taken:
-        """The values, in the order of the queue."""
+        """Return the values of the items in queue order."""
         call.before_send()
         taken = await client.take_items(**request.body, effect_key=call.effect_key)
         return replace(taken, detail=f"{request.target}: {len(taken.values)}")

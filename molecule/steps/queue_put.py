@@ -1,4 +1,4 @@
-"""`queue.put`: hand a document to whoever takes it out of a queue."""
+"""The `queue.put` step: add a document to a cluster queue."""
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
@@ -15,24 +15,27 @@ from molecule.steps.table_put import json_text
 @operation(
     "queue.put",
     Spec(
-        summary="Put each document into a queue of the cluster, for one execution to take it.",
+        summary="Add each document to a cluster queue, from which one execution will take it.",
         fields={
-            "queue": Field.template("The queue's name in this environment; it is not declared."),
-            "value": Field.template("What is put there instead of the document.", required=False),
+            "queue": Field.template(
+                "Name of the queue in this environment. Queues need no declaration."
+            ),
+            "value": Field.template("Value to enqueue. Default: the document.", required=False),
             "key": Field.expression(
-                "Items with the same key are handed out one after the other, each when the "
-                "execution that had the one before has ended.",
+                "Expression for an ordering key. An item is delivered only after the "
+                "execution of the previous item with the same key has finished.",
                 required=False,
             ),
-            "delay": Field.duration("Nobody gets it before.", default="0s"),
+            "delay": Field.duration("Delay before the item becomes available.", default="0s"),
         },
         effect=None,
         inside="cluster",
         errors=(
-            "transient.definite `queue_full`: queue_items_max or queues_bytes_max. "
-            "limit: queue_item_bytes_max. data: the value is no JSON."
+            "`transient.definite` (`queue_full`): `queue_items_max` or "
+            "`queues_bytes_max`. `limit`: `queue_item_bytes_max`. `data`: the value is "
+            "not valid JSON."
         ),
-        across_failover="Put there once for each effect key, however often it is said.",
+        across_failover="Enqueued once per effect key, however often the step is retried.",
         example=Example(
             config="{type: queue.put, queue: parcels, key: customer, delay: 1m}",
             given=({"id": 7, "customer": "Ada"},),
@@ -51,7 +54,10 @@ from molecule.steps.table_put import json_text
     ),
 )
 class QueuePut:
-    """Committed with a majority before the step is done; the document goes on as it was."""
+    """Enqueues an item and leaves the document unchanged.
+
+    A majority of voters commits the item before the step completes.
+    """
 
     effect = Effect.IDEMPOTENT
     default_output = "keep"
@@ -63,7 +69,7 @@ class QueuePut:
         self._delay_ms = config.duration_ms("delay")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """The whole item."""
+        """Build a request that holds the complete item."""
         names = context.names
         queue = self._queue.text(document, names)
         value = self._value.value(document, names) if self._value else document.value
@@ -78,15 +84,15 @@ class QueuePut:
         )
 
     async def perform(self, client: Queues, request: Request, call: CallContext) -> Reply:
-        """Put there, now or by an earlier owner."""
+        """Enqueue the item, unless a previous owner already did."""
         call.before_send()
         await client.put_item(**request.body, effect_key=call.effect_key)
         return Reply((), request.target)
 
 
 def checked_name(queue: str) -> str:
-    """The name of a queue; an error of the document when it cannot be one."""
+    """Return `queue` if it is a valid queue name; otherwise raise a `data` error."""
     if not queues.NAME.match(queue):
-        allowed = "letters, digits and . _ - only, 100 at most"
-        raise data_error(f"queue: {queue!r} is no name of a queue: {allowed}", field="queue")
+        allowed = "use at most 100 letters, digits and . _ -"
+        raise data_error(f"queue: {queue!r} is not a valid queue name; {allowed}", field="queue")
     return queue

@@ -1,4 +1,4 @@
-"""`raise`: fail with a code of one's own, or raise the caught error again."""
+"""The `raise` step: fail with a custom error code, or re-raise the caught error."""
 
 import re
 from typing import Final, NoReturn
@@ -18,10 +18,16 @@ _CODE: Final = re.compile(r"[A-Za-z][A-Za-z0-9_-]{0,63}")
 @step(
     "raise",
     Spec(
-        summary="Fail the document with a code; without a code, raise the caught error again.",
+        summary=(
+            "Fail the document with a custom error code. Without a code, re-raise the caught error."
+        ),
         fields={
-            "code": Field.text("What `retry.errors` and `catch.errors` name.", required=False),
-            "message": Field.template("For people.", required=False),
+            "code": Field.text(
+                "Error code, which `retry.errors` and `catch.errors` can match.", required=False
+            ),
+            "message": Field.template(
+                "Human-readable error message. Requires `code`.", required=False
+            ),
         },
         example=Example(
             config='{type: raise, code: NO_STOCK, message: "no ${article} left"}',
@@ -31,24 +37,29 @@ _CODE: Final = re.compile(r"[A-Za-z][A-Za-z0-9_-]{0,63}")
     ),
 )
 class Raise:
-    """Never hands anything on."""
+    """Fails every document that reaches it."""
 
     def __init__(self, config: Config) -> None:
         self._code = config.optional_text("code")
         self._message = config.optional_template("message")
         if self._code is not None and not _CODE.fullmatch(self._code):
-            raise InvalidConfig(f"code: {self._code!r} must be letters, digits, - and _")
+            raise InvalidConfig(
+                f"code: {self._code!r} must start with a letter and have at most 64 letters, "
+                "digits, - and _"
+            )
         if self._code is None and self._message is not None:
-            raise InvalidConfig("message: needs a code; without one, the caught error is raised")
+            raise InvalidConfig(
+                "message: requires code; without a code, the caught error is re-raised"
+            )
 
     def process(self, document: Document, context: StepContext) -> NoReturn:
-        """Always a `StepError`."""
+        """Raise a `StepError` with the configured code, or re-raise the caught error."""
         if self._code is not None:
             text = self._message.text(document, context.names) if self._message else self._code
             raise StepError(text, error_class=ErrorClass.RAISED, error_code=self._code)
         error = context.names.error
         if not isinstance(error, dict):
-            raise data_error("raise without a code stands outside of a catch", field="code")
+            raise data_error("raise without a code is only allowed inside a catch", field="code")
         raise StepError(
             str(error.get("message", "")),
             error_class=ErrorClass(error.get("class", ErrorClass.PERMANENT)),

@@ -1,4 +1,4 @@
-"""`repeat`: the same steps again and again until something is as it should be."""
+"""The `repeat` step: run the same steps until a condition is true."""
 
 from typing import Final
 
@@ -9,28 +9,32 @@ from molecule.model.errors import InvalidConfig
 
 _ROUNDS_MAX: Final = 100_000
 _DELAY_MS_MIN: Final = 100
-"""Each round is a checkpoint, so an entry of the log."""
+"""Minimum delay between iterations. Each iteration writes a checkpoint to the Raft log."""
 _DOUBLINGS_MAX: Final = 30
 
 
 @step(
     "repeat",
     Spec(
-        summary="Run `steps` with the same documents until `until` holds for what they hand on.",
+        summary=(
+            "Run `steps` repeatedly on the same documents until their output satisfies `until`."
+        ),
         fields={
             "until": Field.expression(
-                "Must give true or false for each document that a round hands on. It is done "
-                "when it is true for all of them; a round that hands on nothing is not the last.",
+                "Condition that ends the loop when it is true for every output "
+                "document of an iteration. An iteration without output never "
+                "ends the loop.",
                 of_answer=True,
             ),
             "max": Field.integer(
-                "So many rounds at most; then it fails with `repeat_max` (class `limit`).",
+                "Maximum number of iterations, after which the step fails with "
+                "`repeat_max` (class `limit`).",
                 minimum=1,
                 maximum=_ROUNDS_MAX,
             ),
-            "delay": Field.duration("The time between two rounds, at least 100ms.", default="5s"),
+            "delay": Field.duration("Delay between iterations, at least 100ms.", default="5s"),
             "cap": Field.duration(
-                "The delay doubles with each round up to this; without it, it stays the same."
+                "Maximum delay. If set, the delay doubles after each iteration up to this value."
             ),
         },
         paths=("steps",),
@@ -38,7 +42,7 @@ _DOUBLINGS_MAX: Final = 30
         per="block:rounds",
         waits=True,
         has_timeout=True,
-        errors="limit: repeat_max, repeat_timeout; and those of its steps.",
+        errors=("`limit`: `repeat_max`, `repeat_timeout`. Also any error of the nested steps."),
         example=Example(
             config="""
                 type: repeat
@@ -49,11 +53,13 @@ _DOUBLINGS_MAX: Final = 30
                 steps: [{id: look, type: map, to: {status: "'done'"}}]
             """,
         ),
-        across_failover="Goes on in the round that it was in; a delay ends at its instant.",
+        across_failover=(
+            "Resumes in the current iteration; a pending delay ends at its original time."
+        ),
     ),
 )
 class Repeat:
-    """Its numbers; the engine counts the rounds and waits between them."""
+    """Holds the settings of a `repeat`. The engine counts iterations and waits between them."""
 
     def __init__(self, config: Config) -> None:
         self.until = config.expression("until")
@@ -66,5 +72,5 @@ class Repeat:
             raise InvalidConfig("cap: must not be less than delay")
 
     def delay_ms(self, rounds: int) -> int:
-        """How long to wait after so many rounds."""
+        """Return the delay that follows the given number of completed iterations."""
         return min(self._delay_ms << min(rounds - 1, _DOUBLINGS_MAX), self._cap_ms)

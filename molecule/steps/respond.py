@@ -1,4 +1,4 @@
-"""`respond`: answer the HTTP caller now, and go on."""
+"""The `respond` step: send the HTTP response now and continue the execution."""
 
 import re
 from typing import Any, Final
@@ -32,28 +32,33 @@ _OF_THE_GATEWAY: Final = frozenset(
 @step(
     "respond",
     Spec(
-        summary="Answer the caller of `http.listen` now; the execution goes on.",
+        summary="Send the response to an `http.listen` caller now, and continue the execution.",
         fields={
-            "status": Field.template("The status, 200 to 599.", default="200"),
-            "headers": Field.template("Names to texts.", required=False),
-            "body": Field.template("The body. Default: the document's value.", required=False),
+            "status": Field.template("HTTP status code, from 200 to 599.", default="200"),
+            "headers": Field.template(
+                "Response headers, as names mapped to strings.", required=False
+            ),
+            "body": Field.template("Response body. Default: the document's value.", required=False),
         },
         of_whole=True,
-        errors="data: a status, header or body that cannot be sent, code answer.",
+        errors="`data` (`answer`): the status, a header or the body cannot be sent.",
         example=Example(
             config='{type: respond, status: 201, body: {order: "${number}"}}',
             given=({"number": 7},),
             gives=((None, {"number": 7}),),
         ),
-        across_failover="Committed before it is sent, so the caller gets one answer; a repeat of "
-        "the step is ignored.",
+        across_failover=(
+            "The response is committed before it is sent, so the caller gets only one; a "
+            "retry of the step is ignored."
+        ),
     ),
 )
 class Respond:
-    """Documents pass. The first answer of an execution counts; without a caller it has no effect.
+    """Sends an HTTP response and passes documents on unchanged.
 
-    A text is sent as `text/plain`, bytes as `application/octet-stream`, all else as JSON, unless
-    `headers` names another `content-type`.
+    Only the first response of an execution is sent. Without a caller, the step has no effect. A
+    string is sent as `text/plain`, bytes as `application/octet-stream` and anything else as JSON,
+    unless `headers` sets `content-type`.
     """
 
     def __init__(self, config: Config) -> None:
@@ -62,7 +67,7 @@ class Respond:
         self._body = config.optional_template("body")
 
     def process(self, document: Document, context: StepContext) -> Emit:
-        """The document as it came."""
+        """Record the response and emit the document unchanged."""
         names = context.names
         status = _status(self._status.value(document, names))
         given = self._headers.value(document, names) if self._headers is not None else {}
@@ -74,7 +79,7 @@ class Respond:
         elif all(name != "content-type" for name, _ in headers):
             headers = (*headers, ("content-type", media_type))
         if len(content) > BODY_BYTES_MAX:
-            raise _refused(f"the body has {len(content)} bytes, at most {BODY_BYTES_MAX} are sent")
+            raise _refused(f"the body has {len(content)} bytes, but the limit is {BODY_BYTES_MAX}")
         context.answers.append(Answer(status, headers, content))
         return Emit(None, document)
 
@@ -82,27 +87,27 @@ class Respond:
 def _status(value: Any) -> int:
     number = int(value) if isinstance(value, str) and value.isdecimal() else value
     if isinstance(number, bool) or not isinstance(number, int) or number not in _STATUSES:
-        raise _refused(f"status must be from 200 to 599, is {value!r}"[:200])
+        raise _refused(f"status must be from 200 to 599, but is {value!r}"[:200])
     return number
 
 
 def _headers(given: Any) -> tuple[tuple[str, str], ...]:
     if not isinstance(given, dict):
-        raise _refused("headers must map names to texts")
+        raise _refused("headers must map names to strings")
     if len(given) > _HEADERS_MAX:
-        raise _refused(f"there are {len(given)} headers, at most {_HEADERS_MAX} are sent")
+        raise _refused(f"there are {len(given)} headers, but the limit is {_HEADERS_MAX}")
     found = []
     for name, value in given.items():
         key = str(name).lower()
         text = value if isinstance(value, str) else orjson.dumps(value, default=str).decode()
         if not _NAME.fullmatch(key) or len(key) > _HEADER_LENGTH_MAX:
-            raise _refused(f"{key!r} is no name of a header"[:200])
+            raise _refused(f"{key!r} is not a valid header name"[:200])
         if key in _OF_THE_GATEWAY:
             raise _refused(f"the header {key} is set by the gateway")
-        # A line end in a value would begin a header, or an answer, of somebody else's.
+        # A line break in a value would allow header injection or response splitting.
         if not (text.isascii() and text.isprintable()) or len(text) > _HEADER_LENGTH_MAX:
             raise _refused(f"the header {key} must be printable ASCII, at most 512 characters")
-        if value is not None:  # as a field that is not there has none
+        if value is not None:  # Omit a null header, like a missing field.
             found.append((key, text))
     return tuple(sorted(found))
 

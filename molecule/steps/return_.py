@@ -1,4 +1,4 @@
-"""`return`: documents leave the called process, or the execution, here."""
+"""The `return` step: return documents from a called process or from the execution."""
 
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
@@ -10,7 +10,7 @@ from molecule.model.document import Document
 @step(
     "return",
     Spec(
-        summary="Hand documents back to the caller, past all steps that follow.",
+        summary="Return documents to the caller, skipping all remaining steps.",
         hands_back=True,
         example=Example(
             config="{type: return, when: found}",
@@ -20,11 +20,14 @@ from molecule.model.document import Document
     ),
 )
 class Return:
-    """Outside of a called process they are results of the execution. The others go on."""
+    """Returns the documents that reach it, while other documents continue.
+
+    Outside a called process, the returned documents become results of the execution.
+    """
 
     def __init__(self, config: Config) -> None:
-        """Takes nothing."""
+        """Accept the configuration, which has no fields."""
 
     def process(self, document: Document, context: StepContext) -> Emit:  # noqa: ARG002
-        """The document."""
+        """Emit the document unchanged."""
         return Emit(None, document)

@@ -1,4 +1,4 @@
-"""`route`: one of many paths for each document."""
+"""The `route` step: choose one of several paths for each document."""
 
 from collections.abc import Callable
 from fnmatch import fnmatchcase
@@ -16,17 +16,22 @@ _Taken = Callable[[Document, StepContext, str], bool]
 @step(
     "route",
     Spec(
-        summary="Send each document down the first path that takes it, else down `default`.",
+        summary=(
+            "Send each document down the first matching path, or down `default` if none matches."
+        ),
         fields={
-            "by": Field.expression("Gives the text that `is` and `like` look at.", required=False)
+            "by": Field.expression(
+                "Expression for the string that `is` and `like` are compared with.", required=False
+            )
         },
         named_paths="paths",
         path_fields={
-            "is": Field.texts("Takes these values of `by`.", required=False),
+            "is": Field.texts("Values of `by` that select this path.", required=False),
             "like": Field.texts(
-                "Takes values of `by` like these; * stands for any text.", required=False
+                "Patterns for `by` that select this path; `*` matches any characters.",
+                required=False,
             ),
-            "if": Field.expression("Takes documents for which this is true.", required=False),
+            "if": Field.expression("Condition that selects this path.", required=False),
         },
         paths=("default",),
         example=Example(
@@ -54,7 +59,7 @@ _Taken = Callable[[Document, StepContext, str], bool]
     ),
 )
 class Route:
-    """Without `default`, what no path takes goes on unchanged."""
+    """Routes documents to named paths. Without `default`, unmatched documents pass unchanged."""
 
     def __init__(self, config: Config) -> None:
         self._by = config.optional_expression("by")
@@ -63,7 +68,7 @@ class Route:
         self._default = "default" if config.has_path("default") else None
 
     def process(self, document: Document, context: StepContext) -> Emit:
-        """The first path that takes it, in the order written."""
+        """Emit the document to the first matching path, in the order of the definition."""
         text = self._by.text(document, context.names) if self._by and self._looks else ""
         for name, takes in self._paths:
             if takes(document, context, text):
@@ -74,12 +79,12 @@ class Route:
 def _taken(name: str, path: Config, config: Config) -> _Taken:
     ways = [field for field in ("is", "like", "if") if path.has(field) and path.anything(field)]
     if len(ways) != 1:
-        raise InvalidConfig(f"paths.{name}: needs one of is, like and if")
+        raise InvalidConfig(f"paths.{name}: needs exactly one of is, like and if")
     if ways == ["if"]:
         condition = path.expression("if")
         return lambda document, context, _: condition.is_true(document, context.names)
     if not config.has("by"):
-        raise InvalidConfig(f"by is missing: paths.{name}.{ways[0]} looks at it")
+        raise InvalidConfig(f"by is missing: paths.{name}.{ways[0]} requires it")
     if ways == ["is"]:
         values = frozenset(path.texts("is"))
         return lambda _, __, text: text in values

@@ -1,10 +1,13 @@
-"""Python that users write, in processes of its own.
+"""Run user-written Python in sandbox processes.
 
-A subset of the language runs there with hard limits, without files, environment, network, clock or
-chance; the library that does it is an extra and is loaded when the first script is read. What must
-stay true: whatever a script does ends as an error of its document, never of the worker. The
-processes end with the worker: when they next read from it or write to it, at the latest when their
-time is over.
+A sandbox runs a subset of Python under hard limits, with no access to files, environment variables,
+the network, the real clock or real randomness. The sandbox library is an optional extra and is
+imported when the first script is loaded.
+
+Invariant: a script can fail its document, but never the worker.
+
+Sandbox processes exit with the worker: on their next read from it or write to it, and at the latest
+when their time limit expires.
 """
 
 import asyncio
@@ -34,7 +37,7 @@ _OVER_LIMIT: Final = {
     "memory limit": "script_memory_bytes_max",
     "maximum recursion depth": "script_depth_max",
 }
-"""What the library says of its limits, and how they are called here."""
+"""Maps fragments of the library's limit errors to the names of Molecule's settings."""
 _FORMATTED: Final = tuple(
     getattr(token, name) for name in ("FSTRING_START", "TSTRING_START") if hasattr(token, name)
 )
@@ -44,7 +47,7 @@ _FORMATTED_ENDS: Final = tuple(
 
 
 class ScriptFault(Exception):
-    """What a script did wrong; `line` counts from 1, 0 where none is to blame."""
+    """An error caused by a script. `line` starts at 1, and is 0 if no line is responsible."""
 
     def __init__(self, message: str, line: int = 0, *, is_limit: bool = False) -> None:
         super().__init__(message)
@@ -52,11 +55,11 @@ class ScriptFault(Exception):
 
 
 class SandboxLost(Exception):
-    """There is no answer, and it is not known to be the script's fault."""
+    """The sandbox returned no result, and the script is not known to be the cause."""
 
 
 class Sandboxes:
-    """The processes of this worker, started when they are needed, at most a few."""
+    """The bounded pool of this worker's sandbox processes, which are started on demand."""
 
     def __init__(self, limits: Limits = _LIMITS) -> None:
         self._limits = limits
@@ -64,10 +67,11 @@ class Sandboxes:
         self._pool: pydantic_monty.Monty | None = None
 
     def check(self, code: str) -> None:
-        """Raises `ScriptFault` for what is no Python, or none that runs here.
+        """Check that the sandbox supports `code`.
 
-        `InvalidConfig` when the library is missing. On a loop nothing more is looked at: that must
-        not wait for another process, and what is opened there was checked when it was applied.
+        Raises `ScriptError` for invalid or unsupported Python, and `InvalidConfig` if the library
+        is missing. On an event loop only the library is checked: the loop must not wait for another
+        process, and scripts loaded there were already checked at deployment.
         """
         if find_spec("pydantic_monty") is None:
             told = "script needs pydantic-monty: install molecule-runtime[script] on every node"
@@ -76,13 +80,14 @@ class Sandboxes:
             return
         if len(code) > self._limits.script_length_max:
             bound = self._limits.script_length_max
-            raise ScriptFault(f"longer than {bound} characters (script_length_max)")
+            raise ScriptFault(f"the script is longer than {bound} characters (script_length_max)")
         self._fed(_function(code), code, {}, now_ms=0, seed=0)
 
     def run(self, code: str, given: str, *, now_ms: int, seed: int) -> str:
-        """JSON text of what the code returns for `[document, properties]`.
+        """Run `code` on the JSON array `[document, properties]` and return its result as JSON.
 
-        Raises `ScriptFault`, and `SandboxLost` when nobody knows why there is no answer.
+        Raises `ScriptError` if the script fails, and `SandboxLost` if there is no result for an
+        unknown reason.
         """
         found = self._fed(
             _function(code) + _CALL, code, {"_given": given}, now_ms=now_ms, seed=seed
@@ -110,12 +115,13 @@ class Sandboxes:
                     printed = monty.CollectString(self._limits.script_printed_bytes_max)
                     return session.feed_run(text, inputs=inputs, print_callback=printed)
             except monty.MontyCrashedError:
-                continue  # it is replaced; another document may have brought it down
+                # Retry in a new sandbox; another document may have crashed this one.
+                continue
             except (monty.MontySyntaxError, monty.MontyRuntimeError) as error:
                 raise self._fault(error, code) from None
             except (monty.MontyError, RuntimeError, OSError) as error:
-                raise SandboxLost(f"no sandbox can be started: {error}") from None
-        raise SandboxLost("its sandbox ended twice without an answer")
+                raise SandboxLost(f"cannot start a sandbox: {error}") from None
+        raise SandboxLost("the sandbox process crashed twice without returning a result")
 
     def _opened(self, monty: Any) -> "pydantic_monty.Monty":
         with self._lock:
@@ -124,7 +130,7 @@ class Sandboxes:
                     min_processes=0,
                     max_processes=self._limits.script_sandboxes_max,
                     request_timeout=self._limits.script_answer_ms_max / 1_000,
-                    # Not the time in which a busy machine did something else.
+                    # Use CPU time, so that a busy machine does not make scripts time out.
                     execution_clock="cpu" if sys.platform == "linux" else "wall",
                 ).__enter__()
             return self._pool
@@ -135,7 +141,9 @@ class Sandboxes:
         lines = [frame.line - _LINES_ABOVE for frame in error.traceback()]
         line = next((line for line in reversed(lines) if 1 <= line <= last), 0)
         if f"> {self._limits.script_printed_bytes_max} bytes" in message:
-            return ScriptFault("prints too much (script_printed_bytes_max)", line, is_limit=True)
+            return ScriptFault(
+                "the script printed too much output (script_printed_bytes_max)", line, is_limit=True
+            )
         limit = next((name for told, name in _OVER_LIMIT.items() if told in message), "")
         if limit:
             message += f" ({limit})"
@@ -151,7 +159,7 @@ def _is_on_loop() -> bool:
 
 
 def _function(code: str) -> str:
-    """The code as the body of a function, so that it can return."""
+    """Wrap the code in a function, so that it can use `return`."""
     inside = _lines_inside_texts(code)
     lines = code.split("\n")
     return _HEAD + "\n".join(
@@ -160,7 +168,7 @@ def _function(code: str) -> str:
 
 
 def _lines_inside_texts(code: str) -> set[int]:
-    """Lines that begin inside of a text, which must not be moved."""
+    """Return the numbers of lines that start inside a string and must not be indented."""
     found: set[int] = set()
     begun: list[int] = []
     try:
@@ -172,9 +180,9 @@ def _lines_inside_texts(code: str) -> set[int]:
             elif one.type in _FORMATTED_ENDS:
                 found.update(range(begun.pop() + 1, one.end[0] + 1))
     except (tokenize.TokenError, SyntaxError):
-        pass  # the sandbox tells it, with the line
+        pass  # The sandbox reports the error with its line number.
     return found
 
 
 SANDBOXES: Final = Sandboxes()
-"""Those of this process."""
+"""The sandbox pool of this process."""

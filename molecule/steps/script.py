@@ -1,4 +1,4 @@
-"""`script`: what expressions are too narrow for, in a small Python."""
+"""The `script` step: transform documents with sandboxed Python."""
 
 from typing import Final
 
@@ -19,16 +19,17 @@ _NULL: Final = "null"
 @step(
     "script",
     Spec(
-        summary="Make a new value from each document in a small, sandboxed Python.",
+        summary="Compute a new value for each document with a sandboxed subset of Python.",
         fields={
             "code": Field.code(
-                "Python that sees `document` and `properties` and returns the new value."
+                "Python code that reads `document` and `properties` and returns the new value."
             )
         },
         slow=True,
         errors=(
-            "data: what the code raises, with its line; limit: time, memory, depth; "
-            "transient.definite, code sandbox_lost: its process ended."
+            "`data`: the code raised an exception, reported with its line. `limit`: "
+            "time, memory or recursion depth. `transient.definite` (`sandbox_lost`): the "
+            "sandbox process exited."
         ),
         example=Example(
             config="""
@@ -45,7 +46,7 @@ _NULL: Final = "null"
     ),
 )
 class Script:
-    """Runs in a process without files, network, environment, clock and chance."""
+    """Runs code in a process without files, network, environment, real clock or randomness."""
 
     def __init__(self, config: Config) -> None:
         self._code = config.text("code")
@@ -57,7 +58,7 @@ class Script:
             raise InvalidConfig(f"code: {lost}") from None
 
     def process(self, document: Document, context: StepContext) -> Emit:
-        """The document with what the code returns."""
+        """Emit the document with the value that the script returns."""
         names = context.names
         try:
             given = to_exact_text([document.value, document.properties])
@@ -75,9 +76,9 @@ class Script:
                 error_code="sandbox_lost",
             ) from None
         except (TypeError, ValueError) as error:
-            raise _refused(f"what it returns cannot be a document: {error}") from None
+            raise _refused(f"the return value is not a valid document: {error}") from None
         if found == _NULL:
-            raise _refused("it returns None: return the new value")
+            raise _refused("the script returned None; return the new value")
         return Emit(None, document.with_value(value))
 
 

@@ -1,4 +1,4 @@
-"""`set`: write properties of documents."""
+"""The `set` step: write document properties."""
 
 from dataclasses import replace
 
@@ -14,9 +14,12 @@ from molecule.model.errors import InvalidConfig
 @step(
     "set",
     Spec(
-        summary="Write properties of each document; its value stays.",
+        summary="Set properties on each document without changing its value.",
         fields={
-            "set": Field.mapping("Names to expressions; what yields nothing removes the property.")
+            "set": Field.mapping(
+                "Property names mapped to expressions. An expression with no result removes "
+                "the property."
+            )
         },
         example=Example(
             config='{type: set, set: {region: "$substring(code, 0, 2)"}}',
@@ -27,15 +30,18 @@ from molecule.model.errors import InvalidConfig
     ),
 )
 class Set:
-    """Later steps read them as `$properties.NAME`."""
+    """Writes properties, which later steps read as `$properties.NAME`."""
 
     def __init__(self, config: Config) -> None:
         self._set = config.expressions("set")
         if TRIGGER_PROPERTY in self._set.items:
-            raise InvalidConfig(f"set: {TRIGGER_PROPERTY} is what the trigger said")
+            raise InvalidConfig(
+                f"set: the property {TRIGGER_PROPERTY} is reserved for the trigger; use "
+                "another name"
+            )
 
     def process(self, document: Document, context: StepContext) -> Emit:
-        """The document with its new properties."""
+        """Emit the document with its new properties."""
         written = self._set.values(document, context.names)
         named = {name.removesuffix("[]") for name in self._set.items}
         kept = {name: value for name, value in document.properties.items() if name not in named}

@@ -1,4 +1,4 @@
-"""`sort`: the list in another order."""
+"""The `sort` step: sort the list of documents."""
 
 from collections.abc import Sequence
 from typing import Any
@@ -16,19 +16,21 @@ from molecule.model.document import Document
 @step(
     "sort",
     Spec(
-        summary="Put the list in order.",
+        summary=(
+            "Sort the documents. The sort is stable, and null or missing keys always come last."
+        ),
         fields={
             "by": Field.keys(
-                "An expression, or a list of them, the first one first. {by, order: descending} "
-                "turns one round; {by, as: number} compares texts such as 9.50 as numbers, "
-                "{by, as: text} numbers as texts. Texts are compared letter by letter as Unicode "
-                "counts them: 10 before 9, capitals first. Where it yields nothing or null, a "
-                "document stands last, whatever the order. Equal ones keep their order."
+                "Sort keys, most significant first: each an expression or `{by, order: "
+                "descending, as: number}` (or `as: text`). Strings compare by Unicode "
+                "code point, so `10` sorts before `9`."
             )
         },
         per="list",
         keeps=True,
-        errors="data: a list or an object to sort by, or numbers among texts without as.",
+        errors=(
+            "`data`: a sort key is a list or an object, or mixes numbers and strings without `as`."
+        ),
         example=Example(
             config="{type: sort, by: [priority, {by: at, order: descending}]}",
             given=(
@@ -45,15 +47,15 @@ from molecule.model.document import Document
     ),
 )
 class Sort:
-    """Documents stay as they are."""
+    """Reorders documents without changing them."""
 
     def __init__(self, config: Config) -> None:
         self._keys = config.keys("by")
 
     def process_list(self, documents: Sequence[Document], context: StepContext) -> list[Emit]:
-        """All of them, in order."""
+        """Emit all documents in sorted order."""
         places = list(range(len(documents)))
-        # Sorting is stable: the last key goes first, and each one before it has more to say.
+        # The sort is stable, so sorting by the last key first gives earlier keys precedence.
         for key in reversed(self._keys):
             found = _values(key, documents, context)
             missing = [place for place in places if place not in found]
@@ -64,7 +66,10 @@ class Sort:
 
 
 def _values(key: SortKey, documents: Sequence[Document], context: StepContext) -> dict[int, Any]:
-    """What to compare, by place; without those that have nothing. All of one kind."""
+    """Return the sort values by list index, omitting null and missing ones.
+
+    Raises `StepError` unless all values have the same type.
+    """
     found: dict[int, Any] = {}
     first: tuple[str, Any] | None = None
     for place, document in enumerate(documents):
@@ -76,8 +81,8 @@ def _values(key: SortKey, documents: Sequence[Document], context: StepContext) -
         first = first or (kind, value)
         if kind != first[0]:
             raise data_error(
-                f"{key.expression.field}: {told(first[1])} and {told(value)} cannot be compared; "
-                f"say as: number or as: text",
+                f"{key.expression.field}: {told(first[1])} and {told(value)} cannot be "
+                "compared; set as: number or as: text",
                 field=key.expression.field,
             )
         found[place] = compared
@@ -85,7 +90,7 @@ def _values(key: SortKey, documents: Sequence[Document], context: StepContext) -
 
 
 def _compared(key: SortKey, value: Any, document: Document) -> Any:
-    """Texts, booleans and numbers are compared as such, unless the key says as what."""
+    """Return `value` in comparable form, converted if the key sets `as`."""
     if isinstance(value, str | int | float):
         if not key.kind:
             return value
@@ -94,8 +99,9 @@ def _compared(key: SortKey, value: Any, document: Document) -> Any:
         if (number := decimal_of(value)) is not None:
             return number
     raise data_error(
-        f"{key.expression.field}: {key.expression.source} must give a "
-        f"{key.kind or 'text or number'}, gave {told(value)} for document {document.id}",
+        f"{key.expression.field}: {key.expression.source} must return a "
+        f"{key.kind or 'text or number'}, but returned {told(value)} for document "
+        f"{document.id}",
         field=key.expression.field,
     )
 

@@ -1,4 +1,4 @@
-"""`split`: one document into many."""
+"""The `split` step: split one document into many."""
 
 import re
 from collections.abc import Iterator
@@ -36,21 +36,28 @@ _LINE_END: Final = re.compile(r"\r\n|\r|\n")
 @step(
     "split",
     Spec(
-        summary="Make many documents of each: the items of an array, or the records of a text.",
+        summary="Split each document into the items of an array or the records of its content.",
         fields={
             "path": Field.expression(
-                "Gives the items; one value is one item, nothing is none.", required=False
+                "Expression for the items. A single value is one item, and no value "
+                "means no items.",
+                required=False,
             ),
             "format": Field.choice(
-                "The document is a text or bytes that hold records; lines: one text per line.",
+                "Format of the records in a string or bytes document. `lines` outputs "
+                "one string per line.",
                 (*FORMATS, LINES),
                 required=False,
             ),
-            "charset": Field.choice("Of bytes.", CHARSETS, default="utf-8"),
-            "compression": Field.choice("How bytes are packed.", COMPRESSIONS, default="none"),
+            "charset": Field.choice(
+                "Character encoding of a bytes document.", CHARSETS, default="utf-8"
+            ),
+            "compression": Field.choice(
+                "Compression of a bytes document.", COMPRESSIONS, default="none"
+            ),
             "layout": Field.layout(),
             "max": Field.integer(
-                "More parts of one document than this are an error of class limit.",
+                "Maximum number of parts per document. Exceeding it is a `limit` error.",
                 default=_PARTS_DEFAULT,
                 minimum=1,
                 maximum=_PARTS_MAX,
@@ -58,8 +65,9 @@ _LINE_END: Final = re.compile(r"\r\n|\r|\n")
         },
         streams=True,
         errors=(
-            "data: no records of this format, named by line. limit: more parts than max. Of stored "
-            "bytes a bad record fails alone, and there is no max."
+            "`data`: a record is malformed, reported with its line. `limit`: more than "
+            "`max` parts. For stored bytes, a bad record fails on its own and `max` does "
+            "not apply."
         ),
         example=Example(
             config="{type: split, path: lines}",
@@ -69,7 +77,7 @@ _LINE_END: Final = re.compile(r"\r\n|\r|\n")
     ),
 )
 class Split:
-    """Later steps see the document that was split as `$parent`."""
+    """Splits a document into parts. Later steps see the original as `$parent`."""
 
     def __init__(self, config: Config) -> None:
         self._path = config.optional_expression("path")
@@ -79,10 +87,10 @@ class Split:
         self._layout = read_layout(self._format or "", config.anything("layout"))
         self._max = config.integer("max")
         if (self._path is None) == (self._format is None):
-            raise InvalidConfig("split needs one of path and format")
+            raise InvalidConfig("split needs exactly one of path and format")
 
     def process(self, document: Document, context: StepContext) -> list[Emit]:
-        """The parts, in their order."""
+        """Emit the parts in order."""
         values = self._items(document, context) if self._path else self._records(document)
         found = list(islice(values, self._max + 1))
         if len(found) > self._max:
@@ -91,9 +99,12 @@ class Split:
         return [Emit(None, part_of(document, at, value)) for at, value in enumerate(found)]
 
     def declared(self) -> Declared:
-        """How stored bytes are read. Raises `StepError` (data) when `path` is to find the parts."""
+        """Return the settings for reading stored bytes.
+
+        Raises `StepError` (class `data`) if the step splits by `path`.
+        """
         if self._format is None:
-            raise data_error("path: stored bytes have no fields, say their format", field="path")
+            raise data_error("path: stored bytes have no fields; set format instead", field="path")
         return Declared(
             self._format,
             self._charset,
@@ -116,7 +127,7 @@ class Split:
         if isinstance(content, str):
             content, declared = content.encode(), replace(declared, charset="utf-8", is_text=True)
         if not isinstance(content, bytes):
-            raise data_error("format: the document is neither text nor bytes", field="format")
+            raise data_error("format: the document must be a string or bytes", field="format")
         is_lines = self._format == LINES
         if is_lines:
             declared = replace(declared, format="text")
@@ -131,6 +142,6 @@ class Split:
 
 
 def _lines(text: str) -> list[str]:
-    """Python's own `splitlines` would end lines at form feeds and other letters, too."""
+    """Split on CR and LF only; `str.splitlines` also splits on form feeds and other characters."""
     found = _LINE_END.split(text.removeprefix("\ufeff"))
     return found if found[-1] else found[:-1]

@@ -1,9 +1,11 @@
-"""An SQL database in memory for one statement, in a process of its own.
+"""Run one SQL statement on an in-memory DuckDB database in a separate process.
 
-It sees nothing but what it was sent: no file, no network, no extension, no clock, none of its
-worker's secrets. Its process knows bounds of memory and time that the kernel keeps, because the
-library keeps its own in most places only. This module is imported by workers for `check`, and run
-by `sql_process.py` for all else; it imports little, for each statement waits for it.
+The database sees only the data sent to it: no files, network, extensions, real clock or worker
+secrets. The kernel enforces the memory and CPU limits, because DuckDB does not enforce its own
+everywhere.
+
+Workers import this module for `check`; `sql_subprocess.py` runs it as a program for everything
+else. It imports little, because every statement waits for its start-up.
 """
 
 import resource
@@ -47,25 +49,30 @@ _RESULT_BYTES_MAX: Final = 256 * 1024 * 1024
 
 
 class _TooMuch(Exception):
-    """More than a bound of this module or of the step."""
+    """The result exceeds a limit of this module or of the step."""
 
 
 def check(statement: str) -> None:
-    """Raises `InvalidConfig` unless it is one SELECT."""
+    """Raise `InvalidConfig` unless `statement` is a single SELECT."""
     duckdb = _library()
     try:
         found = duckdb.extract_statements(statement)
     except duckdb.Error as error:
         raise InvalidConfig(f"statement: {_flat(error)}") from None
     if len(found) != 1 or found[0].type != duckdb.StatementType.SELECT:
-        raise InvalidConfig("statement: must be one SELECT; PIVOT needs its IN inside of one")
+        raise InvalidConfig(
+            "statement: must be a single SELECT; a PIVOT must list its values with IN"
+        )
 
 
 def answer(request: Mapping[str, Any]) -> dict[str, Any]:
-    """`rows` of the statement, or the `error` for people and whether it is a `limit`.
+    """Run a request and return `{rows}`, or `{error, limit}` if it fails.
 
-    `request` is `{statement, rows_max, now_ms, seed, tables}`; a table is `{name, columns, cells}`:
-    for each column `[name, type, type in which it is given]`, and the list of its cells.
+    `error` is a message for the user, and `limit` is true if a limit was exceeded.
+
+    `request` is `{statement, rows_max, now_ms, seed, tables}`, and each table is `{name, columns,
+    cells}`. For each column, `columns` holds `[name, type, input type]` and `cells` holds the list
+    of values.
     """
     duckdb = _library()
     try:
@@ -75,7 +82,7 @@ def answer(request: Mapping[str, Any]) -> dict[str, Any]:
                 _fill(connection, table["name"], table["columns"], table["cells"])
             return {"rows": _ask(connection, request["statement"], request["rows_max"])}
     except (MemoryError, duckdb.OutOfMemoryException):
-        return {"error": "it needs more memory than there is for it", "limit": True}
+        return {"error": "the statement ran out of memory", "limit": True}
     except _TooMuch as error:
         return {"error": str(error), "limit": True}
     except (Untellable, duckdb.Error) as error:
@@ -83,14 +90,14 @@ def answer(request: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _prepare(connection: "DuckDBPyConnection", now_ms: int, seed: int) -> None:
-    """Its clock stands, and its chance is drawn from the seed: a repeat sees the same."""
+    """Freeze the clock and seed the random generator, so that a retry gives the same result."""
     connection.execute("SET TimeZone = 'UTC'")
     connection.execute("SET lock_configuration = true")
     for kind, functions in _CLOCK.items():
         for function in functions:
             instant = f"make_timestamptz({now_ms * 1000})::{kind}"
             connection.execute(f"CREATE MACRO {function}() AS {instant}")
-    # These two look at the machine's clock themselves.
+    # `age` and `uuidv7` read the system clock directly, so they need their own macros.
     today = f"make_timestamptz({now_ms * 1000})::DATE::TIMESTAMP"
     ages = f"(a) AS system.main.age({today}, a::TIMESTAMP), (a, b) AS system.main.age(a, b)"
     connection.execute(f"CREATE MACRO age{ages}")
@@ -123,7 +130,7 @@ def _ask(connection: "DuckDBPyConnection", statement: str, rows_max: int) -> lis
     columns = [(str(column[0]), column[1]) for column in found.description or []]
     names = [name for name, _ in columns]
     if twice := sorted({name for name in names if names.count(name) > 1}):
-        raise Untellable(f"two columns are called {twice[0]}")
+        raise Untellable(f"the result has more than one column named {twice[0]}")
     read = readers(columns)
     rows: list[dict[str, Any]] = []
     size_bytes = 0
@@ -135,9 +142,9 @@ def _ask(connection: "DuckDBPyConnection", statement: str, rows_max: int) -> lis
         rows += values
         size_bytes += len(orjson.dumps(values))
         if len(rows) > rows_max:
-            raise _TooMuch(f"more than {rows_max} rows (rows_max)")
+            raise _TooMuch(f"the result has more than {rows_max} rows (rows_max)")
         if size_bytes > _RESULT_BYTES_MAX:
-            raise _TooMuch(f"a result of more than {_RESULT_BYTES_MAX} bytes")
+            raise _TooMuch(f"the result is larger than {_RESULT_BYTES_MAX} bytes")
     return rows
 
 
@@ -146,8 +153,8 @@ def _library() -> ModuleType:
         import duckdb
     except ImportError:
         raise InvalidConfig(
-            "sql.transform needs a library that is not installed here: "
-            "pip install 'molecule-runtime[transform]' on every node"
+            "sql.transform needs DuckDB, which is not installed: run pip install "
+            "'molecule-runtime[transform]' on every node"
         ) from None
     return duckdb
 
@@ -161,10 +168,10 @@ def _flat(error: Exception) -> str:
 
 
 def main() -> None:
-    """One request from standard input, its answer to standard output.
+    """Read one request from standard input and write the response to standard output.
 
-    The argument is how many seconds of a processor it may take: whoever started this process may
-    be gone before it ends.
+    The command-line argument is the CPU limit in seconds. The process enforces it on itself,
+    because its parent may exit first.
     """
     seconds = int(sys.argv[1])
     resource.setrlimit(resource.RLIMIT_CPU, (seconds, seconds))

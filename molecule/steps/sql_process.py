@@ -1,4 +1,4 @@
-"""Runs `sql_database.py`: one process for each statement, ended when its time is over."""
+"""Run `sql_database.py` in a new process for each statement, and kill it on timeout."""
 
 import os
 import subprocess
@@ -18,7 +18,10 @@ _TOLD_LENGTH: Final = 300
 
 
 def ask(request: Mapping[str, Any], *, time_ms: int) -> list[dict[str, Any]]:
-    """The rows. Blocks until they are there or the time is over. Raises `StepError`."""
+    """Run the statement and return its rows, blocking for at most `time_ms`.
+
+    Raises `StepError` if the statement fails or exceeds a limit.
+    """
     answer = orjson.loads(answered(encode_value(request), time_ms=time_ms))
     if "rows" in answer:
         rows: list[dict[str, Any]] = answer["rows"]
@@ -29,8 +32,8 @@ def ask(request: Mapping[str, Any], *, time_ms: int) -> list[dict[str, Any]]:
 
 
 def answered(request: bytes, *, time_ms: int) -> bytes:
-    """What a new process answers."""
-    # Of the worker's variables none: they may hold credentials.
+    """Send `request` to a new database process and return its output."""
+    # Do not pass on the worker's environment variables, which may hold credentials.
     environment = {"PYTHONPATH": os.pathsep.join(path for path in sys.path if path)}
     seconds = time_ms // 1000 + 1
     try:
@@ -44,14 +47,14 @@ def answered(request: bytes, *, time_ms: int) -> bytes:
             check=False,
         )
     except subprocess.TimeoutExpired:
-        raise _limit(f"not done after {time_ms} ms (time_max)") from None
+        raise _limit(f"the statement timed out after {time_ms} ms (time_max)") from None
     except OSError as error:
-        message = f"sql.transform: no process could be started: {error.strerror}"
+        message = f"sql.transform: cannot start the database process: {error.strerror}"
         raise StepError(message, error_class=ErrorClass.TRANSIENT_DEFINITE) from None
     if ended.returncode or not ended.stdout:
         last = ended.stderr.decode(errors="replace").strip().rpartition("\n")[2]
-        told = last[:_TOLD_LENGTH] or "it needs too much memory or time"
-        raise _limit(f"its process ended with {ended.returncode}: {told}")
+        told = last[:_TOLD_LENGTH] or "the statement probably exceeded its memory or CPU limit"
+        raise _limit(f"the database process exited with status {ended.returncode}: {told}")
     return ended.stdout
 
 

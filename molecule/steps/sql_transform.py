@@ -1,4 +1,4 @@
-"""`sql.transform`: SQL over the list."""
+"""The `sql.transform` step: run an SQL query over the list of documents."""
 
 import hashlib
 from collections.abc import Iterator, Mapping, Sequence
@@ -29,31 +29,36 @@ _TIME_MS_MAX: Final = 600_000
 @step(
     "sql.transform",
     Spec(
-        summary="Make a new list by one SELECT over the documents and tables of the repository.",
+        summary=(
+            "Build a new list with one SELECT over the documents and the repository's lookup "
+            "tables."
+        ),
         fields={
             "statement": Field.text(
-                "A SELECT in the SQL of DuckDB. The table documents has a column for each field, "
-                "or the column value when documents have none. Write ORDER BY where order matters; "
-                "rowid is the place in the list."
+                "DuckDB SELECT over the table `documents`, which has one column per "
+                "field (or `value` for non-objects). Use ORDER BY if order matters; "
+                "`rowid` is the position in the list."
             ),
             "columns": Field.text_map(
-                "Columns to types, such as {amount: 'DECIMAL(12,2)'}. They are there whatever the "
-                "documents hold; others have the type of their values, and are missing when no "
-                "document has the field."
+                "Column types, such as `{amount: 'DECIMAL(12,2)'}`. Declared columns "
+                "always exist; others are inferred from the documents."
             ),
-            "tables": Field.tables("Tables of the repository to be asked too, all texts."),
+            "tables": Field.tables(
+                "Lookup tables that the statement may also query. All their columns are text."
+            ),
             "rows_max": Field.integer(
-                "More rows than this are an error of class limit.",
+                "Maximum number of result rows. Exceeding it is a `limit` error.",
                 default=_ROWS_DEFAULT,
                 minimum=1,
                 maximum=_ROWS_MAX,
             ),
-            "time_max": Field.duration(
-                "A statement that takes longer is stopped; 10m at most.", default="30s"
-            ),
+            "time_max": Field.duration("Timeout of the statement, at most `10m`.", default="30s"),
         },
         per="list",
-        errors="data: refused by the database. limit: too long, too large, too many rows.",
+        errors=(
+            "`data`: the database rejected the statement. `limit`: time, size or row count "
+            "exceeded."
+        ),
         slow=True,
         example=Example(
             config="""
@@ -79,9 +84,10 @@ _TIME_MS_MAX: Final = 600_000
     ),
 )
 class SqlTransform:
-    """Rows stand by their ids below the first document of the list, whose properties they have.
+    """Turns each result row into a document.
 
-    Each list costs a process of its own, a fifth of a second of a processor: not for one document
+    Each row gets a child id and the properties of the first input document. Every list starts a new
+    process, which costs about 0.2 seconds of CPU time, so avoid running this step on one document
     at a time.
     """
 
@@ -93,19 +99,21 @@ class SqlTransform:
         self._time_ms = config.duration_ms("time_max")
         for name, kind in self._columns.items():
             if not TYPES.fullmatch(kind):
-                raise InvalidConfig(f"columns.{name}: {kind} is no type such as DECIMAL(12,2)")
+                raise InvalidConfig(
+                    f"columns.{name}: {kind} is not a supported type; use one such as DECIMAL(12,2)"
+                )
         if _DOCUMENTS in self._tables or len(set(self._tables)) < len(self._tables):
-            raise InvalidConfig("tables: each once, and none called documents")
+            raise InvalidConfig("tables: names must be unique, and the name documents is reserved")
         if not 0 < self._time_ms <= _TIME_MS_MAX:
-            raise InvalidConfig("time_max: must be above 0 and at most 10m")
+            raise InvalidConfig("time_max: must be greater than 0 and at most 10m")
         sql_database.check(self._statement)
 
     def process_list(self, documents: Sequence[Document], context: StepContext) -> list[Emit]:
-        """A document for each row."""
+        """Run the statement and emit one document per row."""
         rows = _rows(documents)
         columns = columns_of(rows, self._columns) or text_columns([_VALUE])
         if len(columns) > _COLUMNS_MAX:
-            message = f"sql.transform: documents have more than {_COLUMNS_MAX} different fields"
+            message = f"sql.transform: the documents have more than {_COLUMNS_MAX} distinct fields"
             raise StepError(message, error_class=ErrorClass.LIMIT, field="columns")
         request = {
             "statement": self._statement,
@@ -123,13 +131,15 @@ class SqlTransform:
 
     def _more(self, context: StepContext) -> Iterator[dict[str, Any]]:
         for name in self._tables:
-            invariant(name in context.tables, "a checked table is missing", table=name)
+            invariant(
+                name in context.tables, "a table that passed validation is missing", table=name
+            )
             found = context.tables[name]
             yield table(name, text_columns(found.columns), list(found.rows.values()))
 
 
 def _ids(first: Document, rows: Sequence[Mapping[str, Any]]) -> Iterator[DocumentId]:
-    """Named by content: keys of effects stay with their rows, in whatever order they come."""
+    """Derive ids from row contents, so that effect keys do not depend on row order."""
     seen: dict[str, int] = {}
     for row in rows:
         digest = hashlib.sha256(encode_value(row)).hexdigest()[:_DIGEST_LENGTH]
@@ -144,5 +154,5 @@ def _rows(documents: Sequence[Document]) -> list[Mapping[str, Any]]:
     if not rows:
         return [{_VALUE: item.value} for item in documents]
     if len(rows) < len(documents):
-        raise data_error("sql.transform: some documents have fields, others have none")
+        raise data_error("sql.transform: the list mixes objects with other values")
     return rows

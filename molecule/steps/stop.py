@@ -1,4 +1,4 @@
-"""`stop`: end the way of documents, or the whole execution."""
+"""The `stop` step: drop documents, or end the whole execution."""
 
 from molecule.component.config import Config
 from molecule.component.contract import Emitted, EndExecution, StepContext
@@ -10,21 +10,27 @@ from molecule.model.document import Document
 @step(
     "stop",
     Spec(
-        summary="Hand nothing on; or end the execution as completed.",
+        summary="Drop the documents on this path, or end the whole execution as completed.",
         fields={
-            "what": Field.choice("What ends here.", ("path", "execution"), default="path"),
-            "reason": Field.text("For the timeline, when the execution ends.", default="stop"),
+            "what": Field.choice(
+                "Whether to stop only the documents on this path or the whole execution.",
+                ("path", "execution"),
+                default="path",
+            ),
+            "reason": Field.text(
+                "Reason recorded in the timeline when the step ends the execution.", default="stop"
+            ),
         },
         example=Example(config="{type: stop}", given=({"a": 1},), gives=()),
     ),
 )
 class Stop:
-    """With `what: execution`, documents still under way elsewhere are dropped."""
+    """Drops documents. With `what: execution`, it also drops those in progress elsewhere."""
 
     def __init__(self, config: Config) -> None:
         self._execution = config.text("what") == "execution"
         self._reason = config.text("reason")
 
     def process(self, document: Document, context: StepContext) -> Emitted:  # noqa: ARG002
-        """Nothing, or the end."""
+        """Emit nothing, or end the execution."""
         return EndExecution(self._reason) if self._execution else ()

@@ -1,4 +1,4 @@
-"""`table.delete`: take a row out of a replicated key table, if it is as a condition says."""
+"""The `table.delete` step: conditionally delete a row of a replicated key table."""
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, ClusterKeys, Reply, Request, StepContext
@@ -13,21 +13,28 @@ from molecule.steps.table_put import changed, json_text
 @operation(
     "table.delete",
     Spec(
-        summary="Take a row out of a replicated key table, if it is as a condition says.",
+        summary=("Delete a row from a replicated key table, optionally under a condition."),
         fields={
-            "table": Field.text("The table's name in this environment."),
-            "key": Field.expression("Gives the key."),
+            "table": Field.text("Name of the key table in this environment."),
+            "key": Field.expression("Expression for the row key."),
             "if": Field.choice(
-                "Delete only when there is a row, or when its value `equals`.",
+                "Condition for the deletion: `present` requires the row to "
+                "exist, and `equals` requires it to have the value in `equals`.",
                 ("always", "present", "equals"),
                 default="always",
             ),
-            "equals": Field.template("With `if: equals`: the value it must have.", required=False),
+            "equals": Field.template(
+                "Value that the row must have. Used with `if: equals`.", required=False
+            ),
         },
         effect=None,
         inside="cluster",
-        errors="data `table_conflict`: the row is not as `if` says. transient.definite: never.",
-        across_failover="Deleted once; a repeat gets the first answer, a conflict, too.",
+        errors=(
+            "`data` (`table_conflict`): the row does not satisfy `if`. `transient.definite`: never."
+        ),
+        across_failover=(
+            "Deleted once; a retry gets the original result, even if that was a conflict."
+        ),
         example=Example(
             config="{type: table.delete, table: orders, key: id}",
             given=({"id": "A1"},),
@@ -47,7 +54,7 @@ from molecule.steps.table_put import changed, json_text
     ),
 )
 class TableDelete:
-    """Without a condition a row that is not there is as good as deleted."""
+    """Deletes a row. Without a condition, deleting a missing row succeeds."""
 
     effect = Effect.IDEMPOTENT
     default_output = "keep"
@@ -58,10 +65,10 @@ class TableDelete:
         self._if = config.text("if")
         self._equals = config.optional_template("equals")
         if (self._if == "equals") != (self._equals is not None):
-            raise InvalidConfig("equals: belongs to if: equals, which needs it")
+            raise InvalidConfig("equals: is required with if: equals, and not allowed otherwise")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """Key and condition."""
+        """Build a request with the key and the condition."""
         key = self._key.text(document, context.names)
         expected = ""
         if self._equals is not None:
@@ -78,5 +85,5 @@ class TableDelete:
         )
 
     async def perform(self, client: ClusterKeys, request: Request, call: CallContext) -> Reply:
-        """Done, or an error that says what was against it."""
+        """Delete the row, or raise `StepError` if the condition does not hold."""
         return await changed(client, request, call)

@@ -1,4 +1,4 @@
-"""`table.get`: the value of a row of a replicated key table."""
+"""The `table.get` step: read a row of a replicated key table."""
 
 import orjson
 
@@ -21,23 +21,26 @@ from molecule.model.effect import Effect
 @operation(
     "table.get",
     Spec(
-        summary="Take the value of a row of a replicated key table.",
+        summary="Read the value of a row from a replicated key table.",
         fields={
-            "table": Field.text("The table's name in this environment; it needs no declaration."),
-            "key": Field.expression("Gives the key."),
+            "table": Field.text(
+                "Name of the key table in this environment. Tables need no declaration."
+            ),
+            "key": Field.expression("Expression for the row key."),
             "by": Field.text(
-                "The unique key that `key` is one of, instead of the row's own.", required=False
+                "Name of a unique key to look up by, instead of the row's primary key.",
+                required=False,
             ),
             "missing": Field.choice(
-                "What happens to a document whose key has no row: an error, or null as the value.",
+                "Action when the key has no row: fail the document, or output null.",
                 ("fail", "null"),
                 default="fail",
             ),
         },
         effect=None,
         inside="cluster",
-        errors="data: no such row. limit: never. transient.definite: never.",
-        across_failover="Read again: a repeat may see what was written meanwhile.",
+        errors="`data`: the row does not exist. `limit`: never. `transient.definite`: never.",
+        across_failover="The row is read again, so a retry may see newer writes.",
         example=Example(
             config="{type: table.get, table: orders, key: id, output: {into: seen}}",
             given=({"id": "A1"},),
@@ -48,7 +51,7 @@ from molecule.model.effect import Effect
     ),
 )
 class TableGet:
-    """Sees every write that was answered before it began, whoever made it."""
+    """Reads a row. The read sees every write that was acknowledged before it started."""
 
     effect = Effect.PURE
     default_output = "replace"
@@ -60,13 +63,13 @@ class TableGet:
         self._missing = config.text("missing")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """Table and key."""
+        """Build a request with the table name and the key."""
         key = self._key.text(document, context.names)
         body = {"table": self._table, "key": key, "action": "get", "by": self._by}
         return Request(f"get {key} of {self._table}", body)
 
     async def perform(self, client: ClusterKeys, request: Request, call: CallContext) -> Reply:
-        """The row's value."""
+        """Return the row's value."""
         call.before_send()
         found = await client.table(TableChange(**request.body), effect_key=call.effect_key)
         if found.answer == "done":

@@ -1,4 +1,4 @@
-"""`table.put`: write a row of a replicated key table, if it is as a condition says."""
+"""The `table.put` step: conditionally write a row of a replicated key table."""
 
 import orjson
 
@@ -24,35 +24,44 @@ from molecule.model.errors import InvalidConfig, StepError
 @operation(
     "table.put",
     Spec(
-        summary="Write a row of a replicated key table, if it is as a condition says.",
+        summary=("Write a row to a replicated key table, optionally under a condition."),
         fields={
-            "table": Field.text("The table's name in this environment; it needs no declaration."),
-            "key": Field.expression("Gives the key."),
-            "value": Field.template("The row's value instead of the document.", required=False),
+            "table": Field.text(
+                "Name of the key table in this environment. Tables need no declaration."
+            ),
+            "key": Field.expression("Expression for the row key."),
+            "value": Field.template("Value of the row. Default: the document.", required=False),
             "unique": Field.mapping(
-                "Further keys of the row: each value belongs to one row of the table at most.",
+                "Secondary unique keys, as names mapped to expressions. Each "
+                "value may belong to only one row.",
                 required=False,
             ),
             "if": Field.choice(
-                "Write only when there is no row, when there is one, when its value `equals`, or "
-                "when it is what it `was`.",
+                "Condition for the write: the row is `absent`, is `present`, has "
+                "the value in `equals`, or is `unchanged` from the value in "
+                "`was`.",
                 ("always", "absent", "present", "equals", "unchanged"),
                 default="always",
             ),
-            "equals": Field.template("With `if: equals`: the value it must have.", required=False),
+            "equals": Field.template(
+                "Value that the row must have. Used with `if: equals`.", required=False
+            ),
             "was": Field.expression(
-                "With `if: unchanged`: what `table.get` gave before, null when there was no row.",
+                "Expression for the value that `table.get` returned earlier, or "
+                "null if there was no row. Used with `if: unchanged`.",
                 required=False,
             ),
         },
         effect=None,
         inside="cluster",
         errors=(
-            "data `table_conflict`: the row is not as `if` says; data `table_taken`: a unique key "
-            "belongs to another row. limit: row, table or environment is full. "
-            "transient.definite: never."
+            "`data` (`table_conflict`): the row does not satisfy `if`. `data` "
+            "(`table_taken`): a unique key belongs to another row. `limit`: the "
+            "row, table or environment is full. `transient.definite`: never."
         ),
-        across_failover="Written once; a repeat gets the first answer, a conflict, too.",
+        across_failover=(
+            "Written once; a retry gets the original result, even if that was a conflict."
+        ),
         example=Example(
             config="{type: table.put, table: orders, key: id, value: {at: '${desk}'}, if: absent}",
             given=({"id": "A1", "desk": "B"},),
@@ -74,7 +83,10 @@ from molecule.model.errors import InvalidConfig, StepError
     ),
 )
 class TablePut:
-    """Committed with a majority before the step is done; the document goes on as it was."""
+    """Writes a row and leaves the document unchanged.
+
+    A majority of voters commits the write before the step completes.
+    """
 
     effect = Effect.IDEMPOTENT
     default_output = "keep"
@@ -87,13 +99,13 @@ class TablePut:
         self._if = config.text("if")
         self._equals = config.optional_template("equals")
         if (self._if == "equals") != (self._equals is not None):
-            raise InvalidConfig("equals: belongs to if: equals, which needs it")
+            raise InvalidConfig("equals: is required with if: equals, and not allowed otherwise")
         self._was = config.optional_expression("was")
         if (self._if == "unchanged") != (self._was is not None):
-            raise InvalidConfig("was: belongs to if: unchanged, which needs it")
+            raise InvalidConfig("was: is required with if: unchanged, and not allowed otherwise")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """The whole change: key, value, further keys and condition."""
+        """Build a request with the key, the value, the unique keys and the condition."""
         names = context.names
         key = self._key.text(document, names)
         value = self._value.value(document, names) if self._value else document.value
@@ -113,7 +125,7 @@ class TablePut:
         )
 
     def _condition(self, document: Document, names: Names) -> tuple[str, str]:
-        """As the cluster knows it, with the value that is compared."""
+        """Return the condition in the cluster's terms, and the expected value."""
         if self._equals is not None:
             return "equals", json_text(self._equals.value(document, names), "equals")
         if self._was is not None:
@@ -122,12 +134,12 @@ class TablePut:
         return "" if self._if == "always" else self._if, ""
 
     async def perform(self, client: ClusterKeys, request: Request, call: CallContext) -> Reply:
-        """Done, or an error that says what was against it."""
+        """Write the row, or raise `StepError` if the condition does not hold."""
         return await changed(client, request, call)
 
 
 async def changed(client: ClusterKeys, request: Request, call: CallContext) -> Reply:
-    """Say a change; a condition that does not hold is an error of the document."""
+    """Send a table change to the cluster. Raises a `data` error if its condition fails."""
     call.before_send()
     found = await client.table(TableChange(**request.body), effect_key=call.effect_key)
     if found.answer == "done":
@@ -140,9 +152,10 @@ async def changed(client: ClusterKeys, request: Request, call: CallContext) -> R
 
 
 def json_text(value: object, field: str) -> str:
-    """The value as it is stored and compared: JSON with sorted names, and 2.0 written as 2.
+    """Serialize a value as canonical JSON, with sorted keys and 2.0 written as 2.
 
-    Expressions write numbers so: what `table.get` gave would not be equal to itself otherwise.
+    Expressions write numbers in this form. Without it, a value read by `table.get` might not equal
+    the stored value.
     """
     try:
         return json_numbers.comparable(value)

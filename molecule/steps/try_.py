@@ -1,4 +1,4 @@
-"""`try`: a body whose errors are caught."""
+"""The `try` step: run a body and catch its errors."""
 
 from molecule.component.config import Config
 from molecule.component.registry import step
@@ -10,11 +10,12 @@ from molecule.model.errors import InvalidConfig
 @step(
     "try",
     Spec(
-        summary="Run `body`; what fails in it goes down the first `catch` that names its error.",
+        summary="Run `body`, and send failures to the first `catch` that matches the error.",
         fields={
             "each": Field.boolean(
-                "True: a document that fails goes to its catch alone, and the others go on. "
-                "False: it takes all others along, also those that were done."
+                "Catch failures per document, so that the other documents continue. If "
+                "false, one failure sends all documents to `catch`, including finished "
+                "ones."
             )
         },
         paths=("body", "finally"),
@@ -31,7 +32,7 @@ from molecule.model.errors import InvalidConfig
     ),
 )
 class Try:
-    """Says which catch takes an error; the engine runs it. `finally` runs in either case."""
+    """Selects the `catch` for an error. The engine runs it, and runs `finally` in either case."""
 
     def __init__(self, config: Config) -> None:
         self.each = config.boolean("each")
@@ -40,7 +41,7 @@ class Try:
             raise InvalidConfig("try needs catch or finally")
 
     def catch_for(self, error_class: ErrorClass, error_code: str) -> str | None:
-        """The path that takes this error, `catch.0` being the first; None: it is not caught."""
+        """Return the path that catches this error, such as `catch.0`, or None if none does."""
         for at, errors in enumerate(self._catches):
             if not errors or error_class in errors or error_code in errors:
                 return f"catch.{at}"

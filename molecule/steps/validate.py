@@ -1,4 +1,4 @@
-"""`validate`: documents must fit a JSON Schema and named rules."""
+"""The `validate` step: check documents against a JSON Schema and named rules."""
 
 from dataclasses import replace
 from typing import Any
@@ -20,17 +20,19 @@ INVALID = "invalid"
 @step(
     "validate",
     Spec(
-        summary="Hand on the documents that fit; `rejected` gets the others with every reason.",
+        summary=(
+            "Pass on valid documents, and send invalid ones to `rejected` with all their errors."
+        ),
         fields={
             "schema": Field.schema(
-                "A JSON Schema that the document's value must fit. `format` is only a remark "
-                "there: a date needs a `pattern` or a rule."
+                "JSON Schema that the document's value must match. `format` is not "
+                "enforced, so check dates with `pattern` or a rule."
             ),
-            "rules": Field.rules("A list of {name, that}: conditions that must be true."),
+            "rules": Field.rules("Conditions that must be true, as a list of `{name, that}`."),
         },
         paths=(REJECTED,),
         closed_paths=(REJECTED,),
-        errors="data: without `rejected`, a document that does not fit, code invalid.",
+        errors="`data` (`invalid`): a document is invalid and there is no `rejected` path.",
         example=Example(
             config="""
                 type: validate
@@ -44,17 +46,20 @@ INVALID = "invalid"
     ),
 )
 class Validate:
-    """Rejected documents carry the property `error`; what its path hands on goes no further."""
+    """Validates documents.
+
+    Rejected documents carry the property `error`. The output of the `rejected` path is discarded.
+    """
 
     def __init__(self, config: Config) -> None:
         self._schema: Schema | None = config.anything("schema")
         self._rules = config.rules("rules")
         self._has_path = config.has_path(REJECTED)
         if self._schema is None and not self._rules:
-            raise InvalidConfig("validate needs schema or rules")
+            raise InvalidConfig("validate needs at least one of schema and rules")
 
     def process(self, document: Document, context: StepContext) -> Emit:
-        """Straight on, or down `rejected`."""
+        """Emit a valid document to the next step, and an invalid one to `rejected`."""
         reasons = self._reasons(document, context)
         if not reasons:
             return Emit(None, document)
@@ -83,7 +88,7 @@ class Validate:
 
 
 def _broken(that: Expression, document: Document, context: StepContext) -> str:
-    """Why a rule does not hold; a condition that cannot be told holds for nobody."""
+    """Return why a rule fails, or "" if it holds. A rule that cannot be evaluated fails."""
     try:
         holds = that.is_true(document, context.names)
     except StepError as error:

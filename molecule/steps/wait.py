@@ -1,4 +1,4 @@
-"""`wait`: documents wait for a while or until an instant, and hold no slot meanwhile."""
+"""The `wait` step: wait for a duration or until a time without holding a worker slot."""
 
 from molecule.component.config import Config
 from molecule.component.contract import Pause, StepContext
@@ -13,13 +13,15 @@ from molecule.model.errors import InvalidConfig
 @step(
     "wait",
     Spec(
-        summary="Let documents wait for a time or until an instant, then pass unchanged.",
+        summary=(
+            "Pause documents for a duration or until a given time, then pass them on unchanged."
+        ),
         fields={
-            "for": Field.duration("How long, counted from when the step began: `30m`."),
+            "for": Field.duration("How long to wait from the start of the step, such as `30m`."),
             "until": Field.expression(
-                "Gives the instant as ISO 8601 text with a time zone, such as "
-                "`2026-01-31T12:00:00Z`, or in milliseconds since 1970; one that is over "
-                "holds nothing up.",
+                "Expression for the time to resume: ISO 8601 with a time zone "
+                "(`2026-01-31T12:00:00Z`) or Unix milliseconds. A past time does not "
+                "wait.",
                 required=False,
             ),
         },
@@ -30,11 +32,11 @@ from molecule.model.errors import InvalidConfig
             given=({"due": "2026-01-31T12:00:00+01:00"},),
             gives=(("waits", {"until_ms": 1_769_857_200_000}),),
         ),
-        across_failover="The instant stays: it is counted in the time of the cluster.",
+        across_failover="The wake-up time is unchanged, because it is measured in cluster time.",
     ),
 )
 class Wait:
-    """Says how long; the engine waits, in the worker while it is short."""
+    """Computes how long to wait. The engine does the waiting, in the worker if it is short."""
 
     def __init__(self, config: Config) -> None:
         self._for_ms = config.duration_ms("for") if config.has("for") else None
@@ -43,11 +45,11 @@ class Wait:
             raise InvalidConfig("wait needs either for or until")
 
     def process(self, document: Document, context: StepContext) -> Pause:
-        """The document goes on when the time has come."""
+        """Pause the document for the configured duration or until the configured time."""
         if self._until is None:
             return Pause(for_ms=self._for_ms)
         given = self._until.value(document, context.names)
         until_ms = instants.milliseconds(given)
         if until_ms is None:
-            raise data_error(f"until: {given!r} is no instant with a time zone", field="until")
+            raise data_error(f"until: {given!r} is not a timestamp with a time zone", field="until")
         return Pause(until_ms=until_ms)
