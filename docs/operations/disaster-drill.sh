@@ -1,5 +1,5 @@
 #!/bin/sh
-# Loses a small cluster with its disk and brings it back from its backup; see disaster-drill.md.
+# Back up a one-node cluster, delete its data and restore it. See disaster-drill.md.
 set -eu
 molecule=${MOLECULE:-molecule}
 folder=$(mktemp -d)
@@ -7,7 +7,7 @@ cd "$folder"
 export MOLECULE_BACKUP__TO="$folder/backups"
 trap '$molecule down >/dev/null 2>&1 || true; cd /; rm -rf "$folder"' EXIT
 
-echo "== a cluster with work that waits"
+echo "== Starting a cluster with a pending execution and backing it up"
 $molecule up --nodes 1
 mkdir -p mine/processes mine/environments
 cat > mine/processes/greet.yaml <<'END'
@@ -25,19 +25,19 @@ $molecule execution submit greet --input '{"name": "Ada"}'
 $molecule cluster backup
 made=$(date +%s)
 
-echo "== the node and its disk are lost"
+echo "== Stopping the node and deleting its data"
 $molecule down
 rm -rf .molecule/n1/data
 lost=$(date +%s)
 
-echo "== proved, restored, started"
+echo "== Verifying and restoring the backup"
 file=$(ls "$folder"/backups/*.backup | tail -n 1)
 $molecule cluster verify-backup "$file" --config .molecule/n1/config.yaml
 $molecule cluster restore "$file" --config .molecule/n1/config.yaml
 $molecule up
 back=$(date +%s)
 
-echo "== what was active is held, and let go"
+echo "== Releasing the held execution"
 $molecule cluster held
 $molecule cluster release --process greet --assume verify --reason "disaster drill"
 $molecule process resume greet
