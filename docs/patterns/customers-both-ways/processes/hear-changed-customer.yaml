@@ -1,8 +1,8 @@
 molecule: 1
 process: hear-changed-customer
 description: >-
-  The CRM calls when a customer has changed there, and signs what it says. Who began there has no number yet and gets one that follows
-  from the id.
+  Receives the CRM's signed webhook for a changed customer and queues the customer for synchronization. A customer created in the
+  CRM has no number yet, so one is derived from its CRM ID.
 owner: customers@example.com
 trigger:
   type: http.listen

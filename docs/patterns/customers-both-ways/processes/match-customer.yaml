@@ -1,8 +1,8 @@
 molecule: 1
 process: match-customer
 description: >-
-  Makes one customer the same in the database and in the CRM. The table pairs knows both ids and what both sides had the last time;
-  who differs from that has changed. So nothing comes back as an echo. When both have changed, the later change counts.
+  Synchronizes one customer between the database and the CRM. The key table `pairs` stores both IDs and the last synchronized values,
+  which shows which system changed and prevents update loops. If both changed, the later change wins.
 owner: customers@example.com
 trigger: {type: queue, queue: customers}
 options: {track: {customer: number}}
@@ -71,7 +71,7 @@ steps:
                 body: {number: "${number}", name: "${ours.name}", mail: "${ours.mail}"}
                 timeout: 5s
             catch:
-              - errors: [http_412]  # somebody changed it there meanwhile, and the CRM tells that, too
+              - errors: [http_412]  # a concurrent edit in the CRM won, and its webhook triggers another run
                 steps: [{id: later, type: stop}]
           - {id: sent, type: map, to: {number: number, crm: crm, last: ours}}
     default:

@@ -1,6 +1,6 @@
 molecule: 1
 process: tell-changed-customer
-description: The database notes who has changed. Its note becomes an item of the queue, behind those of the same customer.
+description: Queues each customer change recorded by the database, in order for each customer.
 owner: customers@example.com
 trigger: {type: sql.watch, connection: customers, table: customer_changes, key: id}
 steps:

@@ -1,6 +1,6 @@
 process: match-customer
 cases:
-  - name: a new customer of the database begins in the CRM
+  - name: a new database customer is created in the CRM
     input: {number: "5"}
     answers:
       ours: [[{name: Ada, mail: ada@example.com, changed: "2026-03-01T10:00:00Z"}]]
@@ -10,7 +10,7 @@ cases:
     expect:
       documents: [{number: "5", crm: "77", last: {name: Ada, mail: ada@example.com, changed: "2026-03-01T10:00:00Z"}}]
       effects: [create, {step: remember, key: "5"}]
-  - name: a new customer of the CRM begins in the database
+  - name: a new CRM customer is created in the database
     input: {number: C78, crm: "78"}
     answers:
       ours: [[]]
@@ -19,14 +19,14 @@ cases:
       effects:
         - {step: keep, sent: {number: C78, name: Bob, mail: bob@example.com, seen_name: "", seen_mail: ""}}
         - remember
-  - name: the echo of a change changes nothing
+  - name: a webhook for an already synchronized change writes nothing
     input: {number: "5", crm: "77"}
     tables: {pairs: {"5": {crm: "77", last: {name: Ada, mail: ada@example.com}}}}
     answers:
       ours: [[{name: Ada, mail: ada@example.com, changed: "2026-03-01T10:00:00Z"}]]
       theirs: {status: 200, body: {name: Ada, mail: ada@example.com, changed: "2026-03-01T10:00:03Z", version: "2"}}
     expect: {documents: [], effects: []}
-  - name: when both have changed, the later change counts
+  - name: if both systems changed, the later change wins
     input: {number: "5"}
     tables: {pairs: {"5": {crm: "77", last: {name: Ada, mail: ada@example.com}}}}
     answers:
@@ -36,14 +36,14 @@ cases:
       effects:
         - {step: keep, sent: {number: "5", name: Ada, mail: ada@example.org, seen_name: Ada L., seen_mail: ada@example.com}}
         - remember
-  - name: when both have changed to the same, that is remembered
+  - name: identical changes in both systems are only recorded
     input: {number: "5"}
     tables: {pairs: {"5": {crm: "77", last: {name: Ada, mail: ada@example.com}}}}
     answers:
       ours: [[{name: Ada, mail: ada@example.org, changed: "2026-03-01T10:00:00Z"}]]
       theirs: {status: 200, body: {name: Ada, mail: ada@example.org, changed: "2026-03-01T10:00:03Z", version: "2"}}
     expect: {effects: [remember]}
-  - name: a change goes to the CRM, if nobody there was faster
+  - name: a database change is sent to the CRM
     input: {number: "5"}
     tables: {pairs: {"5": {crm: "77", last: {name: Ada, mail: ada@example.com}}}}
     answers:
@@ -51,7 +51,7 @@ cases:
       theirs: {status: 200, body: {name: Ada, mail: ada@example.com, changed: "2026-02-01T10:00:03Z", version: "2"}}
       change: {status: 200, body: {}}
     expect: {effects: [{step: change, target: PUT /customers/77}, remember]}
-  - name: when somebody there was faster, his change comes by itself
+  - name: a concurrent edit in the CRM is not overwritten
     input: {number: "5"}
     tables: {pairs: {"5": {crm: "77", last: {name: Ada, mail: ada@example.com}}}}
     answers:
@@ -59,7 +59,7 @@ cases:
       theirs: {status: 200, body: {name: Ada, mail: ada@example.com, changed: "2026-02-01T10:00:03Z", version: "2"}}
       change: {status: 412}
     expect: {documents: [], effects: []}
-  - name: what the CRM refuses is a dead letter
+  - name: a customer that the CRM rejects becomes a dead letter
     input: {number: "5"}
     tables: {pairs: {"5": {crm: "77", last: {name: Ada, mail: ada@example.com}}}}
     answers:

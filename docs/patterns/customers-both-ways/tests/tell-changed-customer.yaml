@@ -1,5 +1,5 @@
 process: tell-changed-customer
 cases:
-  - name: who has changed is told under his number
+  - name: a changed customer is queued under its number
     input: {id: 12, number: "5"}
     expect: {effects: [{step: tell, key: "5", sent: {number: "5"}}]}

@@ -1,9 +1,8 @@
 molecule: 1
 process: total-flights
 description: >-
-  Each night the flights that the airports left become totals, which go to the analysts' bucket as Parquet. The flights themselves stay
-  where they are, and so does the report of rows that were wrong. A file goes away when both are written: whoever takes over goes on with
-  the others.
+  Totals the airports' flight files every night and writes the totals to the analysts' bucket as Parquet. The flights and the report
+  of invalid rows stay on the SFTP server. Each file is moved to done/ after both outputs are written.
 owner: flights@example.com
 trigger: {type: schedule, cron: "30 2 * * *", zone: America/New_York}
 options: {timeout: 2h, overlap: queue}

@@ -1,6 +1,6 @@
 process: total-flights
 cases:
-  - name: the totals of an airport leave, its wrong rows stay beside it, and the file goes away
+  - name: totals are uploaded, invalid rows are reported, and the file is moved
     trigger: {date: "2013-02-01"}
     answers:
       files: [[{path: flights-2013-01-EWR.csv.gz}]]
@@ -16,7 +16,7 @@ cases:
           sent: "day,carrier,flight,wrong\r\n2013-01-01,AA,1141,never left\r\n2013-01-01,ZZ,725,no such airline\r\n"
         - {step: offload, target: write month=2013-01/airport=EWR/totals.parquet}
         - {step: away, target: move flights-2013-01-EWR.csv.gz to done/flights-2013-01-EWR.csv.gz}
-  - name: a file that cannot be read stays, and the others do not wait for it
+  - name: an unreadable file stays in place and does not block the others
     trigger: {date: "2013-02-01"}
     answers:
       files: [[{path: flights-2013-01-EWR.csv.gz}, {path: flights-2013-01-JFK.csv.gz}]]
@@ -26,6 +26,6 @@ cases:
     expect:
       effects: [offload, away]
       dead_letters: [{step: read, code: data, document: {path: flights-2013-01-EWR.csv.gz, month: 2013-01, airport: EWR}}]
-  - name: a night without files is no error
+  - name: a run without files succeeds
     answers: {files: [[]]}
     expect: {effects: []}

@@ -1,6 +1,6 @@
 molecule: 1
 process: quote-article
-description: A shop asks what an article costs and how many are left. Both databases are asked at once, and it never waits for more than 3 s.
+description: Returns an article's price and stock level. Queries both databases in parallel and responds within 3 seconds.
 owner: shop@example.com
 trigger: {type: http.listen, method: GET, path: "/articles/{article}", timeout: 3s}
 options: {durability: volatile}

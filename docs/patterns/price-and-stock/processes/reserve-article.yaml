@@ -1,8 +1,8 @@
 molecule: 1
 process: reserve-article
 description: >-
-  A shop reserves pieces of an article at the price of this moment. The answer counts: it stands in the database before the caller
-  hears it, and once, however often the caller asks.
+  Reserves stock at the current price. The reservation is committed before the response is sent, and is made only once even if the
+  caller retries with the same idempotency key.
 owner: shop@example.com
 trigger:
   type: http.listen
