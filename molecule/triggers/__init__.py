@@ -1,5 +1,6 @@
-"""Triggers: what causes executions; registered by being here.
+"""Built-in triggers, which start executions.
 
-Layer 3: imports `component`, `expression`, `model`, and the connector of the same system. Start
-with `file_watch.py`.
+The registry discovers every trigger in this package and its sub-packages. This is layer 3: it
+imports `component`, `expression`, `model` and the connector for the same system. Start with
+`watch/file_watch.py`.
 """

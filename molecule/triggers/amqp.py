@@ -1,7 +1,7 @@
-"""`amqp`: messages of a queue become executions.
+"""The `amqp` trigger: start an execution for each message in a queue.
 
-A message is acknowledged when it is committed. The broker bounds what may be on its way, so nothing
-is taken from it while the cluster has no room.
+A message is acknowledged after it is committed. The broker limits the number of unacknowledged
+messages, so consumption stops while the cluster has no capacity.
 """
 
 import asyncio
@@ -27,13 +27,15 @@ if TYPE_CHECKING:
 
 _PREFETCH_MAX: Final = 1_000
 _LOOK_S: Final = 5
-"""How often the length of the queue is asked for."""
+"""Interval between queries for the length of the queue."""
 _PREDECESSOR_S: Final = 3.0
-"""For a predecessor that ends just now: what it has would come behind what is taken meanwhile. Who
-stays longer is lost without the broker's knowledge, or another reader of the same queue."""
+"""How long to wait for the previous consumer to disconnect. Its unacknowledged messages would
+otherwise be redelivered after newer ones. A consumer that stays longer was either lost without the
+broker noticing, or is another reader of the queue.
+"""
 _PREDECESSOR_LOOK_S: Final = 0.1
 _LAST_S: Final = 2.0
-"""For the answer to what was submitted when this trigger was told to end."""
+"""How long a stopping trigger waits for its last submission to be confirmed."""
 _DECLARED: Final[dict[str, Any]] = {
     "quorum": {"x-queue-type": "quorum"},
     "classic": {"x-queue-type": "classic"},
@@ -51,19 +53,19 @@ _PROPERTIES: Final = (
 @trigger(
     "amqp",
     Spec(
-        summary="Submit an execution for each message of a queue of a broker.",
+        summary="Start an execution for each message in an AMQP queue.",
         fields={
-            "queue": Field.text("The queue's name."),
+            "queue": Field.text("Name of the queue."),
             **messages.FIELDS,
             "prefetch": Field.integer(
-                "Messages that may be here and not accepted yet.",
+                "Maximum number of messages that are delivered but not yet committed.",
                 default=100,
                 minimum=1,
                 maximum=_PREFETCH_MAX,
             ),
             "declare": Field.choice(
-                "Make the queue, durable and of this kind, when it is not there; `never` leaves "
-                "that to whom it belongs.",
+                "Type of durable queue to create if the queue is missing. `never` "
+                "requires it to exist.",
                 ("never", *_DECLARED),
                 default="never",
             ),
@@ -71,20 +73,19 @@ _PROPERTIES: Final = (
         connection=True,
         reads_outside=True,
         errors=(
-            f"{messages.ERRORS} Without its queue or its broker it is `failing` until that is "
-            "there."
+            f"{messages.ERRORS} The trigger is `failing` while the queue or the broker is "
+            "unavailable."
         ),
         across_failover=(
-            f"{messages.ACROSS_FAILOVER} That needs a name: a message without a message id, in a "
-            "process without `dedup`, runs again when it is delivered again. What a lost node had "
-            "comes when the broker misses it, behind newer messages; where order counts, let the "
-            "queue have `x-single-active-consumer`."
+            f"{messages.ACROSS_FAILOVER} A redelivered message without a message id or "
+            "`dedup` runs again. A lost node's messages are redelivered after newer "
+            "ones; set `x-single-active-consumer` on the queue if order matters."
         ),
         example=Example(config="{type: amqp, connection: broker, queue: orders}"),
     ),
 )
 class AmqpMessages:
-    """Runs on one node."""
+    """Consumes an AMQP queue on one node."""
 
     def __init__(self, config: Config) -> None:
         self._queue = config.text("queue")
@@ -93,11 +94,11 @@ class AmqpMessages:
         self._intake = Intake(config, "amqp")
 
     def admit(self, document: Document, names: Names) -> str:
-        """The value of `dedup`."""
+        """Return the value of `dedup` for the document."""
         return self._intake.admit(document, names)
 
     async def run(self, context: TriggerContext) -> None:
-        """Take, submit, acknowledge; until cancelled."""
+        """Receive, submit and acknowledge messages until cancelled."""
         try:
             with cancelled_by_nobody_else():
                 async with self._consuming(context.client) as line:
@@ -114,8 +115,9 @@ class AmqpMessages:
                 try:
                     fault = await asyncio.shield(taking)
                 finally:
-                    # Told to end, as for a new version: what is accepted already would come again,
-                    # and without an id run again.
+                    # On shutdown, such as for a new version, let the batch finish. Accepted
+                    # messages would otherwise be redelivered, and those without an id would run
+                    # again.
                     await asyncio.wait([taking], timeout=_LAST_S)
             if fault is not None:
                 raise fault
@@ -149,7 +151,10 @@ class AmqpMessages:
 
 
 async def _fault_of(work: Coroutine[Any, Any, None]) -> BaseException | None:
-    """What it raises but a cancellation, as a value: a group would put it into another one."""
+    """Run `work` and return its exception, so that the task group does not wrap it.
+
+    Cancellation propagates normally.
+    """
     try:
         await work
     except asyncio.CancelledError:
@@ -160,21 +165,21 @@ async def _fault_of(work: Coroutine[Any, Any, None]) -> BaseException | None:
 
 
 async def _alone(queue: "AbstractQueue") -> None:
-    """Return when nobody else reads it, or after a while."""
+    """Wait until the queue has no other consumer, or until a timeout."""
     loop = asyncio.get_running_loop()
     until_s = loop.time() + _PREDECESSOR_S
     while (await _declared(queue)).consumer_count and loop.time() < until_s:  # noqa: ASYNC110
-        await asyncio.sleep(_PREDECESSOR_LOOK_S)  # brokers tell nobody when it changes
+        await asyncio.sleep(_PREDECESSOR_LOOK_S)  # Brokers do not announce changes, so poll.
 
 
 async def _declared(queue: "AbstractQueue") -> Any:
-    """What the broker says of it now."""
+    """Return the queue's current message and consumer counts from the broker."""
     found = await queue.channel.declare_queue(queue.name, passive=True)
     return found.declaration_result
 
 
 def message_of(found: "AbstractIncomingMessage", *, queue: str, line: str) -> Message:
-    """What was delivered, `line` being the name of this delivery."""
+    """Convert an AMQP delivery to a `Message`. `consumer_id` identifies the receiving consumer."""
     told = {name: getattr(found, name) for name in _PROPERTIES}
     facts = {
         "queue": queue,
@@ -184,29 +189,29 @@ def message_of(found: "AbstractIncomingMessage", *, queue: str, line: str) -> Me
         "headers": found.headers,
         **{name: value for name, value in told.items() if value is not None},
     }
-    # Two equal messages without an id are two messages, for all that anybody knows.
+    # Without a message id, two identical messages must be treated as distinct.
     name = found.message_id or f"{line}.{found.delivery_tag}"
-    # Only a sender tells when it sent; without that nobody knows.
+    # The send time is known only if the publisher set it.
     came_at_ms = int(found.timestamp.timestamp() * 1000) if found.timestamp is not None else 0
     return Message(name, found.body, shown(facts), came_at_ms=came_at_ms, has_place=False)
 
 
 class _Line:
-    """What has been delivered and not taken yet, in the order of the queue."""
+    """A consumer that buffers delivered messages in queue order until they are taken."""
 
     def __init__(self, queue: "AbstractQueue", count_max: int) -> None:
         self.name = str(uuid4())
-        """Of this delivery: tags are unique in it alone."""
+        """A unique id for this consumer. Delivery tags are unique only within one consumer."""
         self._queue = queue
         self._count_max = count_max
         self._arrived: asyncio.Queue[Any] = asyncio.Queue()
         self._last = 0
-        """The last delivery that was taken; they count from 1."""
+        """The tag of the last delivery taken. Tags start at 1."""
         self._looked_s = 0.0
         self._waiting = 0
 
     async def begin(self, channel: "AbstractChannel") -> None:
-        """Let the broker deliver. When that ends, whoever waits for a message is told."""
+        """Start consuming. If the channel or the consumer closes, `next` raises an error."""
         channel.close_callbacks.add(self._ended)
         inner = await channel.get_underlay_channel()
         inner.on_consumer_cancel_callbacks.add(self._cancelled)
@@ -217,13 +222,15 @@ class _Line:
 
     def _ended(self, _channel: Any, error: BaseException | None) -> None:
         is_told = isinstance(error, Exception)
-        self._arrived.put_nowait(error if is_told else _lost("the connection to the broker ended"))
+        self._arrived.put_nowait(
+            error if is_told else _lost("the connection to the broker was closed")
+        )
 
     def _cancelled(self, _frame: Any) -> None:
         self._arrived.put_nowait(_lost(f"the queue {self._queue.name} was deleted or has moved"))
 
     async def next(self) -> Sequence["AbstractIncomingMessage"]:
-        """All that is here; none after a while without any. Raises when no more will come."""
+        """Return the buffered messages, or none after a timeout. Raises if the consumer closed."""
         found: list[AbstractIncomingMessage] = []
         try:
             async with asyncio.timeout(_LOOK_S):
@@ -239,17 +246,17 @@ class _Line:
             raise arrived
         message: AbstractIncomingMessage = arrived
         if message.delivery_tag != self._last + 1:
-            # One word acknowledges all up to a number, so none may be passed over.
-            raise _lost("the broker's deliveries came out of order")
+            # One acknowledgement covers all earlier tags, so no delivery may be skipped.
+            raise _lost("the broker delivered messages out of order")
         self._last += 1
         return message
 
     async def acknowledge(self, taken: Sequence["AbstractIncomingMessage"]) -> None:
-        """The broker may forget these, which `next` gave last, and so all before them."""
+        """Acknowledge the batch that `next` last returned, and all earlier messages."""
         await taken[-1].ack(multiple=True)
 
     async def waiting(self) -> int:
-        """How many messages the queue held when it was asked last, and those that are here."""
+        """Return the last known length of the queue plus the number of buffered messages."""
         now_s = asyncio.get_running_loop().time()
         if now_s - self._looked_s >= _LOOK_S:
             self._looked_s = now_s

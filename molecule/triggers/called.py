@@ -1,4 +1,4 @@
-"""`called`: the process runs inside of those that call it."""
+"""The `called` trigger: mark a process as one that runs inside its callers."""
 
 from molecule.component.config import Config
 from molecule.component.registry import trigger
@@ -9,21 +9,26 @@ from molecule.component.triggering import TriggerContext
 @trigger(
     "called",
     Spec(
-        summary="Only the step `call` of other processes starts it, inside of their executions.",
+        summary=(
+            "Run only when another process uses the `call` step, inside the caller's execution."
+        ),
         fields={
-            "input": Field.schema("A JSON Schema that each document given must fit."),
-            "returns": Field.schema("A JSON Schema that each document handed back must fit."),
+            "input": Field.schema("JSON Schema that each input document must match."),
+            "returns": Field.schema("JSON Schema that each returned document must match."),
         },
         example=Example(config="{type: called, input: {type: object, required: [order]}}"),
-        across_failover="Goes on with the execution that calls it.",
+        across_failover="Resumes with the calling execution.",
     ),
 )
 class Called:
-    """Never runs anywhere; its process has no version of its own."""
+    """Marks a callable process.
+
+    The trigger never runs, and its process has no version of its own.
+    """
 
     def __init__(self, config: Config) -> None:
         self.input = config.anything("input")
         self.returns = config.anything("returns")
 
     async def run(self, context: TriggerContext) -> None:
-        """Nothing to do."""
+        """Do nothing, because only `call` steps start the process."""

@@ -1,4 +1,4 @@
-"""`file.watch`: files that appear in a folder of this machine become executions."""
+"""The `file.watch` trigger: start executions for new files in a local folder."""
 
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Spec
@@ -11,18 +11,18 @@ from molecule.triggers.watching import FIELDS, Watch
 @trigger(
     "file.watch",
     Spec(
-        summary="Submit new files of a folder: one execution per record, or per file.",
+        summary="Watch a folder for new files, and start one execution per record or per file.",
         fields=FIELDS,
         connection=True,
         reads_outside=True,
         errors=(
-            "A bad record is kept apart with its line; an unreadable file goes to `failed`. "
-            "Without its folder it is `failing` until that is there."
+            "A bad record becomes a dead letter with its line number, and an unreadable "
+            "file goes to `failed`. The trigger is `failing` while the folder is missing."
         ),
         across_failover=(
-            "Read again by the successor from the committed record on; nothing is submitted twice. "
-            "A file of equal content is the same one while its keys count (`dedup_window`): it "
-            "does not run again, and goes to `failed` if something of it had failed."
+            "The next node resumes after the last committed record; nothing is submitted "
+            "twice. Within `dedup_window`, a file with identical content does not run "
+            "again, and goes to `failed` if any of it failed before."
         ),
         example=Example(
             config="""
@@ -38,10 +38,10 @@ from molecule.triggers.watching import FIELDS, Watch
     ),
 )
 class FileWatch(Watch):
-    """A folder that this node can reach."""
+    """Watches a folder on this node's file system."""
 
     name = "file.watch"
 
     def folder(self, client: File) -> WatchedFolder:
-        """The root of the connection."""
+        """Return the connection's root folder."""
         return LocalFolder(client.root)

@@ -1,4 +1,4 @@
-"""Who may call a listener that has a key of its own: who signs, or who knows name and password."""
+"""Authenticate the callers of an HTTP listener by HMAC signature or by password."""
 
 import base64
 import hmac
@@ -13,36 +13,36 @@ from molecule.model.errors import InvalidConfig, Unauthenticated
 
 FIELDS: Final = {
     "connection": Field.text(
-        "For `hmac` and `basic`: the connection of the connector `data` that has the key or the "
-        "password.",
+        "For `auth: hmac` and `auth: basic`: the `data` connection that holds the key or password.",
         required=False,
     ),
-    "user": Field.text("For `basic`: the name that belongs to the password.", required=False),
+    "user": Field.text("For `auth: basic`: the user name.", required=False),
     "signature": Field.text(
-        "For `hmac`: the header that holds the signature, such as `x-hub-signature-256`.",
+        "For `auth: hmac`: the header that holds the signature, such as `x-hub-signature-256`.",
         required=False,
     ),
     "prefix": Field.text(
-        "What stands before the signature in its header, such as `sha256=`.", required=False
+        "Prefix of the signature in its header, such as `sha256=`.", required=False
     ),
-    "algorithm": Field.choice("The hash of the signature.", HASHES, default=HASHES[0]),
-    "written": Field.choice("How the signature is written.", WRITTEN, default=WRITTEN[0]),
+    "algorithm": Field.choice("Hash algorithm of the HMAC signature.", HASHES, default=HASHES[0]),
+    "written": Field.choice("Encoding of the HMAC signature.", WRITTEN, default=WRITTEN[0]),
     "timestamp": Field.text(
-        "The header that says when it was signed: seconds or milliseconds since 1970, or like "
-        "2026-01-31T12:00:00Z.",
+        "Header that holds the signing time, as Unix seconds, Unix milliseconds or "
+        "`2026-01-31T12:00:00Z`.",
         required=False,
     ),
     "tolerance": Field.duration(
-        "How far `timestamp` may be from now; what is further is refused.", default="5m"
+        "Maximum difference between `timestamp` and the current time before a request is rejected.",
+        default="5m",
     ),
     "signed": Field.text(
-        "What is signed: a text in which `{body}` is the body, `{NAME}` a header, `{:method}` the "
-        "method and `{:path}` the path with its query. Without it the body, with `timestamp` that "
-        "header and a dot before it.",
+        "Template of the signed content, using `{body}`, `{NAME}` for a header, "
+        "`{:method}` and `{:path}` (with query). Default: the body, preceded by the "
+        "`timestamp` header and a dot if that is set.",
         required=False,
     ),
 }
-"""Of `http.listen`."""
+"""The authentication fields of `http.listen`."""
 _ALWAYS: Final = frozenset({"algorithm", "written", "tolerance"})
 _OF: Final = {
     "hmac": frozenset({"connection", "signature", "prefix", "timestamp", "signed"}),
@@ -51,22 +51,25 @@ _OF: Final = {
 
 
 class Check(Protocol):
-    """How a listener knows its callers."""
+    """A method by which a listener authenticates its callers."""
 
     def check(self, came: Came, keys: Sequence[bytes], *, now_ms: int) -> None:
-        """Nothing for who may call. Raises `Unauthenticated` for everybody else."""
+        """Raise `Unauthenticated` unless the request has valid credentials."""
         ...
 
 
 def check_of(config: Config) -> Check | None:
-    """As `auth` says; None when it needs no key. Raises `InvalidConfig`."""
+    """Return the authenticator that `auth` selects, or None if `auth` needs no key.
+
+    Raises `InvalidConfig` for missing or inapplicable fields.
+    """
     auth = config.text("auth")
     own = _OF.get(auth, frozenset())
     for name in FIELDS:
         if name not in own | _ALWAYS and config.has(name):
             raise InvalidConfig(f"{name} has no effect with auth: {auth}; remove it")
     if own and not config.has("connection"):
-        hint = "name a connection of the connector data, which has the key"
+        hint = "name a connection of the data connector that holds the key"
         raise InvalidConfig(f"connection is missing: {hint}")
     if auth == "hmac":
         return Signed(config)
@@ -74,7 +77,7 @@ def check_of(config: Config) -> Check | None:
 
 
 class Signed:
-    """HMAC over the bytes of the body, and over headers when `signed` names them."""
+    """Verifies an HMAC over the request body and any headers that `signed` names."""
 
     def __init__(self, config: Config) -> None:
         self._tolerance_ms = config.duration_ms("tolerance")
@@ -88,20 +91,20 @@ class Signed:
         )
 
     def check(self, came: Came, keys: Sequence[bytes], *, now_ms: int) -> None:
-        """One of the keys must have made it, at about this time."""
+        """Require a recent signature that was made with one of the keys."""
         self._signature.check(came, keys, now_ms=now_ms, tolerance_ms=self._tolerance_ms)
 
 
 class Password:
-    """HTTP's own way: a name and a password, in each request."""
+    """Verifies the user name and password of HTTP Basic authentication."""
 
     def __init__(self, config: Config) -> None:
         self._user = (config.optional_text("user") or "").encode()
         if not self._user or b":" in self._user:
-            raise InvalidConfig("user: auth: basic needs a name, without a colon")
+            raise InvalidConfig("user: auth: basic needs a user name without a colon")
 
     def check(self, came: Came, keys: Sequence[bytes], *, now_ms: int) -> None:
-        """Both must be right; nobody learns which one was not."""
+        """Require the right user name and password, without revealing which one was wrong."""
         del now_ms
         scheme, _, told = came.headers.get("authorization", "").partition(" ")
         try:
@@ -110,4 +113,6 @@ class Password:
             given = b""
         right = [hmac.compare_digest(given, self._user + b":" + key) for key in keys]
         if scheme.lower() != "basic" or not any(right):
-            raise Unauthenticated("send the name and the password of this listener")
+            raise Unauthenticated(
+                "send the user name and password of this listener with Basic authentication"
+            )

@@ -1,4 +1,4 @@
-"""`http.listen`: each request to a path of every node's HTTPS port becomes an execution."""
+"""The `http.listen` trigger: start an execution for each HTTPS request, on any node."""
 
 from collections.abc import Sequence
 from typing import Final
@@ -27,56 +27,61 @@ _WAIT_MS_MAX: Final = Limits().wait_ms_max
 @trigger(
     "http.listen",
     Spec(
-        summary="Each request to a path below `/in/ENVIRONMENT` becomes an execution.",
+        summary="Start an execution for each HTTP request to a path under `/in/ENVIRONMENT`.",
         fields={
-            "method": Field.choice("The method it takes.", METHODS, default="POST"),
-            "path": Field.text("The path, with parameters like `/orders/{order}`."),
+            "method": Field.choice("HTTP method to accept.", METHODS, default="POST"),
+            "path": Field.text("Request path, which may have parameters: `/orders/{order}`."),
             "reply": Field.choice(
-                "`result`: the caller waits for the result; `accepted`: it gets the id at once.",
+                "When to respond: `result` waits for the execution's result, and "
+                "`accepted` returns its id immediately.",
                 ("result", "accepted"),
                 default="result",
             ),
             "auth": Field.choice(
-                "`token`: as for the API; `none`: anybody may call it; `hmac`: who signs the body "
-                "with the key of `connection`; `basic`: who sends `user` and its password. The "
-                "others come later.",
+                "Caller authentication: `token` (API token), `none`, `hmac` (signed with "
+                "the key of `connection`) or `basic` (`user` and password). `mtls` and "
+                "`oidc` are not supported yet.",
                 _AUTH,
                 default="token",
             ),
             **http_callers.FIELDS,
             "dedup": Field.expression(
-                "Gives the idempotency key of a request. Default: the header `Idempotency-Key`.",
+                "Expression for the idempotency key of a request. Default: the "
+                "`Idempotency-Key` header.",
                 required=False,
             ),
-            "schema": Field.schema("JSON Schema that the body must fit."),
+            "schema": Field.schema("JSON Schema that the request body must match."),
             "max_body": Field.integer(
-                "Bytes that a body may have.",
+                "Maximum size of the request body in bytes.",
                 default=1024 * 1024,
                 minimum=1,
                 maximum=_BODY_BYTES_MAX,
             ),
             "timeout": Field.duration(
-                "How long the caller waits for the result; then the answer is 504.", default="30s"
+                "How long the caller waits for the result before receiving a 504.", default="30s"
             ),
             "rate": http_rate.FIELD,
         },
         may_name="data",
         example=Example(config="{type: http.listen, path: '/orders/{order}', reply: accepted}"),
-        across_failover="Every node listens, so nothing moves; callers that wait are answered.",
+        across_failover=(
+            "Every node listens, so the trigger does not move; waiting callers still get "
+            "their response."
+        ),
     ),
 )
 class HttpListen:
-    """What the gateways of all nodes take for its process."""
+    """Describes the requests that the gateway of every node accepts for this process."""
 
     def __init__(self, config: Config) -> None:
-        """Refuses what it could not keep."""
+        """Validate the configuration. Raises `InvalidConfig` for unsupported settings."""
         path, auth = config.text("path"), config.text("auth")
         wrong = http_path.fault(path)
         if wrong:
             raise InvalidConfig(f"path: {wrong}")
         if auth not in _AUTH_NOW:
             known = ", ".join(_AUTH_NOW)
-            raise InvalidConfig(f"auth: {auth} comes later; this release knows {known}")
+            raise InvalidConfig(f"auth: {auth} is not supported yet; use one of {known}")
         rate = http_rate.read(config.anything("rate") if config.has("rate") else None)
         timeout_ms = config.duration_ms("timeout")
         if not 0 < timeout_ms <= _WAIT_MS_MAX:
@@ -98,20 +103,23 @@ class HttpListen:
         )
 
     def check_caller(self, came: Came, keys: Sequence[bytes], *, now_ms: int) -> None:
-        """Raises `Unauthenticated` for who has not the key that `auth` asks for."""
+        """Raise `Unauthenticated` unless the caller has the key that `auth` requires."""
         if self._callers is not None:
             self._callers.check(came, keys, now_ms=now_ms)
 
     def admit(self, document: Document, names: Names) -> str:
-        """The value of `dedup`, empty without it; raises `StepError` (data) for what is refused."""
+        """Validate the body and return the value of `dedup`, or "" if it is not set.
+
+        Raises `StepError` (class `data`) if the request is rejected.
+        """
         faults = self._schema.faults(document.value) if self._schema else []
         if faults:
             raise StepError(
-                f"the body does not fit the schema: {'; '.join(faults)}",
+                f"the body does not match the schema: {'; '.join(faults)}",
                 error_class=ErrorClass.DATA,
                 error_code="schema",
             )
         return self._dedup.text(document, names) if self._dedup is not None else ""
 
     async def run(self, context: TriggerContext) -> None:
-        """Nothing to do: the gateways listen."""
+        """Do nothing, because the gateways do the listening."""

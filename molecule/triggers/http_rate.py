@@ -1,4 +1,4 @@
-"""The field `rate` of a listener: `{limit: 100, each: 5, per: 1s}`."""
+"""Parse the `rate` field of an HTTP listener, such as `{limit: 100, each: 5, per: 1s}`."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -9,8 +9,8 @@ from molecule.definition.durations import milliseconds
 from molecule.model.errors import InvalidConfig
 
 FIELD: Final = Field.any(
-    "{limit: 100, each: 5, per: 1s}: so many requests in that time, and so many of them from one "
-    "address; one of both is enough. Each node counts by itself; more are answered by 429."
+    "Rate limit per node, such as `{limit: 100, each: 5, per: 1s}`: `limit` requests in "
+    "total, `each` per client address, or both. Excess requests get a 429."
 )
 _FIELDS: Final = frozenset({"limit", "each", "per"})
 _MAX: Final = 1_000_000
@@ -19,7 +19,7 @@ _PER_MS_MAX: Final = 3_600_000
 
 @dataclass(frozen=True, slots=True)
 class Rate:
-    """Zero: any number."""
+    """The rate limit of a listener. Zero means unlimited."""
 
     per_ms: int = 0
     limit: int = 0
@@ -27,21 +27,21 @@ class Rate:
 
 
 def read(written: Any) -> Rate:
-    """Raises `InvalidConfig` for what limits nothing."""
+    """Parse the `rate` field. Raises `InvalidConfig` if it is malformed or sets no limit."""
     if written is None:
         return Rate()
     if not isinstance(written, Mapping):
-        raise InvalidConfig("rate: must be written like {limit: 100, each: 5, per: 1s}")
+        raise InvalidConfig("rate: must be a mapping such as {limit: 100, each: 5, per: 1s}")
     if unknown := set(written) - _FIELDS:
         raise InvalidConfig(
-            f"rate: unknown field {min(map(str, unknown))}; it has limit, each, per"
+            f"rate: unknown field {min(map(str, unknown))}; the fields are limit, each and per"
         )
     counts = {name: _count(name, written[name]) for name in ("limit", "each") if name in written}
     per_ms = milliseconds(str(written.get("per", "1s")))
     if per_ms is None or not 0 < per_ms <= _PER_MS_MAX:
-        raise InvalidConfig("rate.per: must be a time like 1s, an hour at most")
+        raise InvalidConfig("rate.per: must be a duration such as 1s, and at most 1h")
     if not counts:
-        raise InvalidConfig("rate: needs a limit, for all callers, or each, for one address")
+        raise InvalidConfig("rate: needs limit (for all callers), each (per address) or both")
     return Rate(per_ms, **counts)
 
 

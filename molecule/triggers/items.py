@@ -1,7 +1,8 @@
-"""What triggers have in common that turn items of a queue of the cluster into executions.
+"""Base class of the triggers that turn the items of a cluster queue into executions.
 
-An item leaves its queue in the entry that accepts its execution. What must stay true: it is never
-in both, so nothing is lost and nothing is begun twice, whoever asks how often.
+An item is removed from its queue by the same log entry that accepts its execution.
+
+Invariant: an item is never both queued and accepted, so no retry can lose it or start it twice.
 """
 
 from abc import ABC, abstractmethod
@@ -25,31 +26,34 @@ from molecule.triggers.messages import in_turn
 
 _log = structlog.get_logger()
 
-EVERY = Field.duration("How often to look when nothing waits.", default="1s")
+EVERY = Field.duration("Polling interval while the queue is empty.", default="1s")
 
 
 class ItemTrigger(ABC):
-    """Runs on one node; its executions run anywhere, those of one ordering key in turn."""
+    """Consumes a cluster queue on one node.
+
+    Its executions run on any node. Those with the same ordering key run one at a time.
+    """
 
     def __init__(self, every_ms: int) -> None:
         self._every_s = every_ms / 1000
         if self._every_s <= 0:
-            raise InvalidConfig("every: must be longer than nothing")
+            raise InvalidConfig("every: must be greater than 0")
 
     @abstractmethod
     def queue(self, context: TriggerContext) -> str:
-        """The name of the queue in the environment of the trigger."""
+        """Return the name of the queue in the trigger's environment."""
 
     def value(self, item: Waiting) -> Any:
-        """The document that an item becomes."""
+        """Return the document value for an item."""
         return item.value
 
     @abstractmethod
     def facts(self, item: Waiting) -> Mapping[str, Any]:
-        """What `$trigger` is for an item."""
+        """Return the value of `$trigger` for an item."""
 
     async def run(self, context: TriggerContext) -> None:
-        """Submit what waits, until cancelled."""
+        """Submit queued items until cancelled."""
         before: Sequence[Waiting] = ()
         queue = self.queue(context)
         while True:
@@ -62,7 +66,8 @@ class ItemTrigger(ABC):
                 else:
                     submissions.append(submission)
             await self._submit(context, submissions)
-            # What is still there was skipped, as `overlap` says: it waits for its turn.
+            # Items that are still queued were skipped because of `overlap`, and must wait their
+            # turn.
             is_new = bool(found) and found != before
             before = found
             await context.wait(0 if is_new else self._every_s)
@@ -92,7 +97,7 @@ class ItemTrigger(ABC):
             await context.submit(submissions)
         except SubmissionRefused as error:
             if len(submissions) > 1:
-                # One of them was refused, and it is not said which.
+                # The rejection does not identify the submission, so retry them one by one.
                 for one in submissions:
                     await self._submit(context, (one,))
                 return

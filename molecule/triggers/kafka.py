@@ -1,9 +1,10 @@
-"""`kafka`: messages of topics become executions.
+"""The `kafka` trigger: start an execution for each message in a set of topics.
 
-The cluster remembers for a group how far each partition was read. One node reads all of them and is
-no member of the group: a successor would have to wait until the dead member was given up, and who
-reads is decided here. What must stay true: an offset is committed only when all messages before it
-are executions or dead letters.
+Kafka stores the consumer group's offset for each partition. One node reads all partitions without
+joining the group. Molecule already decides which node reads, and group membership would make a
+successor wait for the dead member's session to expire.
+
+Invariant: an offset is committed only when all earlier messages are executions or dead letters.
 """
 
 import asyncio
@@ -28,23 +29,26 @@ _TOGETHER: Final = 500
 _WAIT_MS: Final = 2_000
 _ANSWER_S: Final = 5.0
 _COMMIT_S: Final = 30.0
-"""The library tries for ever, while the broker that keeps the group may have to be replaced."""
+"""Timeout of an offset commit. The library retries forever, and the group coordinator may need time
+to fail over.
+"""
 _KEEP_S: Final = 60.0
-"""How often the place is committed, whether anything came or not: brokers forget it some days after
-the last commit, and one of a predecessor that is late on its way would set it back."""
+"""Interval at which offsets are committed even without new messages. Brokers discard offsets some
+days after the last commit, and a predecessor's delayed commit could move them back.
+"""
 
 
 @trigger(
     "kafka",
     Spec(
-        summary="Submit an execution for each message of Kafka topics.",
+        summary="Start an execution for each message in Kafka topics.",
         fields={
-            "topics": Field.texts("One or more."),
+            "topics": Field.texts("One or more topics to consume."),
             "group": GROUP,
             "from": FROM,
             "partitioned": Field.choice(
-                "key: executions of one key run one behind the other; partition: those of one "
-                "partition.",
+                "Ordering of executions: `key` runs those with the same message key one "
+                "at a time, and `partition` those from the same partition.",
                 ("none", "key", "partition"),
                 default="none",
             ),
@@ -65,7 +69,7 @@ the last commit, and one of a predecessor that is late on its way would set it b
     ),
 )
 class KafkaTopics:
-    """Runs on one node, which reads all partitions."""
+    """Consumes all partitions of the topics on one node."""
 
     def __init__(self, config: Config) -> None:
         self._topics = config.texts("topics")
@@ -74,14 +78,14 @@ class KafkaTopics:
         self._partitioned = config.text("partitioned")
         self._intake = Intake(config, "kafka")
         if not self._topics:
-            raise InvalidConfig("topics: name at least one")
+            raise InvalidConfig("topics: must list at least one topic")
 
     def admit(self, document: Document, names: Names) -> str:
-        """What `dedup` gives."""
+        """Return the value of `dedup` for the document."""
         return self._intake.admit(document, names)
 
     async def run(self, context: TriggerContext) -> None:
-        """Fetch, submit, commit; until cancelled."""
+        """Fetch messages, submit them and commit their offsets until cancelled."""
         client: Kafka = context.client
         group = group_of(context, self._group)
         while True:
@@ -109,7 +113,7 @@ class KafkaTopics:
     def _message(self, record: "ConsumerRecord") -> Message:
         place = f"{record.topic}/{record.partition}"
         key = None if record.key is None else str(shown(record.key))
-        at_ms = record.timestamp or 0  # the oldest form of messages has none
+        at_ms = record.timestamp or 0  # The oldest message format has no timestamp.
         facts: dict[str, Any] = {
             "topic": record.topic,
             "partition": record.partition,
@@ -118,13 +122,13 @@ class KafkaTopics:
             "headers": {name: shown(value) for name, value in record.headers},
         }
         order = {"none": "", "key": key or "", "partition": place}[self._partitioned]
-        # Offsets begin again in a topic that was made anew.
+        # Include the timestamp, because offsets restart in a recreated topic.
         name = f"{place}/{record.offset}/{record.timestamp}"
         return Message(name, record.value or b"", facts, order, came_at_ms=at_ms)
 
 
 async def _skip_to_the_end(consumer: "AIOKafkaConsumer") -> None:
-    """For a group that the cluster does not know yet; the end is kept before anything comes."""
+    """Commit and seek to the end offsets, if the group has no committed offsets yet."""
     places = consumer.assignment()
     if any([await consumer.committed(place) is not None for place in places]):
         return
@@ -137,7 +141,7 @@ async def _skip_to_the_end(consumer: "AIOKafkaConsumer") -> None:
 async def _commit(
     consumer: "AIOKafkaConsumer", offsets: "dict[TopicPartition, int] | None" = None
 ) -> None:
-    """These, or the place behind all that was taken."""
+    """Commit `offsets`, or by default the position after all fetched messages."""
     async with asyncio.timeout(_COMMIT_S):
         await consumer.commit(offsets)
 
@@ -147,7 +151,7 @@ def _now_s() -> float:
 
 
 async def _lag(consumer: "AIOKafkaConsumer") -> int:
-    """Asks the brokers, so it also finds out when they are gone: fetching never tells."""
+    """Return the consumer lag. Unlike a fetch, this query also detects unreachable brokers."""
     async with asyncio.timeout(_ANSWER_S):
         ends = await consumer.end_offsets(consumer.assignment())
         return sum([max(0, end - await consumer.position(place)) for place, end in ends.items()])

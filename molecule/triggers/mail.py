@@ -1,7 +1,7 @@
-"""`mail`: mails that arrive in a folder become executions.
+"""The `mail` trigger: start an execution for each email that arrives in an IMAP folder.
 
-A mail is marked as read, or moved, when its execution is committed. Its name is the folder with its
-UIDVALIDITY and the uid, so one that is seen again meanwhile is the same execution.
+An email is marked as read, or moved, after its execution is committed. It is identified by folder,
+UIDVALIDITY and UID, so seeing it again in between yields the same execution.
 """
 
 from collections.abc import Sequence
@@ -28,7 +28,7 @@ _TOGETHER: Final = 50
 
 
 class _Mails(Intake):
-    """Reads a mail as a mail; all else is as for messages of brokers."""
+    """An `Intake` that parses each message as an email."""
 
     def __init__(self, config: Config) -> None:
         self._trigger = "mail"
@@ -36,7 +36,9 @@ class _Mails(Intake):
 
     def _read(self, message: Message) -> list[Document] | str:
         if message.facts["is_cut"]:
-            return f"larger than {_EACH_BYTES_MAX} bytes; it is still in its folder"
+            return (
+                f"the email is larger than {_EACH_BYTES_MAX} bytes; it is still on the mail server"
+            )
         try:
             return [self._document(message, 0, mail_message.read(message.content))]
         except Unreadable as error:
@@ -46,28 +48,29 @@ class _Mails(Intake):
 @trigger(
     "mail",
     Spec(
-        summary="Submit an execution for each mail that arrives in a folder.",
+        summary="Start an execution for each email that arrives in an IMAP folder.",
         fields={
-            "folder": Field.text("The folder, as the server calls it.", default="INBOX"),
+            "folder": Field.text("Name of the folder on the mail server.", default="INBOX"),
             "move_to": Field.text(
-                "The folder into which accepted mails go. Without it they are marked as read, and "
-                "those that somebody has read before are not taken.",
+                "Folder to move accepted emails to. If omitted, only unread emails are "
+                "taken, and they are marked as read.",
                 required=False,
             ),
-            "every": Field.duration("How often to look.", default="30s"),
+            "every": Field.duration("Polling interval.", default="30s"),
             "dedup": messages.FIELDS["dedup"],
         },
         connection=True,
         reads_outside=True,
         errors=(
-            f"{messages.ERRORS} Without its server or folder it is `failing` until that is there."
+            f"{messages.ERRORS} The trigger is `failing` while the server or the folder "
+            "is unavailable."
         ),
         across_failover=messages.ACROSS_FAILOVER,
         example=Example(config="{type: mail, connection: post, move_to: Done}"),
     ),
 )
 class MailArrives:
-    """Runs on one node."""
+    """Polls an IMAP folder on one node."""
 
     def __init__(self, config: Config) -> None:
         self._folder = config.text("folder")
@@ -75,16 +78,18 @@ class MailArrives:
         self._every_s = config.duration_ms("every") / 1000
         self._intake = _Mails(config)
         if self._every_s <= 0:
-            raise InvalidConfig("every: must be longer than nothing")
+            raise InvalidConfig("every: must be greater than 0")
         if self._move_to == self._folder:
-            raise InvalidConfig("move_to: must be another folder, or each mail would come again")
+            raise InvalidConfig(
+                "move_to: must differ from folder, or each email would be taken again"
+            )
 
     def admit(self, document: Document, names: Names) -> str:
-        """The value of `dedup`."""
+        """Return the value of `dedup` for the document."""
         return self._intake.admit(document, names)
 
     async def run(self, context: TriggerContext) -> None:
-        """Look, submit, settle; until cancelled. Each look has a connection of its own."""
+        """Poll, submit and mark or move emails until cancelled, reconnecting for each poll."""
         client: Mail = context.client
         while True:
             async with client.mailbox() as mailbox:
@@ -92,9 +97,14 @@ class MailArrives:
                 taken: Sequence[int] = ()
                 while uids := await mailbox.search("ALL" if self._move_to else "UNSEEN"):
                     if not set(taken).isdisjoint(uids):
-                        # Else it would take the same ones for ever, as fast as it can.
-                        told = f"{self._folder}: the server keeps no mark of mails that were taken"
-                        raise refused(f"{told}; may the account change them?", "not_allowed")
+                        # Fail instead of taking the same emails forever in a tight loop.
+                        told = (
+                            f"{self._folder}: the server did not mark or move the emails that "
+                            "were taken"
+                        )
+                        raise refused(
+                            f"{told}; check that the account may modify them", "not_allowed"
+                        )
                     context.tell_lag(len(uids))
                     taken = await self._take(context, mailbox, names, uids[:_TOGETHER])
                     if not taken:
@@ -106,7 +116,7 @@ class MailArrives:
     async def _take(
         self, context: TriggerContext, mailbox: Mailbox, names: str, uids: Sequence[int]
     ) -> Sequence[int]:
-        """Those of them that are done; none when the server gives none out."""
+        """Submit the emails and return the UIDs handled, or none if the server returned none."""
         found = await mailbox.fetch(uids, each_bytes_max=_EACH_BYTES_MAX, bytes_max=_TOGETHER_BYTES)
         await self._intake.take(context, [self._message(names, one) for one in found])
         taken = [one.uid for one in found]

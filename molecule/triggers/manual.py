@@ -1,4 +1,4 @@
-"""`manual`: executions are asked for by API, CLI or designer."""
+"""The `manual` trigger: executions are submitted through the API, CLI or designer."""
 
 from molecule.component.config import Config
 from molecule.component.registry import trigger
@@ -9,16 +9,16 @@ from molecule.component.triggering import TriggerContext
 @trigger(
     "manual",
     Spec(
-        summary="Nothing starts it by itself: people and programs submit.",
+        summary="Start executions only when a user or a program submits them.",
         example=Example(config="{type: manual}"),
-        across_failover="Runs nowhere, so nothing moves.",
+        across_failover="The trigger does not run on any node, so nothing moves.",
     ),
 )
 class Manual:
-    """Never runs anywhere."""
+    """Marks a process that starts only on request. The trigger never runs."""
 
     def __init__(self, config: Config) -> None:
-        """Takes nothing."""
+        """Accept the configuration, which has no fields."""
 
     async def run(self, context: TriggerContext) -> None:
-        """Nothing to do."""
+        """Do nothing, because executions are submitted from outside."""

@@ -1,9 +1,10 @@
-"""What triggers share that take messages from a broker: from bytes to committed executions.
+"""Turn broker messages into committed executions, for all message broker triggers.
 
-A trigger of a broker receives some messages, gives them to `Intake.take`, and acknowledges them
-when that returned; then it receives the next ones. So nothing is taken while the cluster has no
-room, and what is delivered again is the same execution. What must stay true: behind `take` each
-message is an execution or a dead letter of the process, committed.
+A trigger receives a batch, passes it to `Intake.take`, and acknowledges it when that call returns.
+Only then does it receive the next batch. Consumption therefore stops while the cluster has no
+capacity, and a redelivered message maps to the same execution.
+
+Invariant: when `take` returns, each message is committed as an execution or as a dead letter.
 """
 
 import asyncio
@@ -37,46 +38,53 @@ from molecule.model.ids import DocumentId
 from molecule.model.trace_context import HEADER
 
 FIELDS: Final = {
-    "format": Field.choice("What a message holds.", records.FORMATS, default="json"),
-    "charset": Field.choice("Of all but JSON.", records.CHARSETS, default="utf-8"),
-    "compression": Field.choice("How it is packed.", records.COMPRESSIONS, default="none"),
+    "format": Field.choice("Format of the message body.", records.FORMATS, default="json"),
+    "charset": Field.choice(
+        "Character encoding of the message body. Ignored for JSON.",
+        records.CHARSETS,
+        default="utf-8",
+    ),
+    "compression": Field.choice(
+        "Compression of the message body.", records.COMPRESSIONS, default="none"
+    ),
     "layout": Field.layout(),
     "dedup": Field.expression(
-        "Names a message: the same name again is the same execution. Default: its id at the "
-        "broker, together with its bytes.",
+        "Expression for a deduplication key; messages with the same key share one "
+        "execution. Default: the broker's message id plus the body.",
         required=False,
     ),
 }
-"""Fields that every trigger of a broker has."""
+"""The fields that all broker triggers share."""
 
 ERRORS: Final = (
-    "A message that is no input for this process is kept whole as a dead letter of the process, "
-    "and then acknowledged."
+    "A message that the process cannot accept is stored in full as a dead letter, and "
+    "then acknowledged."
 )
 ACROSS_FAILOVER: Final = (
-    "What was not acknowledged is delivered to the successor; what was submitted before that does "
-    "not run a second time while its key counts (`dedup_window`)."
+    "Unacknowledged messages are redelivered to the next node. Those already submitted "
+    "do not run again within `dedup_window`."
 )
 
 _PLAIN_BYTES_MAX: Final = 64 * 1024 * 1024
-"""Of an unpacked message."""
+"""Maximum size of a decompressed message."""
 KEPT_TOGETHER: Final = 50
-"""Dead letters in one entry of the log."""
+"""Maximum number of dead letters in one log entry."""
 PART_BYTES: Final = 8 * 1024 * 1024
-"""Of a message that is too large for one dead letter."""
+"""Size of the parts into which a message that is too large for one dead letter is split."""
 _KEY_LENGTH_MAX: Final = 100
 NEVER: Final = frozenset({"limit_exceeded", "invalid_input"})
-"""Refusals that lie in the message: asking again would be refused again."""
+"""Reason codes of rejections caused by the message itself, which no retry can fix."""
 _TURN_S: Final = 0.02
 
 
 @dataclass(frozen=True, slots=True)
 class Message:
-    """One message as a broker delivered it.
+    """A message as delivered by a broker.
 
-    `id` names it among all that its trigger may ever get (`orders/3/1067`), and is the same when it
-    is delivered again. `facts` is what expressions see as `$trigger.message`; JSON-shaped.
-    Messages of one `ordering_key` run in turn, unless the process has a concurrency key of its own.
+    `id` is unique among all messages that the trigger can ever receive (`orders/3/1067`), and stays
+    the same on redelivery. `facts` is JSON-shaped metadata that expressions see as
+    `$trigger.message`. Messages with the same `ordering_key` run one at a time, unless the process
+    defines its own concurrency key.
     """
 
     id: str
@@ -84,16 +92,18 @@ class Message:
     facts: Mapping[str, Any] = field(default_factory=dict)
     ordering_key: str = ""
     came_at_ms: int = 0
-    """As `TriggerSubmission` has it."""
+    """When the message arrived at the broker, by the broker's clock; 0 if unknown."""
     has_place: bool = True
-    """False: `id` is a sender's word, and careless ones use a word again."""
+    """True if `id` is a position assigned by the broker. False if the sender chose it and may reuse
+    it.
+    """
 
 
 class Intake:
-    """Made in a trigger's constructor from the values of `FIELDS`. It remembers nothing."""
+    """Parses and submits messages. It is stateless, and is built from the values of `FIELDS`."""
 
     def __init__(self, config: Config, trigger: str) -> None:
-        """`trigger`: its type. Raises `InvalidConfig`."""
+        """Read the settings for the trigger type `trigger`. Raises `InvalidConfig`."""
         self._trigger = trigger
         self._compression = config.text("compression")
         self._dedup = config.optional_expression("dedup")
@@ -106,11 +116,14 @@ class Intake:
         )
 
     def admit(self, document: Document, names: Names) -> str:
-        """The value of `dedup`; the trigger's own `admit` hands on to it."""
+        """Return the value of `dedup`. A trigger's own `admit` delegates to this method."""
         return self._dedup.text(document, names) if self._dedup is not None else ""
 
     async def take(self, context: TriggerContext, messages: Sequence[Message]) -> None:
-        """Done when all are committed: acknowledge them then. Waits while the cluster is full."""
+        """Commit each message as an execution or a dead letter, waiting while the cluster is full.
+
+        Acknowledge the messages after this call returns.
+        """
         found = await asyncio.to_thread(self._documents, messages)
         apart: list[BadRecord] = []
         asked: list[_Asked] = []
@@ -132,7 +145,7 @@ class Intake:
         await _keep_apart(context, apart)
 
     def _documents(self, messages: Sequence[Message]) -> list[list[Document] | str]:
-        """Of each message its documents, or why it cannot be read."""
+        """Return, for each message, its documents or the reason why it cannot be parsed."""
         return [self._read(message) for message in messages]
 
     def _read(self, message: Message) -> list[Document] | str:
@@ -145,7 +158,7 @@ class Intake:
                 documents.append(self._document(message, len(documents), record.value))
         except records.Unreadable as error:
             return str(error)
-        return documents or "it holds no record"
+        return documents or "the message contains no records"
 
     def _document(self, message: Message, at: int, value: Any) -> Document:
         media_type = "application/json"
@@ -163,23 +176,27 @@ class Intake:
 
 
 class Turns:
-    """For who stamps many submissions: expressions may take long, and others share this worker.
+    """Yields to the event loop periodically while a trigger prepares many submissions.
 
-    One that does nothing else for seconds is taken for stuck, and so would be the next one.
+    Expressions can be slow, and other tasks share the worker. A worker that blocks for seconds is
+    considered stuck, and its replacement would block in the same way.
     """
 
     def __init__(self) -> None:
         self._began_s = time.perf_counter()
 
     async def give(self) -> None:
-        """Let the others go on, when they have waited for a while."""
+        """Yield to other tasks if the current time slice is used up."""
         if time.perf_counter() - self._began_s > _TURN_S:
             await asyncio.sleep(0)
             self._began_s = time.perf_counter()
 
 
 def letters(place: str, reason: str, content: bytes, facts: Mapping[str, Any]) -> list[BadRecord]:
-    """All of it, in parts that fit: when it is acknowledged, nobody else has it."""
+    """Split `content` into dead letters that fit the size limit.
+
+    All of the content is stored, because no other copy exists once it is acknowledged.
+    """
     starts = range(0, len(content) or 1, PART_BYTES)
     return [
         BadRecord(
@@ -199,9 +216,11 @@ async def submit_each(
     group: GroupRecord | None = None,
     in_vain: list[str] | None = None,
 ) -> dict[int, str]:
-    """All are committed but those that the cluster will never accept: their places, with why.
+    """Commit all submissions except those that the cluster rejects permanently.
 
-    `group`: which they belong to, without any progress of it. `in_vain` gets what `submit` gives.
+    Returns the reason for each rejection, by index. `group` is the group that the submissions
+    belong to, and must not record any progress. `in_vain` is extended with the results of
+    `context.submit`.
     """
     if not submissions:
         return {}
@@ -212,7 +231,7 @@ async def submit_each(
             raise
         if len(submissions) == 1:
             return {0: error.message}
-        # One of them was refused, and it is not said which.
+        # The rejection does not identify the submission, so bisect the batch.
         half = len(submissions) // 2
         refused = await submit_each(context, submissions[:half], group, in_vain)
         behind = await submit_each(context, submissions[half:], group, in_vain)
@@ -223,22 +242,22 @@ async def submit_each(
 
 
 def key_of(context: TriggerContext, kind: str, name: bytes) -> str:
-    """The idempotency key of what has this name at its source."""
+    """Return the idempotency key for the event that its source identifies as `name`."""
     return f"{context.environment}/{context.process}/{kind}/{hashlib.sha256(name).hexdigest()}"
 
 
 def in_turn(stamp: Stamp, key: str) -> Stamp:
-    """The stamp with a source's ordering key, unless the process has a concurrency key."""
+    """Return `stamp` with the ordering key as its concurrency key, unless it already has one."""
     if not key or stamp.concurrency_key:
         return stamp
-    # A concurrency key is kept by every voter as long as its execution is open.
+    # Hash long keys, because every voter stores the key until the execution finishes.
     if len(key) > _KEY_LENGTH_MAX:
         key = hashlib.sha256(key.encode()).hexdigest()
     return replace(stamp, concurrency_key=key)
 
 
 def shown(value: Any) -> Any:
-    """A value of a header as expressions can have it: bytes as text, else in base64."""
+    """Convert a header value to JSON. Bytes become UTF-8 text if valid, and otherwise base64."""
     if value is None or isinstance(value, bool | int | float | str):
         return value
     if isinstance(value, bytes | bytearray):
@@ -262,12 +281,14 @@ class _Asked:
 
 
 def _plain(content: bytes, compression: str) -> bytes:
-    """Unpacked, within the bound. Raises `Unreadable`."""
+    """Decompress `content`. Raises `Unreadable` if it is corrupt or exceeds the size limit."""
     plain = bytearray()
     for chunk in unpacked((content,), compression):
         plain += chunk
         if len(plain) > _PLAIN_BYTES_MAX:
-            raise records.Unreadable(f"larger than {_PLAIN_BYTES_MAX} bytes")
+            raise records.Unreadable(
+                f"the decompressed message is larger than {_PLAIN_BYTES_MAX} bytes"
+            )
     return bytes(plain)
 
 
@@ -278,7 +299,7 @@ def _submission(
         stamp = context.door.stamp(documents, now_ms=context.now_ms())
     except StepError as error:
         return error.message
-    # Some senders use one id for several messages: without the bytes all but one would be lost.
+    # Include the body, because some senders reuse an id and all but one message would be lost.
     name = stamp.idempotency_key.encode() or message.id.encode() + b"\0" + message.content
     kind = "dedup" if stamp.idempotency_key else "message"
     key = key_of(context, kind, name)
@@ -295,7 +316,7 @@ def _submission(
 
 
 def _traceparent(message: Message) -> str:
-    """As its sender wrote it into the headers, whatever the letters' case."""
+    """Return the `traceparent` header, matched case-insensitively, or "" if it is absent."""
     headers = message.facts.get("headers")
     if not isinstance(headers, Mapping):
         return ""
@@ -304,7 +325,7 @@ def _traceparent(message: Message) -> str:
 
 
 async def _keep_apart(context: TriggerContext, apart: Sequence[BadRecord]) -> None:
-    """Write dead letters of the process; a repeat of the same word writes none twice."""
+    """Commit dead letters for the process. A retried command does not write them twice."""
     if not apart:
         return
     group = f"{context.environment}/{context.process}/messages"
@@ -312,8 +333,8 @@ async def _keep_apart(context: TriggerContext, apart: Sequence[BadRecord]) -> No
     through, rejected = known.through, known.rejected
     for start in range(0, len(apart), KEPT_TOGETHER):
         together = tuple(apart[start : start + KEPT_TOGETHER])
-        # It must grow, or the letters count as written. By the clock, because a word that was given
-        # up on may still commit meanwhile.
+        # `through` must increase, or the cluster treats the dead letters as already written. Use
+        # the clock, because an abandoned command may still commit in the meantime.
         through = max(through + 1, context.now_ms())
         rejected += len(together)
         record = GroupRecord(

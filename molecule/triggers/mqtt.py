@@ -1,7 +1,7 @@
-"""`mqtt`: messages of topics become executions.
+"""The `mqtt` trigger: start an execution for each message on a set of topics.
 
-The broker keeps what comes while no node is connected, under a name that stays the same. A message
-is acknowledged when it is committed.
+The trigger uses a persistent session with a fixed client id, so the broker stores messages while no
+node is connected. A message is acknowledged after it is committed.
 """
 
 import asyncio
@@ -37,20 +37,20 @@ _PROPERTIES: Final = {"ContentType": "content_type", "ResponseTopic": "reply_to"
 @trigger(
     "mqtt",
     Spec(
-        summary="Submit an execution for each message of some topics of a broker.",
+        summary="Start an execution for each message on MQTT topics.",
         fields={
             "topics": Field.texts(
-                "What to subscribe to, with `+` and `#` as wildcards. A topic that is taken away "
-                "here stays subscribed until `client_id` changes."
+                "Topics to subscribe to, with `+` and `#` as wildcards. A topic removed "
+                "from this list stays subscribed until `client_id` changes."
             ),
             **messages.FIELDS,
             "client_id": Field.text(
-                "Under this name the broker keeps what comes while no node is connected. Default: "
-                "`molecule-ENVIRONMENT-PROCESS`.",
+                "Client id of the persistent session, which stores messages while no "
+                "node is connected. Default: `molecule-ENVIRONMENT-PROCESS`.",
                 required=False,
             ),
             "prefetch": Field.integer(
-                "Messages that may be here and not accepted yet (MQTT 5).",
+                "Maximum number of messages that are delivered but not yet committed (MQTT 5).",
                 default=100,
                 minimum=1,
                 maximum=_PREFETCH_MAX,
@@ -59,15 +59,20 @@ _PROPERTIES: Final = {"ContentType": "content_type", "ResponseTopic": "reply_to"
         connection=True,
         reads_outside=True,
         errors=(
-            f"{messages.ERRORS} Without its broker it is `failing` until that is there. What was "
-            "published at QoS 0 may be lost on its way, and what the broker has no room to keep."
+            f"{messages.ERRORS} The trigger is `failing` while the broker is unavailable. "
+            "Messages published at QoS 0, or that the broker has no space for, may be "
+            "lost."
         ),
         across_failover=messages.ACROSS_FAILOVER,
         example=Example(config="{type: mqtt, connection: broker, topics: [gates/+/open]}"),
     ),
 )
 class MqttMessages:
-    """Runs on one node. At QoS 2 the broker would forget what only this node's memory has."""
+    """Subscribes to MQTT topics on one node.
+
+    QoS 2 is not used, because the broker would discard messages that exist only in this node's
+    memory.
+    """
 
     def __init__(self, config: Config) -> None:
         self._topics = config.texts("topics")
@@ -76,11 +81,11 @@ class MqttMessages:
         self._intake = Intake(config, "mqtt")
 
     def admit(self, document: Document, names: Names) -> str:
-        """The value of `dedup`."""
+        """Return the value of `dedup` for the document."""
         return self._intake.admit(document, names)
 
     async def run(self, context: TriggerContext) -> None:
-        """Take, submit, acknowledge; until cancelled."""
+        """Receive, submit and acknowledge messages until cancelled."""
         client: Mqtt = context.client
         keeps = self._client_id or f"molecule-{context.environment}-{context.process}"
         group = f"{context.environment}/{context.process}/packets"
@@ -89,7 +94,9 @@ class MqttMessages:
         async with client.connected(keeps=keeps, count_max=self._prefetch) as session:
             refused = await session.subscribe_to(self._topics)
             if refused:
-                raise _failed(f"the broker refused topics: {', '.join(refused)}", "not_allowed")
+                raise _failed(
+                    f"the broker rejected the subscription to {', '.join(refused)}", "not_allowed"
+                )
             has_acknowledged = False
             while True:
                 found = await _next(session, self._prefetch)
@@ -97,9 +104,10 @@ class MqttMessages:
                     count = eras.covers(found)
                     if not count:
                         if has_acknowledged and not eras.is_reused:
-                            # What comes again after all would be looked for in the new era.
+                            # Confirm that the broker received the acknowledgements. Otherwise it
+                            # could redeliver a message, which would be attributed to the new era.
                             if not await session.is_heard():
-                                raise _failed("the broker does not answer", "unreachable")
+                                raise _failed("the broker is not responding", "unreachable")
                             has_acknowledged = False
                         eras.begin(max(eras.before, eras.current, context.now_ms()) + 1)
                         name = _REUSED if eras.is_reused else "packets"
@@ -116,7 +124,7 @@ class MqttMessages:
 
 
 async def _next(session: "Session", count_max: int) -> Sequence["MQTTMessage"]:
-    """All that is here; none after a while without any. Raises when the connection has ended."""
+    """Return the buffered messages, or none after a timeout. Raises if the connection closed."""
     found: list[MQTTMessage] = []
     try:
         async with asyncio.timeout(_LOOK_S):
@@ -130,7 +138,7 @@ async def _next(session: "Session", count_max: int) -> Sequence["MQTTMessage"]:
 
 def _checked(arrived: "MQTTMessage | None") -> "MQTTMessage":
     if arrived is None:
-        raise _failed("the connection to the broker ended", "unreachable")
+        raise _failed("the connection to the broker was closed", "unreachable")
     return arrived
 
 
@@ -147,7 +155,7 @@ def _message(keeps: str, eras: Eras, found: "MQTTMessage") -> Message:
     for name, told in _PROPERTIES.items():
         if hasattr(properties, name):
             facts[told] = getattr(properties, name)
-    # What has no number is never sent again.
+    # A QoS 0 message has no packet id and is never redelivered.
     number = eras.name(found) if found.qos else None
     name = headers.get(MESSAGE_ID) or f"{keeps}/{number or uuid4()}"
     return Message(name, bytes(found.payload), shown(facts), has_place=False)

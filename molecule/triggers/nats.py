@@ -1,9 +1,10 @@
-"""`nats`: messages of a stream of JetStream become executions.
+"""The `nats` trigger: start an execution for each message in a JetStream stream.
 
-A durable consumer of the stream remembers what was acknowledged. What a predecessor had been given
-and did not acknowledge is read from the stream itself, before anything new: the server would give
-it out again only later, and out of its order. What must stay true: a message is acknowledged only
-when it is an execution or a dead letter.
+A durable consumer tracks the acknowledgements. Messages that a predecessor received but did not
+acknowledge are read directly from the stream before any new ones, because the server would
+redeliver them late and out of order.
+
+Invariant: a message is acknowledged only after it is an execution or a dead letter.
 """
 
 import base64
@@ -33,20 +34,22 @@ _TOGETHER: Final = 100
 _WAIT_S: Final = 2.0
 _ANSWER_S: Final = 10.0
 _ACKNOWLEDGED_S: Final = 30.0
-"""After so long without an acknowledgement a message is given out again."""
+"""Time after which the server redelivers an unacknowledged message."""
 
 
 @trigger(
     "nats",
     Spec(
-        summary="Submit an execution for each message of a NATS stream.",
+        summary="Start an execution for each message in a NATS JetStream stream.",
         fields={
-            "subject": Field.text("What to take of the stream; * and > stand for words."),
-            "stream": Field.text("Default: the one that takes the subject.", required=False),
+            "subject": Field.text("Subject to consume, with `*` and `>` as wildcards."),
+            "stream": Field.text(
+                "Name of the stream. Default: the stream that captures `subject`.", required=False
+            ),
             "group": GROUP,
             "from": FROM,
             "partitioned": Field.choice(
-                "subject: executions of one subject run one behind the other.",
+                "Ordering of executions: `subject` runs those with the same subject one at a time.",
                 ("none", "subject"),
                 default="none",
             ),
@@ -60,7 +63,7 @@ _ACKNOWLEDGED_S: Final = 30.0
     ),
 )
 class NatsStream:
-    """Runs on one node."""
+    """Consumes a JetStream stream on one node."""
 
     def __init__(self, config: Config) -> None:
         self._subject = config.text("subject")
@@ -71,16 +74,16 @@ class NatsStream:
         self._intake = Intake(config, "nats")
 
     def admit(self, document: Document, names: Names) -> str:
-        """What `dedup` gives."""
+        """Return the value of `dedup` for the document."""
         return self._intake.admit(document, names)
 
     async def run(self, context: TriggerContext) -> None:
-        """Fetch, submit, acknowledge; until cancelled."""
+        """Fetch, submit and acknowledge messages until cancelled."""
         client: Nats = context.client
         async with client.reading() as connection:
             streams = connection.jetstream(timeout=_ANSWER_S)
             stream = self._stream or await streams.find_stream_name_by_subject(self._subject)
-            # Numbers begin again in a stream that was made anew.
+            # Include the creation time, because sequence numbers restart in a recreated stream.
             made = (await streams.stream_info(stream)).created
             place = f"{stream}/{made:%Y%m%dT%H%M%S.%f}"
             group = group_of(context, self._group)
@@ -92,25 +95,25 @@ class NatsStream:
                     found = await self._fetched(connection, fetching)
                     given += len(found)
                     if found and found[-1].metadata.sequence.consumer != given:
-                        # A predecessor that froze or was cut off still waited at the server, and
-                        # was given what stands in front of these.
+                        # A frozen or partitioned predecessor still had a fetch open on the server,
+                        # and received the messages before these.
                         consumer = await streams.consumer_info(stream, group)
                         await self._take_again(context, streams, consumer, place)
                         given = found[-1].metadata.sequence.consumer
                     await self._intake.take(context, [self._message(one, place) for one in found])
                     for one in found:
                         await one.ack()
-                    # Asked for, because a server that hangs sends no messages either.
+                    # Query the server, because a hung server looks the same as an idle stream.
                     context.tell_lag((await streams.consumer_info(stream, group)).num_pending or 0)
                     await context.wait(0)
             finally:
-                with contextlib.suppress(Exception):  # of a connection that broke
+                with contextlib.suppress(Exception):  # The connection may already be broken.
                     await fetching.unsubscribe()
 
     async def _consumer(
         self, streams: "JetStreamContext", stream: str, group: str
     ) -> "ConsumerInfo":
-        """The one of this group, made when it is missing."""
+        """Return the group's durable consumer, creating it if necessary."""
         from nats.js.api import AckPolicy, ConsumerConfig, DeliverPolicy
         from nats.js.errors import NotFoundError
 
@@ -129,7 +132,10 @@ class NatsStream:
                 ),
             )
         if found.config.filter_subject not in (self._subject, None, ""):
-            told = f"the group {group} reads {found.config.filter_subject}: write another `group`"
+            told = (
+                f"the group {group} already consumes {found.config.filter_subject}; choose a "
+                "different `group`"
+            )
             raise refused(told, "rejected")
         return found
 
@@ -140,9 +146,9 @@ class NatsStream:
         consumer: "ConsumerInfo",
         place: str,
     ) -> int:
-        """Take what was given out and is not acknowledged, in its order.
+        """Submit the delivered but unacknowledged messages in stream order.
 
-        Returns how often the consumer had given out a message.
+        Returns the consumer's total number of deliveries.
         """
         from nats.js.errors import NotFoundError
 
@@ -178,7 +184,7 @@ class NatsStream:
         return self._made(f"{place}/{number}", found.subject, found.data, headers, at)
 
     def _read_message(self, found: "RawStreamMsg", place: str) -> Message:
-        """The same as `_message` of the same message."""
+        """Convert a message read directly from the stream, with the same result as `_message`."""
         lines = base64.b64decode(found.hdrs or b"").decode("utf-8", "replace").split("\r\n")
         pairs = (line.partition(":") for line in lines[1:] if line)
         headers = {name: value.strip() for name, _, value in pairs}
@@ -188,7 +194,7 @@ class NatsStream:
     def _made(
         self, id_: str, subject: str, content: bytes, headers: Mapping[str, str], at: object
     ) -> Message:
-        """`at`: since when the stream has it."""
+        """Build a `Message`. `at` is the time when the stream stored it."""
         facts = {"subject": subject, "headers": dict(headers)}
         at_ms = int(at.timestamp() * 1000) if isinstance(at, datetime) else 0
         return Message(

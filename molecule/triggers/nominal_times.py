@@ -1,8 +1,9 @@
-"""When a schedule is due: nominal times, as instants in milliseconds of the calendar.
+"""Compute the nominal times of a schedule: the times at which it is due, in Unix milliseconds.
 
-Cron expressions are counted in a time zone by a library that keeps Debian's rules on the days on
-which clocks change; a period is counted from 1970. What stays true: equal schedules give equal
-instants, wherever and whenever they are asked.
+Cron expressions are evaluated in a time zone, with Debian cron's rules for daylight saving changes.
+Fixed periods are aligned to the Unix epoch.
+
+Invariant: equal schedules yield equal times, on every node and at any time.
 """
 
 from collections import deque
@@ -18,25 +19,25 @@ from cronsim import CronSim, CronSimError
 from molecule.model.errors import InvalidConfig
 
 _SPAN_MS = 3_600_000
-"""How far to look back first; doubled until enough was found."""
+"""Initial look-back window of `latest_times`, which doubles until it contains enough times."""
 
 
 class NominalTimes(Protocol):
-    """What a schedule fires at."""
+    """A source of the times at which a schedule is due."""
 
     def after(self, instant_ms: int) -> Iterator[int]:
-        """The nominal times behind an instant, in order; ends when there is none for ever."""
+        """Yield the nominal times after `instant_ms` in order, until none remain."""
         ...
 
 
 @dataclass(frozen=True, slots=True)
 class Periods:
-    """Every so many milliseconds, counted from 1970 in UTC."""
+    """A fixed interval, aligned to the Unix epoch."""
 
     period_ms: int
 
     def after(self, instant_ms: int) -> Iterator[int]:
-        """The next full periods."""
+        """Yield the multiples of the period after `instant_ms`."""
         return count((instant_ms // self.period_ms + 1) * self.period_ms, self.period_ms)
 
 
@@ -48,7 +49,7 @@ class Cron:
     zone: ZoneInfo
 
     def __post_init__(self) -> None:
-        """Raises `InvalidConfig` for what is no cron expression."""
+        """Raise `InvalidConfig` if the cron expression is invalid."""
         if len(self.text.split()) != 5:
             raise InvalidConfig(
                 f"cron: {self.text!r} must have five fields: minute hour day month weekday"
@@ -56,31 +57,34 @@ class Cron:
         try:
             CronSim(self.text, datetime(2000, 1, 1, tzinfo=UTC))
         except CronSimError as error:
-            raise InvalidConfig(f"cron: {self.text!r} is no cron expression: {error}") from None
+            raise InvalidConfig(
+                f"cron: {self.text!r} is not a valid cron expression: {error}"
+            ) from None
 
     def after(self, instant_ms: int) -> Iterator[int]:
-        """The next nominal times by the clocks of the zone."""
+        """Yield the matching times after `instant_ms`, by the local time of the zone."""
         begin = datetime.fromtimestamp(instant_ms / 1000, UTC).astimezone(self.zone)
         for at in CronSim(self.text, begin):
             at_ms = int(at.timestamp() * 1000)
-            # In the hour that a clock shows twice the library may give the first one again.
+            # In the repeated hour of a daylight saving change, the library may yield an earlier
+            # time.
             if at_ms > instant_ms:
                 instant_ms = at_ms
                 yield at_ms
 
 
 def local_date(instant_ms: int, zone: ZoneInfo) -> date:
-    """The day that the clocks of a zone show."""
+    """Return the calendar date of an instant in the given time zone."""
     return datetime.fromtimestamp(instant_ms / 1000, UTC).astimezone(zone).date()
 
 
 def between(times: NominalTimes, after_ms: int, until_ms: int) -> Iterator[int]:
-    """Nominal times behind `after_ms` up to and including `until_ms`, in order."""
+    """Yield the nominal times after `after_ms`, up to and including `until_ms`."""
     return takewhile(lambda at_ms: at_ms <= until_ms, times.after(after_ms))
 
 
 def newest(times: NominalTimes, after_ms: int, until_ms: int, count_max: int) -> list[int]:
-    """The last `count_max` nominal times of the interval, in order."""
+    """Return the last `count_max` nominal times of the interval, in order."""
     span_ms = _SPAN_MS
     while True:
         begin_ms = max(after_ms, until_ms - span_ms)

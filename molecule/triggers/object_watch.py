@@ -1,4 +1,4 @@
-"""`object.watch`: objects that appear below a prefix become executions."""
+"""The `object.watch` trigger: start executions for new objects under a prefix."""
 
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
@@ -11,25 +11,32 @@ from molecule.triggers.watching import FIELDS, Watch
 @trigger(
     "object.watch",
     Spec(
-        summary="Submit new objects of a bucket: one execution per record, or per object.",
+        summary=(
+            "Watch a bucket for new objects, and start one execution per record or per object."
+        ),
         fields={
             **FIELDS,
             "stable_for": Field.duration(
-                "An object must rest this long first; it appears whole.", default="0s"
+                "How long an object must stay unchanged before it is read. Objects "
+                "appear atomically, so no delay is needed.",
+                default="0s",
             ),
-            "every": Field.duration("How often to look; each look is a request.", default="10s"),
+            "every": Field.duration(
+                "Polling interval. Each poll is a request to the object store.", default="10s"
+            ),
         },
         connection=True,
         reads_outside=True,
         errors=(
-            "A bad record is kept apart with its line; an unreadable object, or one larger than "
-            "`copy_bytes_max`, goes to `failed`. While the store cannot be reached it is `failing`."
+            "A bad record becomes a dead letter with its line number. An object that is "
+            "unreadable or larger than `copy_bytes_max` goes to `failed`. The trigger is "
+            "`failing` while the store is unreachable."
         ),
         across_failover=(
-            "Read again by the successor from the committed record on; nothing is submitted twice. "
-            "A file of equal content is the same one while its keys count (`dedup_window`): it "
-            "does not run again, and goes to `failed` if something of it had failed. "
-            "A move is a copy and a deletion; the successor does again what is missing of it."
+            "The next node resumes after the last committed record; nothing is submitted "
+            "twice. Within `dedup_window`, an object with identical content does not run "
+            "again, and goes to `failed` if any of it failed before. The next node "
+            "completes an interrupted move (copy, then delete)."
         ),
         example=Example(
             config="""
@@ -45,10 +52,10 @@ from molecule.triggers.watching import FIELDS, Watch
     ),
 )
 class ObjectWatch(Watch):
-    """What lies directly below the prefix of the connection."""
+    """Watches the objects directly under the connection's prefix."""
 
     name = "object.watch"
 
     def folder(self, client: Objects) -> WatchedFolder:
-        """The prefix."""
+        """Return the connection's prefix as a watched folder."""
         return ObjectFolder(client)

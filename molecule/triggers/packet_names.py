@@ -1,13 +1,14 @@
-"""Names for messages of MQTT, which has none: by the numbers of their packets.
+"""Derive ids for MQTT messages, which have none, from their packet ids.
 
-A broker numbers what it sends from 1 to 65535 and begins again. What was not acknowledged comes
-again under its old number, marked as a repeat; whatever else has a number that was seen before is
-another message. So a number names a message within an **era**, and an era ends before a number
-comes twice. Each begins with a commit, by which a successor knows the one that repeats belong to.
+A broker numbers its packets from 1 to 65535 and then wraps around. It redelivers an unacknowledged
+message with the same packet id and the DUP flag; any other packet with a reused id is a new
+message. A packet id is therefore unique only within an **era**, which ends before any id repeats.
+The start of each era is committed, so that a successor knows which era redeliveries belong to.
 
-What must stay true: two messages never get one name, or the second would be lost. Where a broker
-takes numbers again at once, a repeat cannot be told from a new message when its receiver was lost:
-there it gets a new name, and may run twice.
+Invariant: two different messages never get the same id, because the second would be lost.
+
+If the broker reuses packet ids immediately, a redelivery after a node loss cannot be distinguished
+from a new message. It then gets a new id, and may run twice.
 """
 
 from collections.abc import Sequence
@@ -15,33 +16,35 @@ from dataclasses import dataclass, field
 from typing import Final, Protocol
 
 _NUMBERS_MAX: Final = 65_535 // 2
-"""Of an era. What is under way when it ends can then have no number of its beginning."""
+"""Maximum number of packet ids per era. With half of the range, messages that are in flight at the
+end of an era cannot share an id with those at its start.
+"""
 
 
 class Packet(Protocol):
-    """What a broker sent."""
+    """A PUBLISH packet received from the broker."""
 
     mid: int
-    """Its number."""
+    """The packet id."""
     dup: bool
-    """True: it was sent before, and not acknowledged."""
+    """True if the packet is a redelivery of an unacknowledged one."""
     qos: int
-    """0: it has no number, for it is sent once."""
+    """The quality of service. A QoS 0 packet is sent once and has no id."""
 
 
 @dataclass(slots=True)
 class Eras:
-    """The numbers that one connection has seen. `before` is the era of the one before it."""
+    """Tracks the packet ids seen on one connection. `before` is the previous connection's era."""
 
     before: int
     is_reused: bool = False
-    """True: the broker has taken numbers again at once."""
+    """True if the broker was seen to reuse packet ids immediately."""
     current: int = 0
-    """0: none has begun on this connection."""
+    """The current era; 0 if none has started on this connection."""
     _seen: set[int] = field(default_factory=set)
 
     def covers(self, packets: Sequence[Packet]) -> int:
-        """How many of the first packets can be named before a new era must begin."""
+        """Return how many leading packets can get an id before a new era must start."""
         seen = set(self._seen)
         for count, packet in enumerate(packets):
             if packet.dup or not packet.qos:
@@ -52,13 +55,13 @@ class Eras:
         return len(packets)
 
     def begin(self, era: int) -> None:
-        """To be committed before any name of it is used."""
+        """Start a new era, which must be committed before any of its ids is used."""
         self.is_reused = self.is_reused or 0 < len(self._seen) < _NUMBERS_MAX
         self.current = era
         self._seen.clear()
 
     def name(self, packet: Packet) -> str | None:
-        """Of a packet that is covered; None for a repeat that nobody can tell from others."""
+        """Return the message id of a covered packet, or None for an unidentifiable redelivery."""
         if not packet.dup:
             self._seen.add(packet.mid)
         if packet.mid in self._seen:

@@ -1,7 +1,7 @@
-"""`process`: the end of each execution of another process becomes an execution.
+"""The `process` trigger: start an execution whenever one of another process finishes.
 
-The cluster puts the ends into a queue of their own in the entry by which they end; see
-`ItemTrigger` for how they leave it.
+The log entry that finishes an execution also adds a completion event to a dedicated queue.
+`ItemTrigger` consumes that queue.
 """
 
 from collections.abc import Mapping
@@ -23,42 +23,42 @@ _STATES: Final = {state.value.lower(): state.value for state in sorted(TERMINAL)
 @trigger(
     "process",
     Spec(
-        summary="Submit an execution for each execution of another process that has ended.",
+        summary="Start an execution whenever an execution of another process finishes.",
         fields={
-            "process": Field.text("The other process, in the same environment."),
+            "process": Field.text("Process to observe, in the same environment."),
             "on": Field.texts(
-                "Which ends: `completed`, `failed`, `cancelled`. Without it all of them.",
+                "Final states to react to: `completed`, `failed`, `cancelled`. Default: all.",
                 required=False,
             ),
             "every": EVERY,
         },
         runs_always=True,
         errors=(
-            "An end that is no input for this process, as without the value that `concurrency.by` "
-            "reads, is set aside in a queue. Behind 16 executions that caused each other, and with "
-            "50000 ends that wait, an end is told no more: a line `not_heard` says so in the "
-            "timeline of what ended."
+            "An event that the process cannot accept, such as one without a value for "
+            "`concurrency.by`, is set aside in a queue. After a chain of 16 executions, "
+            "or with 50000 events queued, the event is dropped and the finished "
+            "execution's timeline shows `not_heard`."
         ),
-        across_failover="The successor goes on with the ends that wait; none begins twice.",
+        across_failover="The next node continues with the queued events; none starts twice.",
         example=Example(config="{type: process, process: take-order, on: [failed]}"),
     ),
 )
 class Process(ItemTrigger):
-    """The document is what is known of the end."""
+    """Consumes the completion events of another process. Each event becomes a document."""
 
     def __init__(self, config: Config) -> None:
         super().__init__(config.duration_ms("every"))
         asked = config.texts("on") or tuple(_STATES)
         if unknown := sorted(set(asked) - set(_STATES)):
-            raise InvalidConfig(f"on: {unknown[0]} is none of {', '.join(_STATES)}")
+            raise InvalidConfig(f"on: {unknown[0]} is not one of {', '.join(_STATES)}")
         self.hearing = Hearing(config.text("process"), tuple(_STATES[one] for one in asked))
 
     def queue(self, context: TriggerContext) -> str:
-        """Each process that hears others has one."""
+        """Return the name of this process's queue of completion events."""
         return queues.ends_for(context.process)
 
     def value(self, item: Waiting) -> Any:
-        """What the cluster says of the end, with its times for people."""
+        """Return the completion event with its timestamps formatted as ISO 8601."""
         told = dict(item.value)
         accepted_ms, ended_ms = told.pop("accepted_at_ms"), told.pop("ended_at_ms")
         return {
@@ -68,5 +68,5 @@ class Process(ItemTrigger):
         }
 
     def facts(self, item: Waiting) -> Mapping[str, Any]:
-        """The same as the document, which steps may change."""
+        """Return the event again as `$trigger`, because steps may change the document."""
         return {"name": "process", **self.value(item)}

@@ -1,4 +1,4 @@
-"""`queue`: what is put into a queue becomes executions, one for each item."""
+"""The `queue` trigger: start an execution for each item in a cluster queue."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -16,33 +16,33 @@ from molecule.triggers.items import EVERY, ItemTrigger
 @trigger(
     "queue",
     Spec(
-        summary="Submit an execution for each item of a queue of the cluster.",
-        fields={"queue": Field.text("The queue's name in this environment."), "every": EVERY},
+        summary="Start an execution for each item in a cluster queue.",
+        fields={"queue": Field.text("Name of the queue in this environment."), "every": EVERY},
         runs_always=True,
         errors=(
-            "What is no input for this process, as without the value that `concurrency.by` or "
-            "`track` reads, goes to the queue `NAME.failed`."
+            "An item that the process cannot accept, such as one without a value for "
+            "`concurrency.by` or `track`, moves to the queue `NAME.failed`."
         ),
-        across_failover="The successor goes on with what is in the queue; no item begins twice.",
+        across_failover="The next node continues with the queued items; none starts twice.",
         example=Example(config="type: queue\nqueue: parcels"),
     ),
 )
 class Queue(ItemTrigger):
-    """The value of an item is the document."""
+    """Consumes a cluster queue. The value of each item becomes a document."""
 
     def __init__(self, config: Config) -> None:
         super().__init__(config.duration_ms("every"))
         self._queue = config.text("queue")
         if not queues.NAME.match(self._queue):
-            raise InvalidConfig("queue: holds letters, digits and . _ - only, 100 at most")
+            raise InvalidConfig("queue: must have at most 100 letters, digits and . _ -")
 
     def queue(self, context: TriggerContext) -> str:
-        """As its configuration says."""
+        """Return the configured queue name."""
         del context
         return self._queue
 
     def facts(self, item: Waiting) -> Mapping[str, Any]:
-        """Where it comes from."""
+        """Return the item's queue, ordering key and enqueue time."""
         return {
             "name": "queue",
             "queue": self._queue,

@@ -1,9 +1,10 @@
-"""`redis`: entries of a stream become executions.
+"""The `redis` trigger: start an execution for each entry in a Redis stream.
 
-The server remembers for a group what it gave out and what was not acknowledged. One consumer reads
-for all nodes, so a successor is first given what its predecessor had not acknowledged. What must
-stay true: an entry is acknowledged only when it is an execution or a dead letter, and none is taken
-before those that stand in front of it.
+Redis tracks the pending (delivered but unacknowledged) entries of a consumer group. All nodes use
+the same consumer name, so a successor first receives its predecessor's pending entries.
+
+Invariant: an entry is acknowledged only after it is an execution or a dead letter, and entries are
+submitted in stream order.
 """
 
 import asyncio
@@ -27,30 +28,30 @@ _CONSUMER: Final = "molecule"
 _TOGETHER: Final = 100
 _WAIT_S: Final = 2
 _ANSWER_S: Final = 12.0
-"""For an answer that may be `_WAIT_S` late by itself."""
+"""Timeout of a read, which itself may block for `_WAIT_S`."""
 _QUICK_S: Final = 4.0
-"""Twice as much would still come in time."""
+"""If a read is faster than this, a batch of twice the size would still arrive in time."""
 _ABANDONED_MS: Final = 60_000
-"""When another consumer of the group has left an entry for so long, it is taken over."""
+"""Idle time after which a pending entry of another consumer in the group is claimed."""
 _Entry = tuple[bytes, Sequence[bytes] | None]
 
 
 @trigger(
     "redis",
     Spec(
-        summary="Submit an execution for each entry of a Redis stream.",
+        summary="Start an execution for each entry in a Redis stream.",
         fields={
-            "stream": Field.text("The key of the stream."),
+            "stream": Field.text("Key of the stream."),
             "field": Field.text(
-                "The field that holds the message; an entry without it is taken as an object of "
-                "all its fields.",
+                "Entry field that holds the message. An entry without it is read as an "
+                "object of all its fields.",
                 default="content",
             ),
             "group": GROUP,
             "from": FROM,
             "partitioned": Field.choice(
-                "stream: its executions run one behind the other. For an order by key see "
-                "`concurrency.by`.",
+                "Ordering of executions: `stream` runs them one at a time. To order by "
+                "key, use `concurrency.by`.",
                 ("none", "stream"),
                 default="none",
             ),
@@ -64,7 +65,7 @@ _Entry = tuple[bytes, Sequence[bytes] | None]
     ),
 )
 class RedisStream:
-    """Runs on one node."""
+    """Consumes a Redis stream on one node."""
 
     def __init__(self, config: Config) -> None:
         self._stream = config.text("stream")
@@ -74,14 +75,16 @@ class RedisStream:
         self._ordering_key = self._stream if config.text("partitioned") == "stream" else ""
         self._intake = Intake(config, "redis")
         self._together = _TOGETHER
-        """Fewer than that behind an answer that did not come in time, for it may be too large."""
+        """The current batch size. It shrinks after a timeout, in case the response was too
+        large.
+        """
 
     def admit(self, document: Document, names: Names) -> str:
-        """What `dedup` gives."""
+        """Return the value of `dedup` for the document."""
         return self._intake.admit(document, names)
 
     async def run(self, context: TriggerContext) -> None:
-        """Read, submit, acknowledge; until cancelled."""
+        """Read, submit and acknowledge entries until cancelled."""
         client: Redis = context.client
         group = group_of(context, self._group)
         async with client.reading() as ask:
@@ -100,11 +103,12 @@ class RedisStream:
         try:
             await ask("XGROUP", "CREATE", self._stream, group, self._begins_at, "MKSTREAM")
         except Exception as error:
-            if "BUSYGROUP" not in str(error):  # it is there already
+            # BUSYGROUP means that the group already exists.
+            if "BUSYGROUP" not in str(error):
                 raise
 
     async def _read(self, ask: Reader, group: str, behind: str) -> Sequence[_Entry]:
-        """New entries when `behind` is `>`, else what this group was given and left open."""
+        """Read new entries if `after_id` is `>`, and otherwise the group's pending entries."""
         began_s = _now_s()
         try:
             answer = await ask(
@@ -113,7 +117,7 @@ class RedisStream:
                 within_s=_ANSWER_S,
             )
         except TimeoutError:
-            # The next life of this trigger would ask for the same ones, and have none of them.
+            # Without a smaller batch, the restarted trigger would time out on the same entries.
             self._together = max(1, self._together // 2)
             raise
         if _now_s() - began_s < _QUICK_S:
@@ -121,39 +125,42 @@ class RedisStream:
         return answer[0][1] if answer else ()
 
     async def _take_open(self, context: TriggerContext, ask: Reader, group: str) -> None:
-        """All that this group was given and left open, in the order of the stream."""
+        """Submit all pending entries of the group in stream order."""
         while await self._take(context, ask, group, await self._read(ask, group, "0")):
             pass
 
     async def _is_open_before(self, ask: Reader, group: str, id_: bytes) -> bool:
-        """Whether somebody was given an entry before this one and did not acknowledge it.
+        """Return whether the group has a pending entry before `id_`.
 
-        A predecessor that froze or was cut off may still have waited at the server for the next
-        entry when this life began.
+        A frozen or partitioned predecessor may still have had a blocking read open on the server
+        when this trigger started.
         """
         first = (await ask("XPENDING", self._stream, group))[1]
         return first is not None and _number(first) < _number(id_)
 
     async def _abandoned(self, ask: Reader, group: str) -> Sequence[_Entry]:
-        """What other consumers of the group were given long ago."""
+        """Claim and return the entries that other consumers have left pending for too long."""
         answer = await ask(
             *("XAUTOCLAIM", self._stream, group, _CONSUMER, _ABANDONED_MS, "0"),
             *("COUNT", self._together),
         )
-        # Servers before 7 give nothing for one that was removed from the stream meanwhile.
+        # Before Redis 7, an entry that was deleted from the stream is returned as nil.
         return [entry for entry in answer[1] if entry is not None]
 
     async def _take(
         self, context: TriggerContext, ask: Reader, group: str, entries: Sequence[_Entry]
     ) -> bool:
-        """False when there was nothing."""
+        """Submit and acknowledge the entries. Returns False if there were none."""
         if entries:
             await self._intake.take(context, [self._message(*entry) for entry in entries])
             await ask("XACK", self._stream, group, *(id_ for id_, _ in entries))
         return bool(entries)
 
     def _message(self, id_: bytes, written: Sequence[bytes] | None) -> Message:
-        """An entry that was removed before it was read has no fields, and is no input."""
+        """Convert an entry.
+
+        One that was deleted before it was read is empty, and not valid input.
+        """
         pairs = written or ()
         fields = dict(zip(pairs[::2], pairs[1::2], strict=True))
         content = fields.pop(self._field, None)
@@ -173,7 +180,7 @@ class RedisStream:
     async def _tell_lag(self, context: TriggerContext, ask: Reader, group: str) -> None:
         for found in await ask("XINFO", "GROUPS", self._stream):
             told = dict(zip(found[::2], found[1::2], strict=True))
-            # Servers before 7 do not know it, and none does after entries were deleted.
+            # The lag is unavailable before Redis 7, and after entries were deleted.
             if told[b"name"] == group.encode() and told.get(b"lag") is not None:
                 context.tell_lag(told[b"lag"])
 
@@ -183,7 +190,7 @@ def _now_s() -> float:
 
 
 def _number(id_: bytes) -> tuple[int, int]:
-    """Ids are compared by their two numbers, not as text."""
+    """Parse an entry id into its two numbers, because ids do not sort as strings."""
     at_ms, _, serial = id_.partition(b"-")
     return int(at_ms), int(serial)
 

@@ -1,4 +1,4 @@
-"""`sftp.watch` and `ftp.watch`: files that appear in a folder on a server become executions."""
+"""The `sftp.watch` and `ftp.watch` triggers: start executions for new files on a server."""
 
 from typing import Final
 
@@ -16,19 +16,22 @@ _SECOND_MS: Final = 1_000
 
 def _spec(connector: str) -> Spec:
     return Spec(
-        summary="Submit new files of a folder on a server: one execution per record, or per file.",
+        summary=(
+            "Watch a remote folder for new files, and start one execution per record or per file."
+        ),
         fields=FIELDS,
         connection=True,
         reads_outside=True,
         errors=(
-            "A bad record is kept apart with its line; an unreadable file, or one larger than "
-            "`copy_bytes_max`, goes to `failed`. One with a line end in its name is left alone. "
-            "Without the server or its folder it is `failing` until that is there."
+            "A bad record becomes a dead letter with its line number. A file that is "
+            "unreadable or larger than `copy_bytes_max` goes to `failed`; one with a "
+            "line break in its name is ignored. The trigger is `failing` while the "
+            "server or the folder is unavailable."
         ),
         across_failover=(
-            "Read again by the successor from the committed record on; nothing is submitted twice. "
-            "A file of equal content is the same one while its keys count (`dedup_window`): it "
-            "does not run again, and goes to `failed` if something of it had failed."
+            "The next node resumes after the last committed record; nothing is submitted "
+            "twice. Within `dedup_window`, a file with identical content does not run "
+            "again, and goes to `failed` if any of it failed before."
         ),
         example=Example(
             config=f"""
@@ -45,27 +48,29 @@ def _spec(connector: str) -> Spec:
 
 
 class RemoteWatch(Watch):
-    """A folder on a server."""
+    """Base class of the triggers that watch a folder on a file server."""
 
     def __init__(self, config: Config) -> None:
         super().__init__(config)
         if config.duration_ms("stable_for") < _SECOND_MS:
-            raise InvalidConfig("stable_for: at least 1s, for servers tell times in whole seconds")
+            raise InvalidConfig(
+                "stable_for: must be at least 1s, because servers report times in whole seconds"
+            )
 
     def folder(self, client: RemoteFiles) -> WatchedFolder:
-        """The root of the connection."""
+        """Return the connection's root folder."""
         return RemoteFolder(client, self.matches)
 
 
 @trigger("sftp.watch", _spec("sftp"))
 class SftpWatch(RemoteWatch):
-    """Over SSH."""
+    """Watches a folder over SFTP."""
 
     name = "sftp.watch"
 
 
 @trigger("ftp.watch", _spec("ftp"))
 class FtpWatch(RemoteWatch):
-    """Over FTP."""
+    """Watches a folder over FTP."""
 
     name = "ftp.watch"

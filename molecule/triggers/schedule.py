@@ -1,8 +1,9 @@
-"""`schedule`: executions at times of a calendar, each nominal time at most once in the cluster.
+"""The `schedule` trigger: start executions at scheduled times, at most once per time.
 
-The last nominal time that was dealt with is a record of the cluster, committed together with the
-execution it caused; a successor on another node goes on behind it. What stays true: time is
-cluster time, and a nominal time is the idempotency key of its execution.
+The last handled nominal time is stored in the cluster, and is committed together with its
+execution. A successor on another node resumes after it.
+
+Invariant: the trigger uses cluster time, and the nominal time is the execution's idempotency key.
 """
 
 import asyncio
@@ -35,45 +36,53 @@ _log = structlog.get_logger()
 
 _MISSED: Final = ("skip", "once", "all")
 _LOOK_S: Final = 30.0
-"""How long to sleep at most: the cluster's clock may be corrected meanwhile."""
+"""Maximum time to sleep, because the cluster clock may be corrected in the meantime."""
 _LEAST_S: Final = 0.001
 _PERIOD_MS_MIN: Final = 1_000
 _LOOKED_AT_MAX: Final = 400
-"""Times on days off that are passed over to find the next one: more than a year of days."""
+"""Maximum number of times to skip on excluded days when searching for the next one. It covers more
+than a year of daily times.
+"""
 
 
 @trigger(
     "schedule",
     Spec(
-        summary="Submit one execution at each time of a calendar.",
+        summary="Start an execution at each scheduled time.",
         fields={
             "cron": Field.text(
-                "Minute, hour, day, month, weekday, as in cron: `0 2 * * 1-5`; or use `every`.",
+                "Cron expression (minute, hour, day, month, weekday), such as `0 2 * * "
+                "1-5`. Set either `cron` or `every`.",
                 required=False,
             ),
             "every": Field.duration(
-                "A period, counted from 1970 in UTC: `15m`; at least a second; or use `cron`."
+                "Fixed interval of at least one second, such as `15m`, aligned to the "
+                "Unix epoch. Set either `cron` or `every`."
             ),
-            "zone": Field.text("Time zone whose clocks count.", default="UTC"),
+            "zone": Field.text(
+                "Time zone of the schedule, such as `Europe/Berlin`.", default="UTC"
+            ),
             "missed": Field.choice(
-                "What to do about times that passed while nothing could fire: "
-                "skip: nothing; once: the last of them; all: each of them.",
+                "How to handle missed times: `skip` ignores them, `once` runs the latest "
+                "and `all` runs each.",
                 _MISSED,
                 default="once",
             ),
             "late_after": Field.duration(
-                "A time that could not fire for so long is missed.", default="1m"
+                "Delay after which a time that has not fired counts as missed.", default="1m"
             ),
             "calendar": Field.table(
-                "A table whose first column holds days (`2026-12-25`) on which nothing fires.",
+                "Lookup table whose first column lists dates (`2026-12-25`) on which the "
+                "schedule does not fire.",
                 required=False,
             ),
-            "input": Field.any("The document that each execution gets.", default={}),
+            "input": Field.any("Input document of each execution.", default={}),
         },
         runs_always=True,
-        errors="None of its own: nothing outside is asked.",
+        errors="None: the trigger uses no external system.",
         across_failover=(
-            "The successor fires what fell due meanwhile, by `missed`; no time fires twice."
+            "The next node handles times that fell due in between according to `missed`; "
+            "no time fires twice."
         ),
         example=Example(
             config="""
@@ -87,7 +96,7 @@ _LOOKED_AT_MAX: Final = 400
     ),
 )
 class Schedule:
-    """Runs on one node; sleeps until the next nominal time."""
+    """Fires a schedule on one node, sleeping until each nominal time."""
 
     def __init__(self, config: Config) -> None:
         self._zone = _zone(config.text("zone"))
@@ -99,17 +108,19 @@ class Schedule:
         self._missed_max = Limits().schedule_missed_max
         self._told_ms: int | None = None
         self._round = ""
-        """Of the keys, since a person let it go back: else the times would count as fired."""
+        """Suffix of the idempotency keys after an operator rewinds the trigger. Without it, earlier
+        times would count as already fired.
+        """
 
     async def run(self, context: TriggerContext) -> None:
-        """Fire what is due and sleep, until cancelled."""
+        """Fire due times and sleep until cancelled."""
         days_off = _days_off(context, self._calendar)
         self._told_ms = None
         group = f"{context.environment}/{context.process}/schedule"
         through_ms = await self._begin(context, group)
         while True:
             now_ms = context.now_ms()
-            # Far back this takes a while, and the executions of this worker must not wait for it.
+            # Use a thread, because a long look-back would delay this worker's executions.
             due, dropped = await asyncio.to_thread(self._due, through_ms, now_ms, days_off)
             if dropped:
                 context.tell_missed(len(dropped))
@@ -122,12 +133,15 @@ class Schedule:
             await context.wait(min(max(wait_s, _LEAST_S), _LOOK_S))
 
     def _next_ms(self, after_ms: int, days_off: frozenset[date]) -> int:
-        """When it fires next; 0: not in the times that are looked at."""
+        """Return the next firing time, or 0 if there is none within the search limit."""
         coming = islice(self._times.after(after_ms), _LOOKED_AT_MAX)
         return next((at for at in coming if local_date(at, self._zone) not in days_off), 0)
 
     async def _announce(self, context: TriggerContext, group: str, next_ms: int) -> None:
-        """Let the cluster know when to miss an execution; mostly the last one told it."""
+        """Record the next firing time, so that the cluster can detect a missed run.
+
+        Usually the previous firing has already recorded it.
+        """
         if next_ms != self._told_ms:
             known = await context.group(group)
             record = GroupRecord(group, self._name, known.through, closed=False, next_ms=next_ms)
@@ -135,15 +149,15 @@ class Schedule:
             self._told_ms = next_ms
 
     async def _begin(self, context: TriggerContext, group: str) -> int:
-        """The instant behind which nominal times count, as recorded, or from the start on."""
+        """Return the time after which to fire: the recorded progress, or the activation time."""
         known = await context.group(group)
         self._round = f"/again{known.round}" if known.round else ""
         if known.fire:
             await self._fire_now(context, group, known)
         if known.known and known.name == self._name:
-            # What passed while the trigger was switched off was not missed.
+            # Times that passed while the trigger was disabled do not count as missed.
             return max(known.through, context.on_since_ms)
-        # A calendar that is new, or another than before, has missed nothing yet.
+        # A new or changed schedule has not missed anything yet.
         begin_ms = max(known.through, context.activated_at_ms)
         await context.submit((), GroupRecord(group, self._name, begin_ms, closed=False))
         return begin_ms
@@ -151,9 +165,9 @@ class Schedule:
     def _due(
         self, through_ms: int, now_ms: int, days_off: frozenset[date]
     ) -> tuple[Sequence[int], Sequence[int]]:
-        """Nominal times to fire now, and those that are dropped, each in order."""
+        """Return the nominal times to fire now and those to drop, each in order."""
         passed = newest(self._times, through_ms, now_ms, self._missed_max)
-        # First of all, or the last one that was missed could be one on which nothing fires.
+        # Filter first, so that `missed: once` cannot pick a time on an excluded day.
         found = [at_ms for at_ms in passed if local_date(at_ms, self._zone) not in days_off]
         late = [at_ms for at_ms in found if now_ms - at_ms > self._late_ms]
         in_time = found[len(late) :]
@@ -187,7 +201,7 @@ class Schedule:
         self._told_ms = next_ms
 
     async def _fire_now(self, context: TriggerContext, group: str, known: GroupProgress) -> None:
-        """Because a person wants it; the times of the calendar stay as they are."""
+        """Fire once at an operator's request, without affecting the scheduled times."""
         now_ms = context.now_ms()
         now = datetime.fromtimestamp(now_ms / 1000, UTC).isoformat(timespec="seconds")
         told = {
@@ -216,7 +230,7 @@ class Schedule:
             await context.submit((asked,), record)
             context.tell_fired(context.now_ms() - at_ms)
         except (StepError, SubmissionRefused) as error:
-            # It will be refused each time; the times behind it must not wait for it.
+            # A retry would be rejected too, so record the time and let later ones proceed.
             _log.warning("schedule_refused", schedule=key, error=str(error))
             await context.submit((), record)
 
@@ -226,15 +240,15 @@ def _zone(name: str) -> ZoneInfo:
         return ZoneInfo(name)
     except (ZoneInfoNotFoundError, ValueError, OSError):
         raise InvalidConfig(
-            f"zone: there is no time zone {name!r}; name one such as Europe/Berlin or UTC"
+            f"zone: unknown time zone {name!r}; use a name such as Europe/Berlin or UTC"
         ) from None
 
 
 def _times(config: Config, zone: ZoneInfo) -> tuple[NominalTimes, str]:
-    """The calendar, and the text by which a changed one is known."""
+    """Return the schedule's times, and a description that is stored to detect changes."""
     cron = config.optional_text("cron")
     if (cron is None) is not config.has("every"):
-        raise InvalidConfig("cron: give either cron or every, and not both")
+        raise InvalidConfig("cron: set exactly one of cron and every")
     if cron is not None:
         return Cron(cron, zone), f"cron {' '.join(cron.split())} {zone}"
     period_ms = config.duration_ms("every")
@@ -252,4 +266,4 @@ def _days_off(context: TriggerContext, name: str | None) -> frozenset[date]:
     try:
         return frozenset(date.fromisoformat(day.strip()) for day in table.rows)
     except ValueError as error:
-        raise InvalidConfig(f"calendar: table {name}: {error}; days are YYYY-MM-DD") from None
+        raise InvalidConfig(f"calendar: table {name}: {error}; write dates as YYYY-MM-DD") from None

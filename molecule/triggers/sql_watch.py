@@ -1,8 +1,8 @@
-"""`sql.watch`: new and changed rows of a table become executions.
+"""The `sql.watch` trigger: start executions for new and changed rows of a table.
 
-Rows are read, submitted, and only then acknowledged: their place is committed together with them,
-and rows of a change table are deleted after that. So a row that is read again, by whoever, is the
-same execution.
+Rows are read, submitted and only then acknowledged. The position is committed together with the
+submissions, and rows of a change table are deleted afterwards. A row that any node reads again
+therefore maps to the same execution.
 """
 
 from collections.abc import Sequence
@@ -43,52 +43,57 @@ _ROWS_MAX: Final = 1_000
 @trigger(
     "sql.watch",
     Spec(
-        summary="Submit new and changed rows of a table, or the rows of a change table.",
+        summary=(
+            "Start executions for new and changed rows of a table, or for the rows of a "
+            "change table."
+        ),
         fields={
-            "table": Field.text("The table, or a view."),
+            "table": Field.text("Table or view to watch."),
             "key": Field.text(
-                "The column that names a row, unique. Of a change table: its number, which says "
-                "the order."
+                "Column that uniquely identifies a row. For a change table, the sequence "
+                "number that defines the order."
             ),
             "watermark": Field.text(
-                "A column that grows with each write, such as the time of it. Without it the table "
-                "is a change table: taken rows are deleted.",
+                "Column that increases with each write, such as a modification time. If "
+                "omitted, the table is a change table, whose rows are deleted once taken.",
                 required=False,
             ),
             "margin": Field.duration(
-                "With `watermark`: how long a row rests first, so that one with a smaller value "
-                "may still commit. Default: 5s."
+                "With `watermark`: delay before a row is taken, so that rows with lower "
+                "values can still commit. Default: 5s."
             ),
             "from": Field.choice(
-                "With `watermark`, at the first start: with the rows that are there, or behind "
-                "them. Default: beginning.",
+                "With `watermark`: whether the first run includes existing rows "
+                "(`beginning`, the default) or skips them (`end`).",
                 ("beginning", "end"),
                 required=False,
             ),
             "mark": Field.text(
-                "Of a change table: a column that is null until the row was taken, and then tells "
-                "when; instead of deleting the row.",
+                "For a change table: a nullable column that is set to the time a row was "
+                "taken, instead of deleting the row.",
                 required=False,
             ),
             "per": Field.choice(
-                "row: an execution for each; batch: one for all that a look finds.",
+                "Whether to start one execution per `row`, or one per `batch` of rows "
+                "found by a poll.",
                 ("row", "batch"),
                 default="row",
             ),
             "rows_max": Field.integer(
-                "Rows of one look.", default=100, minimum=1, maximum=_ROWS_MAX
+                "Maximum number of rows per poll.", default=100, minimum=1, maximum=_ROWS_MAX
             ),
-            "every": Field.duration("How often to look.", default="1s"),
+            "every": Field.duration("Polling interval.", default="1s"),
         },
         connection=True,
         reads_outside=True,
         errors=(
-            "A row that is no input for this process is kept whole as a dead letter of it. "
-            "While the database does not answer it is `failing`, and looks again."
+            "A row that the process cannot accept is stored in full as a dead letter. "
+            "The trigger is `failing`, and keeps retrying, while the database is "
+            "unavailable."
         ),
         across_failover=(
-            "The successor goes on behind what was committed. What was submitted and could not be "
-            "deleted before the database went away is deleted then, and does not run again."
+            "The next node resumes after the committed position. Rows that were "
+            "submitted but not yet deleted are deleted then, and do not run again."
         ),
         example=Example(
             config="""
@@ -101,7 +106,7 @@ _ROWS_MAX: Final = 1_000
     ),
 )
 class SqlWatch:
-    """Runs on one node."""
+    """Polls a database table on one node."""
 
     def __init__(self, config: Config) -> None:
         self._table = identifier(config.text("table"), "table")
@@ -114,15 +119,19 @@ class SqlWatch:
         self._rows_max = config.integer("rows_max")
         self._every_s = config.duration_ms("every") / 1000
         if self._every_s <= 0:
-            raise InvalidConfig("every: must be longer than nothing")
+            raise InvalidConfig("every: must be greater than 0")
         if self._watermark and self._mark:
-            raise InvalidConfig("mark: is of a change table, which has no watermark")
+            raise InvalidConfig(
+                "mark: applies only to change tables, so it cannot be used with watermark"
+            )
         for name in ("margin", "from"):
             if config.has(name) and not self._watermark:
-                raise InvalidConfig(f"{name}: needs a watermark; a change table loses no row")
+                raise InvalidConfig(
+                    f"{name}: requires watermark; it does not apply to a change table"
+                )
 
     async def run(self, context: TriggerContext) -> None:
-        """Look, submit, acknowledge; until cancelled."""
+        """Poll, submit and acknowledge rows until cancelled."""
         rows = self._rows(context.client)
         kept = _Kept(context, " ".join((self._table, self._watermark or "", self._key)))
         if await rows.begin(await kept.read()):
@@ -152,7 +161,7 @@ class SqlWatch:
     async def _submit(
         self, context: TriggerContext, kept: "_Kept", place: Any, found: Sequence[Row]
     ) -> None:
-        """Behind it each row is an execution or a dead letter, and the place is committed."""
+        """Commit each row as an execution or a dead letter, together with the new position."""
         apart: list[BadRecord] = []
         asked: list[tuple[Sequence[Row], TriggerSubmission]] = []
         turns = Turns()
@@ -182,7 +191,7 @@ class SqlWatch:
         stamp = context.door.stamp(documents, now_ms=context.now_ms())
         parts = [self._table.encode(), *(row.name for row in rows)]
         if again:
-            # A person let it go back: under their first keys these rows would count as submitted.
+            # After a rewind, use new keys; under the old ones the rows would count as submitted.
             parts.append(b"again %d" % again)
         name = b"\0".join(parts)
         key = key_of(context, "row", name)
@@ -205,7 +214,7 @@ class SqlWatch:
 
 
 class _Kept:
-    """What the cluster keeps of this trigger: a place in what it watches, and dead letters."""
+    """The trigger's progress in the cluster: its position in the table and its dead letters."""
 
     def __init__(self, context: TriggerContext, watched: str) -> None:
         self._context = context
@@ -215,10 +224,10 @@ class _Kept:
         self._rejected = 0
         self._place: Any = None
         self.round = 0
-        """How often a person let it go back."""
+        """The number of times that an operator has rewound the trigger."""
 
     async def read(self) -> Any:
-        """The place that was committed last; None when there is none, or of another table."""
+        """Return the last committed position, or None if there is none for this table."""
         known = await self._context.group(self._group)
         self._through, self._rejected = known.through, known.rejected
         self.round = known.round
@@ -232,7 +241,10 @@ class _Kept:
         submissions: Sequence[TriggerSubmission] = (),
         apart: Sequence[BadRecord] = (),
     ) -> None:
-        """The place together with the submissions, behind the dead letters that have no room."""
+        """Commit the position together with the submissions.
+
+        Dead letters that do not fit into the same log entry are committed first.
+        """
         while len(apart) > KEPT_TOGETHER:
             await self._write(self._place, (), apart[:KEPT_TOGETHER])
             apart = apart[KEPT_TOGETHER:]
@@ -242,8 +254,8 @@ class _Kept:
     async def _write(
         self, place: Any, submissions: Sequence[TriggerSubmission], apart: Sequence[BadRecord]
     ) -> None:
-        # It must grow, or the letters count as written; by the clock, because a word that was given
-        # up on may still commit meanwhile.
+        # `through` must increase, or the cluster treats the dead letters as already written. Use
+        # the clock, because an abandoned command may still commit in the meantime.
         self._through = max(self._through + 1, self._context.now_ms())
         rejected = self._rejected + len(apart)
         name = encode_value({"watched": self._watched, "place": place}).decode()

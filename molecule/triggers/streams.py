@@ -1,4 +1,4 @@
-"""What triggers share whose broker remembers how far a group of readers came."""
+"""Shared fields of the triggers whose broker stores the offset of a consumer group."""
 
 import re
 from typing import Final
@@ -7,17 +7,17 @@ from molecule.component.spec import Field
 from molecule.component.triggering import TriggerContext
 
 FROM: Final = Field.choice(
-    "Where a group begins that the broker does not know yet: with what is there, or behind it.",
+    "Where a new consumer group starts: at the oldest stored message, or after the newest.",
     ("beginning", "end"),
     default="beginning",
 )
 GROUP: Final = Field.text(
-    "Name of the group, whose place the broker remembers. Default: of environment and process.",
+    "Name of the consumer group. Default: derived from the environment and process names.",
     required=False,
 )
 _ODD: Final = re.compile(r"[^A-Za-z0-9_-]")
 
 
 def group_of(context: TriggerContext, configured: str | None) -> str:
-    """The name of the group that this trigger reads as."""
+    """Return the configured consumer group, or the default name for this process."""
     return configured or _ODD.sub("-", f"molecule-{context.environment}-{context.process}")

@@ -1,7 +1,8 @@
-"""The files of a watched folder, wherever that lies: which rest, what they hold, where they go.
+"""Find stable files in a watched folder of any kind, read them and move them afterwards.
 
-A move is noted in a hidden file before it is made, and the note is removed after the group was
-settled: so a successor recognises a move that its predecessor had made, and settles the group.
+Before a file is moved, a hidden marker file records the intent. The marker is removed after the
+file's group is settled. A successor can therefore recognise a move that its predecessor made, and
+settle the group.
 """
 
 import asyncio
@@ -25,83 +26,87 @@ _WAITING: Final = ".part"
 
 
 class Changed(Exception):
-    """The file was written to, replaced or removed since it was looked at."""
+    """The file was modified, replaced or removed after it was listed."""
 
 
 class TooLarge(Exception):
-    """No copy is made of a file of this size; the message names the bound."""
+    """The file is too large to copy. The message names the limit."""
 
 
 @dataclass(frozen=True, slots=True)
 class Look:
-    """What tells two states of a file apart."""
+    """The metadata that distinguishes two versions of a file."""
 
     size: int
     modified_ns: int
     mark: str = ""
-    """What else the place knows: an inode, an ETag."""
+    """An additional identifier from the storage, such as an inode or ETag."""
     came_ns: int = field(default=0, compare=False)
-    """Since when it lies there, where the place tells it from `modified_ns`."""
+    """When the file arrived in the folder, if the storage records that apart from `modified_ns`."""
 
     @property
     def came_at_ms(self) -> int:
-        """As `TriggerSubmission` has it."""
+        """The arrival time of the file in Unix milliseconds."""
         return (self.came_ns or self.modified_ns) // 1_000_000
 
 
 class WatchedFolder(Protocol):
-    """A folder on this machine, on a server, in a store. Names lie below it, parted by `/`.
+    """A folder on this machine, on a server or in an object store.
 
-    Raises `OSError` for what concerns one file, `MoleculeError` when the folder cannot be reached:
-    then the trigger fails, tells why, and is begun again after a pause.
+    Names are relative to the folder and use `/` as the separator. Methods raise `OSError` for a
+    problem with one file, and `MoleculeError` if the folder is unreachable. In that case the
+    trigger fails, reports why and restarts after a pause.
     """
 
     async def files(self, folder: str = "") -> Mapping[str, Look]:
-        """The files that lie directly in it, by name; `NotFound` without the folder."""
+        """Return the files directly in `folder` by name. Raises `NotFound` if it is missing."""
         ...
 
     async def look(self, name: str) -> Look | None:
-        """How a file looks now; None when there is none."""
+        """Return the current version of a file, or None if it does not exist."""
         ...
 
     async def open(self, name: str) -> BinaryIO:
-        """The content from its beginning, to be read several times: the file itself or a copy.
+        """Open the file, or a local copy, for repeated reading from the start.
 
-        Raises `TooLarge` for a copy that would be.
+        Raises `TooLarge` if a copy would exceed the size limit.
         """
         ...
 
     async def write(self, name: str, content: bytes) -> None:
-        """A small file, whole or not at all: it may have `.part` at its end until it is whole."""
+        """Write a small file atomically. Its name may end in `.part` until it is complete."""
         ...
 
     async def move(self, name: str, to: str, look: Look) -> None:
-        """Into a folder that may be missing, over what has that name. `Changed` if it looks new."""
+        """Move a file, creating the target folder and replacing any file of that name.
+
+        Raises `Changed` if the file no longer matches `version`.
+        """
         ...
 
     async def delete(self, name: str) -> None:
-        """Nothing when it is gone."""
+        """Delete a file if it exists."""
         ...
 
 
 @dataclass(frozen=True, slots=True)
 class Found:
-    """A file that rests."""
+    """A file that has stopped changing."""
 
     name: str
     look: Look
     digest: str = ""
-    """Sha256 of its content in hex; empty until it was read."""
+    """The SHA-256 of the content in hex; empty until the file was read."""
 
     @property
     def told(self) -> str:
-        """Its name as texts can hold it: a folder may have names that are not UTF-8."""
+        """The file name, with bytes that are not valid UTF-8 escaped."""
         return shown(self.name)
 
 
 @dataclass(slots=True)
 class Content:
-    """What a file holds, open for reading. Its methods block; one thread at a time."""
+    """A file that is open for reading. Its methods block, and are for one thread at a time."""
 
     file: BinaryIO
     found: Found
@@ -109,7 +114,7 @@ class Content:
 
     @classmethod
     def of(cls, file: BinaryIO, found: Found) -> "Content":
-        """Reads it once, for its digest."""
+        """Wrap an open file, reading it once to compute its digest."""
         state = _state(file)
         return cls(file, replace(found, digest=_digest(file)), state)
 
@@ -125,37 +130,38 @@ class Content:
         self.file.close()
 
     def chunks(self) -> Iterator[bytes]:
-        """All of it, from the beginning."""
+        """Yield the whole content from the start."""
         self.file.seek(0)
         return iter(lambda: self.file.read(_CHUNK_BYTES), b"")
 
     def check_unchanged(self) -> None:
-        """Raises `Changed` when somebody wrote to it since. A copy stays as it is."""
+        """Raise `Changed` if the file was modified after it was opened. A copy never changes."""
         if _state(self.file) != self.state:
             raise Changed
 
     def is_touched(self) -> bool:
-        """True when it holds the same: only its date changed, say."""
+        """Return whether the content is unchanged, as when only the timestamp was updated."""
         return _digest(self.file) == self.found.digest
 
 
 @dataclass(slots=True)
 class Watched:
-    """Remembers since when each file looks as it does, and what it holds."""
+    """Tracks how long each file in a folder has been unchanged, and caches its digest."""
 
     folder: WatchedFolder
     stable_ms: int
     seen: dict[str, tuple[Look, int]] = field(default_factory=dict)
     digests: dict[str, Found] = field(default_factory=dict)
     in_vain: set[str] = field(default_factory=set)
-    """Digests of files that came a second time, and of which something had failed before."""
+    """Digests of files that arrived a second time and had failed executions the first time."""
 
     async def rested(
         self, matches: Callable[[str], bool], *, now_ms: int, by_age: bool
     ) -> list[Found]:
-        """Files that match and have not changed for `stable_ms`, in order.
+        """Return the matching files that have been unchanged for `stable_ms`, in order.
 
-        `NotFound` without the folder: a slip in its path must not look like a folder without files.
+        Raises `NotFound` if the folder is missing, so that a mistyped path does not look like an
+        empty folder.
         """
         present = {
             name: look
@@ -175,9 +181,9 @@ class Watched:
         return sorted(found, key=lambda file: (file.look.modified_ns if by_age else 0, file.name))
 
     async def open(self, file: Found) -> Content | None:
-        """What it holds; None when it is gone, changed or not to be read: it is looked at again.
+        """Open a file, or return None if it is missing, changed or unreadable.
 
-        Raises `TooLarge`.
+        A later poll tries such a file again. Raises `TooLarge` if the file cannot be copied.
         """
         try:
             opened = await self.folder.open(file.name)
@@ -191,14 +197,18 @@ class Watched:
         return content
 
     def unread(self, file: Found) -> Found:
-        """A file that will not be read is known by how it looks."""
-        look = f"{file.told}\n{file.look}"
+        """Identify a file that will not be read by a digest of its name and metadata."""
+        # The digest names a stored group, so this text must not change between releases.
+        look = (
+            f"{file.told}\nLook(size={file.look.size!r}, modified_ns={file.look.modified_ns!r}, "
+            f"mark={file.look.mark!r}, came_ns={file.look.came_ns!r})"
+        )
         found = replace(file, digest=hashlib.sha256(look.encode()).hexdigest())
         self.digests[file.name] = found
         return found
 
     def forget(self, name: str) -> None:
-        """The file was moved."""
+        """Stop tracking a file that was moved."""
         self.seen.pop(name, None)
         self.digests.pop(name, None)
 
@@ -211,9 +221,9 @@ class Watched:
 
 
 async def copy_of(chunks: AsyncIterator[bytes]) -> BinaryIO:
-    """A copy on this machine of what lies elsewhere. It has no name: it ends with its reader.
+    """Copy remote content to an anonymous temporary file, which is deleted when it is closed.
 
-    Raises `StorageFull` when there is no room for it, and whatever the chunks raise.
+    Raises `StorageFull` if the disk is full. Errors from `chunks` propagate.
     """
     copy = await asyncio.to_thread(tempfile.TemporaryFile)
     try:
@@ -221,7 +231,8 @@ async def copy_of(chunks: AsyncIterator[bytes]) -> BinaryIO:
             await asyncio.to_thread(_add, copy, chunk)
         copy.seek(0)
     except BaseException:
-        with contextlib.suppress(OSError):  # it writes what it still has
+        # Closing flushes the buffer, which may fail again.
+        with contextlib.suppress(OSError):
             copy.close()
         raise
     return copy
@@ -233,24 +244,25 @@ def _add(copy: BinaryIO, chunk: bytes) -> None:
         copy.flush()
     except OSError as error:
         place = tempfile.gettempdir()
-        raise StorageFull(f"no copy of a watched file in {place}: {error.strerror}") from None
+        raise StorageFull(f"cannot copy a watched file to {place}: {error.strerror}") from None
 
 
 def notes_folder(environment: str, process: str) -> str:
-    """Where the notes of one process lie; several may watch one folder."""
+    """Return the folder of a process's move markers. Several processes may watch one folder."""
     return f"{_NOTES}/{environment}.{process}"
 
 
 async def note_move(folder: WatchedFolder, notes: str, file: Found, into: str) -> None:
-    """Say durably that this file is about to be moved."""
+    """Durably record that a file is about to be moved."""
     said = json.dumps({"name": file.name, "folder": into})
     await folder.write(f"{notes}/{file.digest}", said.encode())
 
 
 async def move(folder: WatchedFolder, file: Found, into: str) -> bool:
-    """Move the file; nothing when it was moved or changed. Never replaces another file.
+    """Move a file without overwriting a different one; do nothing if it is gone or changed.
 
-    False: it is still there and was only touched, so it must be found anew first.
+    Returns False if the file is still there and only its metadata changed. It must then be scanned
+    again first.
     """
     into = into.rstrip("/")
     to = f"{into}/{file.name}"
@@ -264,9 +276,10 @@ async def move(folder: WatchedFolder, file: Found, into: str) -> bool:
 
 
 async def finish_moves(folder: WatchedFolder, notes: str) -> list[str]:
-    """Digests whose file a predecessor had moved without settling; their notes stay until then.
+    """Return the digests of files that a predecessor moved without settling their groups.
 
-    Where the file still stands, the note alone goes: the file will be found and acted upon again.
+    Their markers stay until the groups are settled. If a file was not moved, only its marker is
+    removed, and a later scan handles the file again.
     """
     try:
         found = sorted(await folder.files(notes))
@@ -282,7 +295,7 @@ async def finish_moves(folder: WatchedFolder, notes: str) -> list[str]:
 
 
 async def remove_note(folder: WatchedFolder, notes: str, digest: str) -> None:
-    """The group was settled."""
+    """Remove a move marker after its group was settled."""
     await folder.delete(f"{notes}/{digest}")
 
 
@@ -292,14 +305,15 @@ async def _still_stands(folder: WatchedFolder, notes: str, digest: str) -> bool:
     try:
         name = str(json.loads(said)["name"]).rpartition("/")[2]
     except (ValueError, LookupError, TypeError):
-        # A server that lost power may keep its name and not what it says. Settled too early, a file
-        # could run twice; never settled, the group hides each later file of the same content.
+        # A server that lost power may keep the marker's name but not its content, so check every
+        # file. Settling too early could run a file twice, and never settling would hide all later
+        # files with the same content.
         return any([await _digest_at(folder, name) == digest for name in await folder.files()])
     return await _digest_at(folder, name) == digest
 
 
 async def _digest_at(folder: WatchedFolder, name: str) -> str:
-    """Empty when there is no such file, or it is too large to be known by what it holds."""
+    """Return a file's digest, or "" if the file is missing or too large to read."""
     try:
         with await folder.open(name) as file:
             return await asyncio.to_thread(_digest, file)

@@ -1,4 +1,4 @@
-"""A watched folder on this machine."""
+"""Access a watched folder on the local file system."""
 
 import asyncio
 import os
@@ -14,36 +14,37 @@ from molecule.triggers.watched_files import Changed, Look
 
 
 class LocalFolder:
-    """See `WatchedFolder`. Links are no files; each change outlives a loss of power.
+    """A `WatchedFolder` on the local file system.
 
-    Files of the node itself are not listed, and `PermissionError` for whoever names one.
+    Symbolic links are ignored, and moves and writes are synced to survive a power loss. The node's
+    own files are not listed, and accessing one raises `PermissionError`.
     """
 
     def __init__(self, root: Path) -> None:
         self._root = root
 
     async def files(self, folder: str = "") -> Mapping[str, Look]:
-        """What lies directly in it."""
+        """Return the files directly in `folder`."""
         return await asyncio.to_thread(_files, self._root / folder)
 
     async def look(self, name: str) -> Look | None:
-        """How it looks now."""
+        """Return the current version of a file, or None if it does not exist."""
         return await asyncio.to_thread(_look, self._root / name)
 
     async def open(self, name: str) -> BinaryIO:
-        """The file itself."""
+        """Open the file itself, without making a copy."""
         return await asyncio.to_thread(_open, self._root / name)
 
     async def write(self, name: str, content: bytes) -> None:
-        """Under another name first."""
+        """Write a file under a temporary name, then rename it."""
         await asyncio.to_thread(_write, self._root / name, content)
 
     async def move(self, name: str, to: str, look: Look) -> None:
-        """By renaming it, directly after the look."""
+        """Rename a file immediately after checking that it is unchanged."""
         await asyncio.to_thread(_move, self._root / name, self._root / to, look)
 
     async def delete(self, name: str) -> None:
-        """Its name is taken away."""
+        """Delete a file if it exists."""
         await asyncio.to_thread(_delete, self._root / name)
 
 
@@ -65,13 +66,13 @@ def _look(path: Path) -> Look | None:
         return None
     if not stat.S_ISREG(found.st_mode):
         return None
-    # A copy may have the date of its original; when it came here nobody can set.
+    # Use ctime as the arrival time: a copy may keep its original's mtime, but ctime cannot be set.
     return Look(found.st_size, found.st_mtime_ns, str(found.st_ino), found.st_ctime_ns)
 
 
 def _open(path: Path) -> BinaryIO:
-    # It was a file when it was looked at. Whoever may write here must not make it lead elsewhere by
-    # now, nor hold up this thread at a pipe.
+    # The path was a regular file when it was listed. A writer to this folder must not be able to
+    # redirect it with a symbolic link since then, or to block this thread with a pipe.
     flags = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK
     return os.fdopen(os.open(NODE.checked(path), flags), "rb")
 

@@ -1,7 +1,7 @@
-"""A watched prefix of a bucket.
+"""Access a watched prefix in an object store.
 
-Stores cannot rename. A move copies first and deletes then, and looks at the object before each: who
-repeats it after a crash finds the same content at the target, and does the rest.
+Object stores cannot rename, so a move is a copy followed by a delete, with a version check before
+each. A move that is repeated after a crash finds the same content at the target and completes.
 """
 
 import asyncio
@@ -17,42 +17,42 @@ from molecule.triggers.watched_files import Changed, Look, TooLarge, copy_of
 _CHUNK_BYTES: Final = 1024 * 1024
 _ANSWER_S: Final = 60
 _COPY_S: Final = 900
-"""A store copies gigabytes before it answers."""
+"""Timeout of a server-side copy, which may transfer gigabytes before it responds."""
 
 
 class ObjectFolder:
-    """See `WatchedFolder`. There are no folders that could be missing, only buckets."""
+    """A `WatchedFolder` in an object store. Only the bucket can be missing, never a folder."""
 
     def __init__(self, client: Objects) -> None:
         self._client = client
 
     async def files(self, folder: str = "") -> Mapping[str, Look]:
-        """What lies directly in it."""
+        """Return the objects directly under `folder`."""
         bucket = self._client.address.bucket
         try:
             async with _asking(folder or bucket):
                 found = await self._client.store.list_with_delimiter_async(folder or None)
         except FileNotFoundError:
-            raise NotFound(f"there is no bucket {bucket}") from None
+            raise NotFound(f"the bucket {bucket} does not exist") from None
         return {each.name: _look(each) for each in lying_in(folder, found["objects"])}
 
     async def look(self, name: str) -> Look | None:
-        """How it looks now."""
+        """Return the current version of an object, or None if it does not exist."""
         async with _asking(name):
             facts = await facts_at(self._client.store, name)
         return None if facts is None else _look(facts)
 
     async def open(self, name: str) -> BinaryIO:
-        """A copy on this machine."""
+        """Download the object to a temporary file."""
         return await copy_of(self._chunks(name))
 
     async def write(self, name: str, content: bytes) -> None:
-        """A store has it whole or not at all."""
+        """Write an object, which the store does atomically."""
         async with _asking(name):
             await self._client.store.put_async(name, content)
 
     async def move(self, name: str, to: str, look: Look) -> None:
-        """A copy, then a deletion."""
+        """Copy the object, then delete the original."""
         if await self.look(name) != look:
             raise Changed
         async with _asking(name, _COPY_S):
@@ -65,7 +65,7 @@ class ObjectFolder:
         await self.delete(name)
 
     async def delete(self, name: str) -> None:
-        """Nothing when it is gone."""
+        """Delete an object if it exists."""
         async with _asking(name):
             await self._client.store.delete_async(name)
 
@@ -74,7 +74,7 @@ class ObjectFolder:
             found = await self._client.store.get_async(name)
         size, most = found.meta["size"], self._client.copy_bytes_max
         if size > most:
-            raise TooLarge(f"{size} bytes are more than copy_bytes_max, {most}")
+            raise TooLarge(f"the object has {size} bytes, which exceeds copy_bytes_max ({most})")
         stream = aiter(found.stream(min_chunk_size=_CHUNK_BYTES))
         while True:
             async with _asking(name):
@@ -91,7 +91,10 @@ def _look(facts: ObjectFacts) -> Look:
 
 @asynccontextmanager
 async def _asking(name: str, within_s: float = _ANSWER_S) -> AsyncIterator[None]:
-    """One request; all its errors but that of a missing object are `StepError`."""
+    """Apply a timeout to one request, and convert its errors to `StepError`.
+
+    `FileNotFoundError` propagates unchanged.
+    """
     try:
         async with asyncio.timeout(within_s):
             yield

@@ -1,4 +1,4 @@
-"""The records of one watched file on their way: how far it is read, what was kept apart."""
+"""Read and submit the records of one watched file, tracking progress and bad records."""
 
 import asyncio
 from collections.abc import Iterator, Sequence
@@ -30,13 +30,13 @@ _BATCH_BYTES: Final = 1024 * 1024
 
 @dataclass(frozen=True, slots=True)
 class End:
-    """The file was read to its end, or to where nothing more can be read."""
+    """Marks the end of a file, or with `error` the point after which it is unreadable."""
 
     error: records.Unreadable | None = None
 
 
 def next_batch(found: Iterator[records.Read]) -> tuple[list[records.Read], End | None]:
-    """The next records, bounded in number and bytes; with the end when it was reached."""
+    """Return the next batch, limited by count and size, and the end marker if it was reached."""
     batch: list[records.Read] = []
     size = 0
     try:
@@ -52,7 +52,7 @@ def next_batch(found: Iterator[records.Read]) -> tuple[list[records.Read], End |
 
 @contextmanager
 def own_thread() -> Iterator[Executor]:
-    """One that reads a file from beginning to end: some formats keep what they know by thread."""
+    """Provide one thread for reading a whole file, because some parsers use thread-local state."""
     thread = ThreadPoolExecutor(1, thread_name_prefix="watch")
     try:
         yield thread
@@ -62,7 +62,7 @@ def own_thread() -> Iterator[Executor]:
 
 @dataclass(slots=True)
 class Reading:
-    """One file on its way: how far it is read, what was kept apart since the last submit."""
+    """The progress through one file, and the bad records found since the last submission."""
 
     trigger: str
     content: Content
@@ -72,14 +72,14 @@ class Reading:
     rejected: int = 0
     bad: list[BadRecord] = field(default_factory=list)
     in_vain: list[str] = field(default_factory=list)
-    """Executions that the same records had before, and that came to nothing."""
+    """Earlier executions of the same records that did not complete successfully."""
 
     def __post_init__(self) -> None:
         self.through = self.progress.through
         self.rejected = self.progress.rejected
 
     def document(self, at: int, record: records.Record) -> Document:
-        """As it is submitted, with where it stood."""
+        """Build the document for a record, with its file and line in `$trigger`."""
         facts = {
             "name": self.trigger,
             "file": self.content.found.told,
@@ -92,17 +92,17 @@ class Reading:
         return Document(DocumentId(str(at)), record.value, media_type, {TRIGGER_PROPERTY: facts})
 
     def keep(self, record: records.BadRecord) -> None:
-        """Keep a bad record apart."""
+        """Add a record that could not be parsed to the pending dead letters."""
         place = f"{self.content.found.told}:{record.place}"
         self.keep_apart(record.number, place, record.reason, record.content)
 
     def keep_apart(self, number: int, place: str, reason: str, content: Any) -> None:
-        """Keep apart what stood at this place."""
+        """Add the content found at `location` to the pending dead letters."""
         self.rejected += 1
         self.bad.append(BadRecord(DocumentId(str(number)), place, reason, content, number))
 
     def record(self, *, closed: bool) -> GroupRecord:
-        """How far it came, for the next submit."""
+        """Return the progress record for the next submission, and clear the dead letters."""
         bad, self.bad = tuple(self.bad), []
         return GroupRecord(
             self.group, self.content.found.told, self.through, closed, self.rejected, bad
@@ -110,7 +110,7 @@ class Reading:
 
 
 def one_each(found: Iterator[records.Read]) -> Iterator[records.Read]:
-    """Elements of a JSON list as records of their own."""
+    """Yield each element of a JSON array as a separate record."""
     for record in found:
         if isinstance(record, records.Record) and isinstance(record.value, list):
             for number, value in enumerate(record.value):
@@ -120,10 +120,11 @@ def one_each(found: Iterator[records.Read]) -> Iterator[records.Read]:
 
 
 def told_in_vain(executions: Sequence[str]) -> str:
-    """Why a file that was here before is not taken for done."""
+    """Explain why a file that was seen before is treated as failed."""
     return (
-        f"the same file was here before, and {len(executions)} of its executions came to nothing. "
-        f"They do not run again by themselves: retry them, the first is {executions[0]}"
+        f"this file was processed before, and {len(executions)} of its executions did not "
+        "complete. They are not rerun automatically: retry them, starting with "
+        f"{executions[0]}"
     )
 
 
@@ -134,7 +135,7 @@ async def submit_batch(
     *,
     closed: bool,
 ) -> None:
-    """Records that the cluster will never accept are kept apart; the file goes on behind them."""
+    """Submit a batch. Permanently rejected records become dead letters and reading continues."""
     told = reading.record(closed=closed)
     try:
         reading.in_vain += await context.submit(submissions, told)
@@ -145,7 +146,7 @@ async def submit_batch(
         group = GroupRecord(
             reading.group, told.name, known.through, closed=False, rejected=known.rejected
         )
-        # No progress with them: a successor must find again what is refused here.
+        # Record no progress yet, so that a successor finds the rejected records again.
         each = [replace(one, through=0) for one in submissions]
         refused = await submit_each(context, each, group, reading.in_vain)
         reading.bad = [one for one in told.bad_records if one.number >= known.through]
@@ -159,11 +160,11 @@ async def submit_batch(
 
 
 async def is_unreadable(watched: Watched, file: Found, declared: records.Declared) -> bool:
-    """Whether it cannot be read to its end."""
+    """Return whether the file cannot be parsed to its end."""
     try:
         content = await watched.open(file)
     except TooLarge:
-        return False  # it is another file by now
+        return False  # The file has been replaced by another one.
     if content is None:
         return False
     with content:

@@ -1,4 +1,4 @@
-"""A watched folder on a server of `sftp` or `ftp`."""
+"""Access a watched folder on an SFTP or FTP server."""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Mapping
@@ -11,25 +11,29 @@ from molecule.model.errors import NotFound, Unavailable
 from molecule.triggers.watched_files import Changed, Look, TooLarge, copy_of
 
 _ANSWER_S: Final = 60
-"""For an answer, or for the next piece of a file."""
+"""Timeout for a response, or for the next chunk of a file."""
 
 
 class RemoteFolder:
-    """See `WatchedFolder`. Servers tell times in whole seconds."""
+    """A `WatchedFolder` on a file server, which reports times in whole seconds."""
 
     def __init__(self, client: RemoteFiles, matches: Callable[[str], bool]) -> None:
         self._client = client
         self._matches = matches
 
     async def files(self, folder: str = "") -> Mapping[str, Look]:
-        """What lies directly in it; in the root only what matches: some servers tell each alone."""
+        """Return the files directly in `folder`.
+
+        In the root, only matching files are listed, because some servers need one request per file.
+        """
         matches = _all if folder else self._matches
         async with self._login() as (login, time):
             found = {}
             try:
                 async for file in login.session.files(await login.folder(folder), matches):
                     _go_on(time)
-                    # One that nobody can name must hold up no other.
+                    # Skip a file whose name cannot be requested, so that it does not block the
+                    # others.
                     if file.is_file and can_be_asked_for(file.name):
                         found[file.name] = _look(file)
             except FileNotFoundError as error:
@@ -40,31 +44,33 @@ class RemoteFolder:
             return found
 
     async def look(self, name: str) -> Look | None:
-        """How it looks now."""
+        """Return the current version of a file, or None if it does not exist."""
         async with self._login() as (login, _):
             found = await _found(login, name)
             return None if found is None else _look(found)
 
     async def open(self, name: str) -> BinaryIO:
-        """A copy on this machine."""
+        """Download the file to a temporary file."""
         async with self._login() as (login, time):
             found = await _found(login, name)
             if found is None:
                 raise FileNotFoundError(name)
             most = self._client.copy_bytes_max
             if found.size > most:
-                raise TooLarge(f"{found.size} bytes are more than copy_bytes_max, {most}")
+                raise TooLarge(
+                    f"the file has {found.size} bytes, which exceeds copy_bytes_max ({most})"
+                )
             return await copy_of(_chunks(login, await login.place(name), time))
 
     async def write(self, name: str, content: bytes) -> None:
-        """Under another name first."""
+        """Write a file under a temporary name, then rename it."""
         async with self._login() as (login, _):
             path = await login.place(name, makes=True)
             await login.session.write(f"{path}.part", content)
             await login.session.rename(f"{path}.part", path, replaces=True, before_send=_always)
 
     async def move(self, name: str, to: str, look: Look) -> None:
-        """By renaming it, after another look."""
+        """Rename a file after checking that it is unchanged."""
         async with self._login() as (login, _):
             target = await login.place(to, makes=True)
             found = await _found(login, name)
@@ -74,7 +80,7 @@ class RemoteFolder:
             await login.session.rename(path, target, replaces=True, before_send=_always)
 
     async def delete(self, name: str) -> None:
-        """Nothing when it is gone."""
+        """Delete a file if it exists."""
         async with self._login() as (login, _):
             if await _found(login, name) is not None:
                 await login.session.delete(await login.place(name), before_send=_always)
@@ -82,17 +88,17 @@ class RemoteFolder:
     @asynccontextmanager
     async def _login(self) -> AsyncIterator[tuple[Login, asyncio.Timeout]]:
         try:
-            # Steps of the same connection may have all its logins for long: that is no failure.
+            # Start the timeout only after login, because steps may hold all logins for a long time.
             async with asyncio.timeout(None) as time, self._client.login() as login:
                 _go_on(time)
                 yield login, time
         except (ConnectionError, TimeoutError) as error:
-            told = error.strerror or "no answer in time"
+            told = error.strerror or "the request timed out"
             raise Unavailable(f"the watched folder cannot be reached: {told}") from None
 
 
 async def _found(login: Login, name: str) -> FileFacts | None:
-    """None for folders and links, too."""
+    """Return the metadata of a regular file, or None for a missing file, folder or link."""
     try:
         found = await login.session.look(await login.place(name))
     except FileNotFoundError:
@@ -119,4 +125,8 @@ def _look(file: FileFacts) -> Look:
 
 
 def _always() -> None:
-    """A trigger's file is known by its content: whoever moves it does what its successor would."""
+    """Skip the fencing check.
+
+    A watched file is identified by its content, so a stale owner does only what its successor would
+    do.
+    """

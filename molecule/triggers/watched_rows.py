@@ -1,9 +1,13 @@
-"""Rows of a watched table, in the order in which they are taken.
+"""Find the new rows of a watched table, in the order in which they are submitted.
 
-Two ways to know what is new. By watermark: a column that grows with each write; rows stay where
-they are, and the place behind the last one is remembered. By change table: a database trigger
-writes a row for each change; it is gone, or marked, once it was taken. What must stay true: the
-database alone compares values, by the types of its columns.
+There are two strategies:
+
+* Watermark: a column increases with each write. Rows stay in the table, and the position after the
+  last submitted row is stored.
+* Change table: a database trigger inserts a row for each change. The row is deleted or marked after
+  it is submitted.
+
+Invariant: only the database compares values, using the types of its columns.
 """
 
 import asyncio
@@ -28,14 +32,14 @@ if TYPE_CHECKING:
 
 _ANSWER_S: Final = 60
 _COUNTED_MAX: Final = 10_000
-"""More are not counted: people see that much waits."""
+"""Limit for counting the backlog. It is enough to show that the backlog is large."""
 _SAMPLES: Final = 50
-"""Into so many pieces a margin is cut."""
+"""Number of position samples stored per margin."""
 
 
 @dataclass(frozen=True, slots=True)
 class Row:
-    """One row: its columns as documents hold them, and what names this state of it."""
+    """A row: its columns as a document value, its key, and bytes that identify its version."""
 
     value: dict[str, Any]
     key: Any
@@ -43,30 +47,34 @@ class Row:
 
 
 class Rows(Protocol):
-    """A way to know what is new. One life of a trigger has one of its own."""
+    """A strategy for finding new rows. Each run of a trigger creates its own instance."""
 
     async def begin(self, place: Any) -> bool:
-        """Go on behind what `place` once gave, or begin (None); True: the place must be kept."""
+        """Resume after a stored position, or start from scratch if it is None.
+
+        Returns True if the initial position must be committed.
+        """
         ...
 
     async def look(self, now_ms: int) -> tuple[Sequence[Row], int]:
-        """The next rows, and how many wait in all."""
+        """Return the next rows and the total size of the backlog."""
         ...
 
     def place(self, taken: Sequence[Row]) -> Any:
-        """What a successor must know, to be committed with the submission of these rows."""
+        """Return the position from which a successor resumes, to commit with these rows."""
         ...
 
     async def acknowledge(self, taken: Sequence[Row]) -> None:
-        """These are executions or dead letters."""
+        """Acknowledge rows that have been committed as executions or dead letters."""
         ...
 
 
 class ByWatermark:
-    """Rows in the order of (watermark, key), each once it had time to be overtaken.
+    """Reads rows in (watermark, key) order, after a safety margin.
 
-    Whoever took a smaller value may commit later. So rows count up to the last one that was seen
-    `margin_ms` ago: what commits a smaller value within that time still comes in its turn.
+    A transaction with a lower watermark may commit later. Rows are therefore read only up to the
+    newest one that was seen `margin_ms` ago, so a lower value that commits within the margin is
+    still read in order.
     """
 
     def __init__(
@@ -89,7 +97,7 @@ class ByWatermark:
         self._after: list[Any] | None = None
 
     async def begin(self, place: Any) -> bool:
-        """A place that is known counts; else what `from` says."""
+        """Resume from the stored position if there is one; otherwise start as `from` specifies."""
         if place is not None:
             self._after = place["after"]
             return False
@@ -99,7 +107,7 @@ class ByWatermark:
         return True
 
     async def look(self, now_ms: int) -> tuple[Sequence[Row], int]:
-        """Of one moment of the table."""
+        """Return the next rows and the backlog, read in one transaction."""
         async with _looking(self._client, self._table, self._order) as view:
             last = await self._last(view)
             if last is not None:
@@ -114,11 +122,11 @@ class ByWatermark:
         return [self._row(value) for value in found], waiting
 
     def place(self, taken: Sequence[Row]) -> Any:
-        """Behind the last of them."""
+        """Return the position after the last of the rows."""
         return {"after": self._behind(taken)}
 
     async def acknowledge(self, taken: Sequence[Row]) -> None:
-        """The database is told nothing: the place that was committed says it."""
+        """Advance the position. The database needs no update, because the cluster stores it."""
         self._after = self._behind(taken)
 
     def _behind(self, taken: Sequence[Row]) -> list[Any] | None:
@@ -130,7 +138,7 @@ class ByWatermark:
         return view.behind(self._order, self._after)
 
     async def _last(self, view: "_View") -> list[Any] | None:
-        """The place of the newest row."""
+        """Return the position of the newest row."""
         found = await view.rows(self._new(view), self._order, 1, backwards=True)
         return [found[0][name] for name in self._order] if found else None
 
@@ -140,10 +148,10 @@ class ByWatermark:
 
 
 class ByChanges:
-    """Rows that database triggers wrote, in the order of their number; taken ones go.
+    """Reads a change table in sequence order, and deletes or marks the submitted rows.
 
-    Two changes of one row have their numbers in the order of their commits, because the second had
-    to wait for the lock of the first. A row that commits late is found late, and never passed over.
+    Two changes to the same row are numbered in commit order, because the second waits for the lock
+    of the first. A row that commits late is found late, but is never skipped.
     """
 
     def __init__(
@@ -157,10 +165,10 @@ class ByChanges:
         self._together = together
         self._begun: Sequence[Any] = ()
         self._taken: set[str] = set()
-        """Rows that are executions already, and may still be in the table."""
+        """Fingerprints of rows that are already executions but may still be in the table."""
 
     async def begin(self, place: Any) -> bool:
-        """What was begun together is asked for again together: so it is the same execution."""
+        """Restore the last batch, so that it is read again as a whole and is the same execution."""
         self._begun = place["begun"] if place else ()
         self._taken = set(place.get("taken", ())) if place else set()
         async with _looking(self._client, self._table, (self._key,)) as view:
@@ -168,7 +176,7 @@ class ByChanges:
         return False
 
     async def look(self, now_ms: int) -> tuple[Sequence[Row], int]:
-        """The first ones that are there."""
+        """Return the oldest unprocessed rows and the backlog."""
         needed = (self._key, self._mark) if self._mark else (self._key,)
         async with _looking(self._client, self._table, needed) as view:
             open_ = [view.table.c[self._mark].is_(None)] if self._mark else []
@@ -182,19 +190,20 @@ class ByChanges:
         rows = [self._row(value) for value in found]
         again = [row for row in rows if _mark_of(row) in self._taken]
         if again:
-            # The database went away before it could be told, perhaps for days.
+            # The database became unavailable before these rows were acknowledged, possibly days
+            # ago.
             await self.acknowledge(again)
             self._taken.difference_update(map(_mark_of, again))
             return await self.look(now_ms)
         return rows, waiting
 
     def place(self, taken: Sequence[Row]) -> Any:
-        """These are taken once it is committed."""
+        """Return the position that marks these rows as submitted once it is committed."""
         begun = [row.key for row in taken] if self._together else []
         return {"begun": begun, "taken": [_mark_of(row) for row in taken]}
 
     async def acknowledge(self, taken: Sequence[Row]) -> None:
-        """Delete or mark them."""
+        """Delete or mark the rows."""
         from sqlalchemy import func
 
         client, keys = self._client, [row.key for row in taken]
@@ -210,17 +219,17 @@ class ByChanges:
                 await connection.execute(table.update().where(these).values(now))
 
     def _row(self, value: dict[str, Any]) -> Row:
-        # With its content: somebody may empty the table and begin to count anew.
+        # Include the content, because the table may be truncated and its numbering restarted.
         return Row(value, value[self._key], encode_value(value))
 
 
 def _mark_of(row: Row) -> str:
-    """With its content, as `Row.name`; short, for each entry of the log has those of its rows."""
+    """Return a hash of `Row.name`. It is short, because each log entry stores one per row."""
     return hashlib.sha256(row.name).hexdigest()[:16]
 
 
 class Rested:
-    """The last place that was seen so long ago that nothing may come before it any more."""
+    """Tracks the newest position that is old enough that no row can still commit before it."""
 
     def __init__(self, margin_ms: int) -> None:
         self._margin_ms = margin_ms
@@ -228,12 +237,12 @@ class Rested:
         self._until: list[Any] | None = None
 
     def seen(self, place: list[Any], now_ms: int) -> None:
-        """It was the newest one just now."""
+        """Record the position of the newest row at `now_ms`."""
         if not self._seen or now_ms - self._seen[-1][0] >= self._margin_ms / _SAMPLES:
             self._seen.append((now_ms, place))
 
     def until(self, now_ms: int) -> list[Any] | None:
-        """Rows up to it may be taken; None: none yet."""
+        """Return the position up to which rows may be read, or None if there is none yet."""
         while self._seen and now_ms - self._seen[0][0] >= self._margin_ms:
             _, self._until = self._seen.popleft()
         return self._until
@@ -241,7 +250,7 @@ class Rested:
 
 @dataclass(frozen=True, slots=True)
 class _View:
-    """The table within one read transaction."""
+    """A view of the table within one read transaction."""
 
     client: Sql
     connection: "AsyncConnection"
@@ -249,9 +258,10 @@ class _View:
     declared: dict[str, str]
 
     def behind(self, order: tuple[str, str], place: Sequence[Any]) -> "list[ColumnElement[bool]]":
-        """Written so that an index of the first column helps in every database.
+        """Return conditions for the rows after `position`, in a form that can use an index.
 
-        A place without a key is that before the first row of its value: a person went back to it.
+        A position without a key comes from a rewind, and includes all rows with its watermark
+        value.
         """
         first, second = (self.table.c[name] for name in order)
         if place[1] is None:
@@ -260,13 +270,13 @@ class _View:
         return [first >= at, (first > at) | (second > key)]
 
     def up_to(self, order: tuple[str, str], place: Sequence[Any]) -> "list[ColumnElement[bool]]":
-        """The place included."""
+        """Return conditions for the rows up to and including `position`."""
         first, second = (self.table.c[name] for name in order)
         at, key = (self._value(name, value) for name, value in zip(order, place, strict=True))
         return [first <= at, (first < at) | (second <= key)]
 
     def one_of(self, name: str, values: Sequence[Any]) -> "ColumnElement[bool]":
-        """Rows whose column has one of these values."""
+        """Return a condition for the rows whose column has one of `values`."""
         return self.table.c[name].in_([self._value(name, value) for value in values])
 
     async def rows(
@@ -277,7 +287,7 @@ class _View:
         *,
         backwards: bool = False,
     ) -> list[dict[str, Any]]:
-        """The first ones in this order."""
+        """Return the first matching rows in the given order."""
         by = [self.table.c[name] for name in order]
         found = await self.connection.execute(
             self.table.select()
@@ -288,7 +298,7 @@ class _View:
         return await read_rows(found, rows_max=at_most) or []
 
     async def count(self, where: "Sequence[ColumnElement[bool]]") -> int:
-        """How many there are; more than a bound are not counted."""
+        """Count the matching rows, up to a limit."""
         from sqlalchemy import func, literal_column, select
 
         one: ColumnElement[int] = literal_column("1")
@@ -302,12 +312,19 @@ class _View:
 
 @asynccontextmanager
 async def _looking(client: Sql, name: str, needed: Sequence[str]) -> AsyncIterator[_View]:
-    """The columns are read each time: somebody may add one while the trigger runs."""
+    """Open a read transaction on the table.
+
+    The columns are read each time, because one may be added while the trigger runs.
+    """
     async with client.reading(_call()) as connection:
         declared = dict(await client.dialect.read_columns(connection, name))
         missing = [column for column in needed if column not in declared]
         if missing:
-            told = f"{name} has no column {missing[0]}" if declared else f"there is no table {name}"
+            told = (
+                f"{name} has no column {missing[0]}"
+                if declared
+                else f"the table {name} does not exist"
+            )
             raise StepError(told, error_class=ErrorClass.PERMANENT, error_code="statement")
         yield _View(client, connection, table_of(name, declared), declared)
 

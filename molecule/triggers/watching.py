@@ -1,9 +1,11 @@
-"""Files that appear in a watched folder become executions, wherever the folder lies.
+"""Base class of the triggers that turn new files in a watched folder into executions.
 
-A file is known by the digest of its content, a record by its number in it: whoever reads it again
-asks for the same executions under the same keys. Progress is committed together with the
-submissions, so a successor goes on where the record of the group stands. What must stay true: a
-file is moved only when every execution of it is terminal, and its group is settled after the move.
+A file is identified by the digest of its content, and a record by its number in the file. Reading a
+file again therefore submits the same idempotency keys. Progress is committed together with the
+submissions, so a successor resumes from the record of the file's group.
+
+Invariant: a file is moved only after all its executions have finished, and its group is settled
+only after the move.
 """
 
 import asyncio
@@ -61,45 +63,51 @@ from molecule.triggers.watched_records import (
 )
 
 _FILES_OPEN_MAX: Final = 10_000
-"""Files whose executions go on. Those may wait for people, and hold up no others."""
+"""Maximum number of files with unfinished executions. It is high so that executions that wait for
+users do not block other files.
+"""
 _TAKEN_MAX: Final = 16
 _ENDS_MAX: Final = 64
-"""Files that one look takes, and of which it asks whether they are over."""
+"""Per poll, the maximum number of files to submit (above) and to check for completion."""
 _STATES: Final = ("completed", "failed")
 _FINAL: Final = ErrorClass.PERMANENT
 
 FIELDS: Final[Mapping[str, Field]] = {
-    "pattern": Field.text("Names to take, such as flights-*.csv.gz; no folders."),
-    "format": Field.choice("What the files hold.", records.FORMATS, default="csv"),
-    "charset": Field.choice("Of all but JSON.", records.CHARSETS, default="utf-8"),
-    "compression": Field.choice("How they are packed.", records.COMPRESSIONS, default="none"),
+    "pattern": Field.text("File name pattern without folders, such as `flights-*.csv.gz`."),
+    "format": Field.choice("Format of the files.", records.FORMATS, default="csv"),
+    "charset": Field.choice(
+        "Character encoding of the files. Ignored for JSON.", records.CHARSETS, default="utf-8"
+    ),
+    "compression": Field.choice("Compression of the files.", records.COMPRESSIONS, default="none"),
     "layout": Field.layout(),
     "per": Field.choice(
-        "document: an execution per record; event: one per file.",
+        "Whether to start one execution per record (`document`) or one per file (`event`).",
         ("document", "event"),
         default="event",
     ),
     "stable_for": Field.duration(
-        "A file must rest this long first: longer than its writer ever pauses. One that is taken "
-        "too early is read in part, and all of it again later. Best is a writer that renames.",
+        "How long a file must stay unchanged before it is read. Set it above the "
+        "writer's longest pause, or have the writer rename finished files; otherwise a "
+        "partial file is read, and later read again in full.",
         default="1s",
     ),
-    "every": Field.duration("How often to look.", default="1s"),
-    "order": Field.choice("Which file first.", ("name", "age"), default="name"),
+    "every": Field.duration("Polling interval.", default="1s"),
+    "order": Field.choice("Order in which files are processed.", ("name", "age"), default="name"),
     "after": Field.any(
-        "{completed: {move: done/}, failed: {move: failed/}}: where a file goes when all "
-        "its executions are terminal; failed when one failed or it could not be read.",
+        "Where to move a file once all its executions have finished: `{completed: {move: "
+        "done/}, failed: {move: failed/}}`. `failed` applies if any execution failed or "
+        "the file was unreadable.",
         required=True,
     ),
 }
-"""Of every trigger that watches files."""
+"""The fields that all file-watching triggers share."""
 
 
 class Watch(ABC):
-    """Runs on one node; many files may be under way at a time, one of them being read."""
+    """Watches a folder on one node. Many files may be in progress, but one is read at a time."""
 
     name: ClassVar[str]
-    """The type of the trigger."""
+    """The trigger's type name, such as `file.watch`."""
 
     def __init__(self, config: Config) -> None:
         self._pattern = config.text("pattern")
@@ -113,16 +121,19 @@ class Watch(ABC):
         self._by_age = config.text("order") == "age"
         self._after = _after(config.anything("after"))
         if "/" in self._pattern or self._pattern.startswith("."):
-            raise InvalidConfig("pattern: must be the name of files, without folders")
+            raise InvalidConfig(
+                "pattern: must be a file name pattern without folders, and must not start "
+                "with a dot"
+            )
         if self._every_s <= 0:
-            raise InvalidConfig("every: must be longer than nothing")
+            raise InvalidConfig("every: must be greater than 0")
 
     @abstractmethod
     def folder(self, client: Any) -> WatchedFolder:
-        """What is watched over this connection."""
+        """Return the folder to watch through this connection."""
 
     async def run(self, context: TriggerContext) -> None:
-        """Look, submit, act upon what ended; until cancelled."""
+        """Poll the folder, submit new files and move finished ones until cancelled."""
         folder = self.folder(context.client)
         watched = Watched(folder, self._stable_ms)
         under_way: dict[str, Found] = {}
@@ -147,7 +158,11 @@ class Watch(ABC):
     async def _look_at_ends(
         self, context: TriggerContext, watched: Watched, under_way: dict[str, Found]
     ) -> Exception | None:
-        """Of the next files; why one of them cannot be moved, which holds up no other."""
+        """Check the next files in progress, and move those that have finished.
+
+        If a file cannot be moved, its error is returned instead of raised, so that it does not
+        block the others.
+        """
         fault = None
         for digest, file in list(islice(under_way.items(), _ENDS_MAX)):
             try:
@@ -160,11 +175,12 @@ class Watch(ABC):
             if is_over:
                 watched.forget(file.name)
             else:
-                under_way[digest] = file  # behind the others, whose turn is next
+                # Requeue it at the end, so that others are checked next.
+                under_way[digest] = file
         return fault
 
     def matches(self, name: str) -> bool:
-        """Whether a name is one of those to take."""
+        """Return whether a file name matches the pattern."""
         return fnmatch.fnmatchcase(name, self._pattern)
 
     def _group(self, context: TriggerContext, digest: str) -> str:
@@ -187,7 +203,7 @@ class Watch(ABC):
             known = under_way.get(found.digest)
             if known is not None:
                 if known.name == found.name:
-                    under_way[found.digest] = found  # it was touched
+                    under_way[found.digest] = found  # Only its metadata changed.
             elif len(under_way) < _FILES_OPEN_MAX and await self._submit_file(
                 context, watched, content
             ):
@@ -196,15 +212,19 @@ class Watch(ABC):
     async def _submit_file(
         self, context: TriggerContext, watched: Watched, content: Content
     ) -> bool:
-        """Submit what is not submitted yet; False: it was touched, and will be found again."""
+        """Submit the records that are not yet submitted.
+
+        Returns False if only the file's metadata changed during the read. A later poll finds it
+        again.
+        """
         file = content.found
         group = self._group(context, file.digest)
         progress = await context.group(group)
         if progress.closed and progress.accepted:
             return True
         if progress.closed:
-            # Nothing came of it: a word of the time before was late, and made its group anew. Where
-            # it is the same event after all, keys tell.
+            # The group is closed but empty: a delayed command from an earlier run recreated it. If
+            # this is the same file after all, the idempotency keys catch that.
             progress = GroupProgress()
         reading = Reading(self.name, content, group, progress)
         try:
@@ -218,10 +238,12 @@ class Watch(ABC):
         except Changed:
             if await asyncio.to_thread(content.is_touched):
                 return False
-            # It is another file now, and will be found as such when it rests. What was read of the
-            # old one is kept; its group must end all the same.
+            # The content changed, so a later poll finds it as a new file. Records that were read
+            # from the old content are kept, and its group must still be closed.
             if reading.through:
-                reading.keep_apart(reading.through, file.told, "changed while it was read", None)
+                reading.keep_apart(
+                    reading.through, file.told, "the file changed while it was being read", None
+                )
                 await context.submit((), reading.record(closed=True))
         except SubmissionRefused as error:
             if error.reason_code not in NEVER:
@@ -239,7 +261,7 @@ class Watch(ABC):
         return True
 
     async def _set_apart(self, context: TriggerContext, file: Found, reason: str) -> None:
-        """A file of which nothing can be submitted."""
+        """Record a dead letter for a file of which nothing can be submitted."""
         group = self._group(context, file.digest)
         if not (await context.group(group)).closed:
             bad = BadRecord(DocumentId("0"), file.told, reason, None)
@@ -316,7 +338,7 @@ class Watch(ABC):
         stamp = self._stamp(context, reading, documents, record.number)
         if stamp is None:
             return None
-        # The key names the content: the same file under another name is the same submission.
+        # The key is based on the content, so a renamed copy of the file is the same submission.
         key = f"{reading.group}/{record.number}"
         through = record.number + 1
         came_at_ms = reading.content.found.look.came_at_ms
@@ -358,12 +380,13 @@ class Watch(ABC):
 
 
 def _is_due(file: Found, under_way: Mapping[str, Found], names: Collection[str]) -> bool:
-    """Whether it must be read now: it is new and there is room, or it was changed under way.
+    """Return whether to read a file now: it is new and there is capacity, or it has changed.
 
-    `names`: of those under way. Both may be many thousands, so neither is searched for each file.
+    `names` holds the names of the files in progress. There may be thousands, so both collections
+    must support fast lookup.
     """
     if file.digest in under_way:
-        return False  # or one with the same content, which comes first
+        return False  # This file, or an earlier one with the same content, is in progress.
     if len(under_way) < _FILES_OPEN_MAX:
         return True
     return not file.digest and file.name in names
@@ -376,8 +399,12 @@ def _after(after: Any) -> dict[str, str]:
     for state, what in after.items():
         folder = what.get("move") if isinstance(what, dict) and set(what) == {"move"} else None
         if not isinstance(folder, str) or not folder.strip("/") or folder.startswith("/"):
-            raise InvalidConfig(f"after.{state}: needs {{move: FOLDER/}}, below the root")
+            raise InvalidConfig(
+                f"after.{state}: needs {{move: FOLDER/}}, with a folder relative to the root"
+            )
         if {"..", "."} & set(folder.split("/")):
-            raise InvalidConfig(f"after.{state}: {folder} leaves the root")
+            raise InvalidConfig(
+                f"after.{state}: {folder} must stay inside the root, so it cannot contain . or .."
+            )
         found[str(state)] = folder
     return found
