@@ -25,9 +25,9 @@ class RenewRequest(_message.Message):
     CERTIFICATE_FIELD_NUMBER: _builtins.int
     REQUEST_FIELD_NUMBER: _builtins.int
     certificate: _builtins.bytes
-    """the old one, PEM"""
+    """The old certificate, as PEM."""
     request: _builtins.bytes
-    """PKCS #10, PEM"""
+    """PKCS #10 signing request, as PEM."""
     def __init__(
         self,
         *,
@@ -84,10 +84,10 @@ class AuthoritiesReply(_message.Message):
     AUTHORITIES_FIELD_NUMBER: _builtins.int
     SIGNATURES_FIELD_NUMBER: _builtins.int
     authorities: _builtins.bytes
-    """PEM, the one that signs first"""
+    """PEM bundle, with the signing CA first."""
     @_builtins.property
     def signatures(self) -> _containers.RepeatedScalarFieldContainer[_builtins.bytes]:
-        """by the keys of those that the answering node has"""
+        """One for each CA whose key the responding node holds."""
 
     def __init__(
         self,
@@ -130,7 +130,7 @@ class HeldReply(_message.Message):
         PATH_FIELD_NUMBER: _builtins.int
         EXPIRES_AT_MS_FIELD_NUMBER: _builtins.int
         kind: _builtins.str
-        """node, gateway or authority"""
+        """node | gateway | authority"""
         path: _builtins.str
         expires_at_ms: _builtins.int
         def __init__(

@@ -26,7 +26,8 @@ if _version_not_supported:
 
 
 class CertificatesStub:
-    """What nodes ask of those that have the key of the authority. The certificate of the caller says who asks.
+    """Certificate services between nodes, mostly provided by those that hold the CA key. The caller is
+    identified by its TLS certificate.
     """
 
     def __init__(self, channel):
@@ -53,25 +54,26 @@ class CertificatesStub:
 
 
 class CertificatesServicer:
-    """What nodes ask of those that have the key of the authority. The certificate of the caller says who asks.
+    """Certificate services between nodes, mostly provided by those that hold the CA key. The caller is
+    identified by its TLS certificate.
     """
 
     def Renew(self, request, context):
-        """A certificate for the same holder and names as the old one, with a new term.
+        """Issues a certificate with the same subject and names as the old one, and a new validity period.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Authorities(self, request, context):
-        """The authorities that the cluster trusts; answered by nodes that can prove it.
+        """Returns the CAs that the cluster trusts. Only nodes that can sign the list respond.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Held(self, request, context):
-        """The certificates that the node has in use, for whoever looks after all of them.
+        """Returns the certificates that the node uses, for cluster-wide monitoring.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -104,7 +106,8 @@ def add_CertificatesServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class Certificates:
-    """What nodes ask of those that have the key of the authority. The certificate of the caller says who asks.
+    """Certificate services between nodes, mostly provided by those that hold the CA key. The caller is
+    identified by its TLS certificate.
     """
 
     @staticmethod

@@ -27,33 +27,39 @@ GRPC_GENERATED_VERSION: str
 GRPC_VERSION: str
 
 class CertificatesStub:
-    """What nodes ask of those that have the key of the authority. The certificate of the caller says who asks."""
+    """Certificate services between nodes, mostly provided by those that hold the CA key. The caller is
+    identified by its TLS certificate.
+    """
 
     @_typing.overload
     def __new__(cls, channel: _grpc.Channel) -> _Self: ...
     @_typing.overload
     def __new__(cls, channel: _aio.Channel) -> CertificatesAsyncStub: ...
     Renew: _grpc.UnaryUnaryMultiCallable[_certificates_pb2.RenewRequest, _certificates_pb2.RenewReply]
-    """A certificate for the same holder and names as the old one, with a new term."""
+    """Issues a certificate with the same subject and names as the old one, and a new validity period."""
     Authorities: _grpc.UnaryUnaryMultiCallable[_certificates_pb2.AuthoritiesRequest, _certificates_pb2.AuthoritiesReply]
-    """The authorities that the cluster trusts; answered by nodes that can prove it."""
+    """Returns the CAs that the cluster trusts. Only nodes that can sign the list respond."""
     Held: _grpc.UnaryUnaryMultiCallable[_certificates_pb2.HeldRequest, _certificates_pb2.HeldReply]
-    """The certificates that the node has in use, for whoever looks after all of them."""
+    """Returns the certificates that the node uses, for cluster-wide monitoring."""
 
 @_typing.type_check_only
 class CertificatesAsyncStub(CertificatesStub):
-    """What nodes ask of those that have the key of the authority. The certificate of the caller says who asks."""
+    """Certificate services between nodes, mostly provided by those that hold the CA key. The caller is
+    identified by its TLS certificate.
+    """
 
     def __init__(self, channel: _aio.Channel) -> None: ...
     Renew: _aio.UnaryUnaryMultiCallable[_certificates_pb2.RenewRequest, _certificates_pb2.RenewReply]  # type: ignore[assignment]
-    """A certificate for the same holder and names as the old one, with a new term."""
+    """Issues a certificate with the same subject and names as the old one, and a new validity period."""
     Authorities: _aio.UnaryUnaryMultiCallable[_certificates_pb2.AuthoritiesRequest, _certificates_pb2.AuthoritiesReply]  # type: ignore[assignment]
-    """The authorities that the cluster trusts; answered by nodes that can prove it."""
+    """Returns the CAs that the cluster trusts. Only nodes that can sign the list respond."""
     Held: _aio.UnaryUnaryMultiCallable[_certificates_pb2.HeldRequest, _certificates_pb2.HeldReply]  # type: ignore[assignment]
-    """The certificates that the node has in use, for whoever looks after all of them."""
+    """Returns the certificates that the node uses, for cluster-wide monitoring."""
 
 class CertificatesServicer(metaclass=_abc_1.ABCMeta):
-    """What nodes ask of those that have the key of the authority. The certificate of the caller says who asks."""
+    """Certificate services between nodes, mostly provided by those that hold the CA key. The caller is
+    identified by its TLS certificate.
+    """
 
     @_abc_1.abstractmethod
     def Renew(
@@ -61,7 +67,7 @@ class CertificatesServicer(metaclass=_abc_1.ABCMeta):
         request: _certificates_pb2.RenewRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_certificates_pb2.RenewReply, _abc.Awaitable[_certificates_pb2.RenewReply]]:
-        """A certificate for the same holder and names as the old one, with a new term."""
+        """Issues a certificate with the same subject and names as the old one, and a new validity period."""
 
     @_abc_1.abstractmethod
     def Authorities(
@@ -69,7 +75,7 @@ class CertificatesServicer(metaclass=_abc_1.ABCMeta):
         request: _certificates_pb2.AuthoritiesRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_certificates_pb2.AuthoritiesReply, _abc.Awaitable[_certificates_pb2.AuthoritiesReply]]:
-        """The authorities that the cluster trusts; answered by nodes that can prove it."""
+        """Returns the CAs that the cluster trusts. Only nodes that can sign the list respond."""
 
     @_abc_1.abstractmethod
     def Held(
@@ -77,6 +83,6 @@ class CertificatesServicer(metaclass=_abc_1.ABCMeta):
         request: _certificates_pb2.HeldRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_certificates_pb2.HeldReply, _abc.Awaitable[_certificates_pb2.HeldReply]]:
-        """The certificates that the node has in use, for whoever looks after all of them."""
+        """Returns the certificates that the node uses, for cluster-wide monitoring."""
 
 def add_CertificatesServicer_to_server(servicer: CertificatesServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

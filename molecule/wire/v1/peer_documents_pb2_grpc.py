@@ -60,14 +60,14 @@ class PeerDocumentsServicer:
     """Missing associated documentation comment in .proto file."""
 
     def Put(self, request_iterator, context):
-        """Answered when the document is durable here and kept for an hour at least.
+        """Stores a document. Responds when it is durable; it is then retained for at least an hour.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Has(self, request, context):
-        """Which of these are here; those are then kept for an hour at least.
+        """Returns which of the documents this node has, and retains those for at least an hour.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -80,7 +80,7 @@ class PeerDocumentsServicer:
         raise NotImplementedError('Method not implemented!')
 
     def Missing(self, request, context):
-        """Which of the documents that the replicated state refers to are not here.
+        """Returns the documents that the replicated state refers to but this node lacks.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

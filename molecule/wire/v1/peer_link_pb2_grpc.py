@@ -50,15 +50,16 @@ class PeerLinkServicer:
     """Missing associated documentation comment in .proto file."""
 
     def Link(self, request_iterator, context):
-        """Dialled by the voter with the smaller id, used by both. The first message of the answering side says that
-        the link is up.
+        """Dialled by the voter with the smaller id, and used in both directions. The first message from
+        the accepting side confirms that the link is up.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Snapshot(self, request_iterator, context):
-        """The first part names the place in the log, the others carry chunks. The answer may come before the end.
+        """Transfers a snapshot. The first part gives its log position, and the others carry chunks. The
+        reply may arrive before the last part is sent.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -112,36 +112,37 @@ class PeerServicer:
     """Missing associated documentation comment in .proto file."""
 
     def Proposals(self, request_iterator, context):
-        """Commit groups of commands; each group stays together in one entry. Only the leader takes them.
-        One stream for all calls of a node, each answered by its number.
+        """Commits groups of commands, keeping each group within one entry. Leader only. A node
+        multiplexes all its calls on one stream, and responses are matched by number.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Session(self, request_iterator, context):
-        """The agent's side sends heartbeats, the leader's side answers them and delivers assignments.
+        """The agent sends heartbeats; the leader replies to them and delivers assignments.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def ReportDeath(self, request, context):
-        """From a node's own supervisor, to any voter.
+        """Reports the exit of a node process. Sent by its own supervisor to any voter.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def ReadIndex(self, request, context):
-        """A commit index confirmed by a majority round begun after the call.
+        """Returns a commit index confirmed by a majority round that started after the call.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Members(self, request, context):
-        """What a node without a copy of the state asks: who leads and votes, packages, how far a group is.
+        """Queries from nodes without a replica of the state: the leader and voters, packages and group
+        progress.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -172,35 +173,36 @@ class PeerServicer:
         raise NotImplementedError('Method not implemented!')
 
     def Join(self, request, context):
-        """From a newcomer with an empty folder: let me receive the log. Only the leader does.
+        """Asks to replicate the log to a joining node with an empty data directory. Leader only.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Change(self, request, context):
-        """A change of members that a person asked another node for. Only the leader does.
+        """Forwards a membership change that an operator requested on another node. Leader only.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Triggers(self, request, context):
-        """How triggers fare, as their nodes told the leader. Only the leader answers.
+        """Returns the health of triggers, as their nodes reported it. Leader only.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Tests(self, request, context):
-        """Of the leader: every node that it hears tests a connection.
+        """Asks the leader to test a connection from every node that it can reach.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Volatile(self, request, context):
-        """A volatile execution that the caller has no place for. Definite errors: nothing ran.
+        """Runs a volatile execution for which the caller has no slot. A definite error means that nothing
+        ran.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -20,7 +20,7 @@ DESCRIPTOR: _descriptor.FileDescriptor
 
 @_typing.final
 class Configuration(_message.Message):
-    """Who takes part in consensus: an entry of the log, a record of the journal, a part of a snapshot."""
+    """The Raft membership. It is stored in log entries, journal records and snapshots."""
 
     DESCRIPTOR: _descriptor.Descriptor
 
@@ -31,11 +31,11 @@ class Configuration(_message.Message):
     def voters(self) -> _containers.RepeatedCompositeFieldContainer[Global___Member]: ...
     @_builtins.property
     def learners(self) -> _containers.RepeatedCompositeFieldContainer[Global___Member]:
-        """Receive everything, count for nothing."""
+        """Members that replicate the log but count towards no quorum."""
 
     @_builtins.property
     def removed(self) -> _containers.RepeatedCompositeFieldContainer[Global___Removed]:
-        """The last ones that were removed, oldest first. They are not heard any more."""
+        """The most recently removed members, oldest first. Their messages are ignored."""
 
     def __init__(
         self,
@@ -61,9 +61,9 @@ class Member(_message.Message):
     BIRTH_FIELD_NUMBER: _builtins.int
     node: _builtins.str
     address: _builtins.str
-    """Where the others reach it: host and internal port."""
+    """Host and internal port at which other nodes reach the member."""
     birth: _builtins.str
-    """The random name of its data folder: the same node with another folder is another member."""
+    """The random data directory ID. The same node with another data directory is a different member."""
     def __init__(
         self,
         *,
@@ -103,7 +103,7 @@ Global___Removed: _TypeAlias = Removed  # noqa: Y015
 
 @_typing.final
 class PlacedConfiguration(_message.Message):
-    """A configuration and the entry of the log that holds it."""
+    """A configuration and the index of the log entry that contains it."""
 
     DESCRIPTOR: _descriptor.Descriptor
 
@@ -128,7 +128,7 @@ Global___PlacedConfiguration: _TypeAlias = PlacedConfiguration  # noqa: Y015
 
 @_typing.final
 class JournalConfigurations(_message.Message):
-    """What a journal segment must know of the segments before it."""
+    """The configurations that a journal segment carries over from earlier segments."""
 
     DESCRIPTOR: _descriptor.Descriptor
 

@@ -20,8 +20,8 @@ DESCRIPTOR: _descriptor.FileDescriptor
 
 @_typing.final
 class RaftFrame(_message.Message):
-    """One word of a voter to another on their link. Everything consensus needs is in here; a frame with
-    a body this version does not know is dropped. Entries are never pickled: see `Append`.
+    """One Raft message between two voters. A frame with an unknown body is dropped. Entries are never
+    pickled; see `Append`.
     """
 
     DESCRIPTOR: _descriptor.Descriptor
@@ -43,11 +43,13 @@ class RaftFrame(_message.Message):
     FORMATION_FIELD_NUMBER: _builtins.int
     sender: _builtins.str
     term: _builtins.int
-    """The sender's own term when the frame left."""
+    """The sender's term when it sent the frame."""
     connection: _builtins.int
-    """The sender's number of the link. A frame of another number than the first one heard on a link is stale."""
+    """The sender's number for this link. A frame whose number differs from that of the first frame on
+    the link is stale.
+    """
     sequence: _builtins.int
-    """Counts the sender's frames on this link from 1. A frame at or below the last one heard is a repetition."""
+    """Frame number on this link, from 1. A frame at or below the last number received is a duplicate."""
     @_builtins.property
     def append(self) -> Global___Append: ...
     @_builtins.property
@@ -101,7 +103,7 @@ Global___RaftFrame: _TypeAlias = RaftFrame  # noqa: Y015
 
 @_typing.final
 class Append(_message.Message):
-    """Entries that follow `previous_index`. At most one is unanswered for each follower."""
+    """AppendEntries: the entries that follow `previous_index`. At most one is in flight per follower."""
 
     DESCRIPTOR: _descriptor.Descriptor
 
@@ -113,16 +115,18 @@ class Append(_message.Message):
     ENTRY_TERMS_FIELD_NUMBER: _builtins.int
     ENTRIES_FIELD_NUMBER: _builtins.int
     id: _builtins.int
-    """Repeated by the answer; never used twice by one sender."""
+    """Echoed in the response. A sender never reuses an id."""
     previous_index: _builtins.int
     previous_term: _builtins.int
     commit_index: _builtins.int
     commit_is_complete: _builtins.bool
-    """The leader has committed an entry of its own term, so `commit_index` covers all that ever was committed."""
+    """The leader has committed an entry of its own term, so `commit_index` covers every entry that
+    was ever committed.
+    """
     @_builtins.property
     def entry_terms(self) -> _containers.RepeatedScalarFieldContainer[_builtins.int]:
-        """Parallel: the term and the bytes of each entry. The first byte is the kind: 0 command, 1 no operation,
-        2 configuration (`Configuration` follows).
+        """Parallel lists with the term and the bytes of each entry. The first byte of an entry is its
+        kind: 0 command, 1 no-op, 2 configuration (followed by a `Configuration`).
         """
 
     @_builtins.property
@@ -158,11 +162,13 @@ class AppendAnswer(_message.Message):
     id: _builtins.int
     accepted: _builtins.bool
     next_index: _builtins.int
-    """Accepted: the entry after the last one that is equal and durable. Otherwise: where to try next."""
+    """If accepted, the index after the last matching durable entry. Otherwise the index to try next."""
     no_room: _builtins.bool
-    """The follower's journal has no room; try again later."""
+    """The follower's journal is full; retry later."""
     moves_next: _builtins.bool
-    """Moves the next index; always true except when the slot rule is switched off in a simulation."""
+    """The leader should update its next index. Always true, except in simulations that disable the
+    limit of one append in flight.
+    """
     def __init__(
         self,
         *,
@@ -192,7 +198,7 @@ class VoteRequest(_message.Message):
     last_index: _builtins.int
     last_term: _builtins.int
     announced: _builtins.bool
-    """The leader of the previous term asked for this election."""
+    """The leader of the previous term requested this election, to transfer leadership."""
     def __init__(
         self,
         *,
@@ -211,7 +217,7 @@ Global___VoteRequest: _TypeAlias = VoteRequest  # noqa: Y015
 
 @_typing.final
 class VoteAnswer(_message.Message):
-    """Only grants are sent."""
+    """Grants a vote. Rejections are not sent."""
 
     DESCRIPTOR: _descriptor.Descriptor
 
@@ -219,7 +225,7 @@ class VoteAnswer(_message.Message):
     ONLY_IF_UNANIMOUS_FIELD_NUMBER: _builtins.int
     term: _builtins.int
     only_if_unanimous: _builtins.bool
-    """The voter lost the tail of its journal: its vote counts only if every voter grants."""
+    """The voter lost the tail of its journal, so its vote counts only if all voters grant theirs."""
     def __init__(
         self,
         *,
@@ -236,7 +242,7 @@ Global___VoteAnswer: _TypeAlias = VoteAnswer  # noqa: Y015
 
 @_typing.final
 class PreVoteRequest(_message.Message):
-    """"Would you vote for me in this term?" Changes nothing at the voter."""
+    """Asks whether the voter would grant a vote in this term, without changing the voter's state."""
 
     DESCRIPTOR: _descriptor.Descriptor
 
@@ -285,7 +291,7 @@ Global___PreVoteAnswer: _TypeAlias = PreVoteAnswer  # noqa: Y015
 
 @_typing.final
 class KeepAlive(_message.Message):
-    """The leader's sign of life and its question "am I still your leader?"."""
+    """The leader's heartbeat, which also asks the follower to confirm its leadership."""
 
     DESCRIPTOR: _descriptor.Descriptor
 
@@ -296,16 +302,20 @@ class KeepAlive(_message.Message):
     SNAPSHOT_PATH_FIELD_NUMBER: _builtins.int
     FOLLOWED_MS_AGO_FIELD_NUMBER: _builtins.int
     round: _builtins.int
-    """Grows with every round of one leader."""
+    """Increases with every heartbeat round of one leader."""
     commit_index: _builtins.int
-    """Never above what this follower has acknowledged, except on the snapshot path."""
+    """Never exceeds what this follower has acknowledged, unless `snapshot_path` is set."""
     leader_commit_index: _builtins.int
-    """The leader's whole commit index, for telling whether a follower has everything; never applied from."""
+    """The leader's full commit index. It shows whether the follower has caught up, and is never used
+    to apply entries.
+    """
     commit_is_complete: _builtins.bool
     snapshot_path: _builtins.bool
-    """The follower is behind the journal and waits for a snapshot."""
+    """The follower is behind the start of the leader's journal, and is waiting for a snapshot."""
     followed_ms_ago: _builtins.int
-    """How long ago a majority is known to have followed: what it knew to be committed then was all."""
+    """Time since a majority last confirmed this leader. At that moment the leader knew of every
+    committed entry.
+    """
     def __init__(
         self,
         *,
@@ -345,7 +355,7 @@ Global___KeepAliveAnswer: _TypeAlias = KeepAliveAnswer  # noqa: Y015
 
 @_typing.final
 class TransferLeadership(_message.Message):
-    """The leader asks a voter that has every entry to campaign at once."""
+    """Sent by the leader to make a fully caught-up voter start an election immediately."""
 
     DESCRIPTOR: _descriptor.Descriptor
 
@@ -362,7 +372,7 @@ Global___TransferLeadership: _TypeAlias = TransferLeadership  # noqa: Y015
 
 @_typing.final
 class TermTooLow(_message.Message):
-    """Answer to any frame of an older term; the frame's own term says which one is current here."""
+    """The response to any frame with an older term. The enclosing frame carries the current term."""
 
     DESCRIPTOR: _descriptor.Descriptor
 
@@ -379,8 +389,8 @@ Global___TermTooLow: _TypeAlias = TermTooLow  # noqa: Y015
 
 @_typing.final
 class Formation(_message.Message):
-    """Spoken on each new link and after each change. Lets empty voters form a cluster once and never again, and
-    tells newcomers that they are in and removed members that they are out.
+    """Sent on each new link and after each change. It lets empty voters form a cluster exactly once,
+    and informs joining nodes of their admission and removed members of their removal.
     """
 
     DESCRIPTOR: _descriptor.Descriptor
@@ -435,28 +445,35 @@ class Formation(_message.Message):
     GENERATION_FIELD_NUMBER: _builtins.int
     cluster: _builtins.str
     birth: _builtins.str
-    """Random, made when the sender's data folder was first used."""
+    """The sender's data directory ID: a random value created on first use."""
     formed: _builtins.bool
-    """The sender heard the same promise of every voter."""
+    """The sender received the same promise from every voter."""
     generation: _builtins.int
-    """Of the cluster since it was restored or recovered; 0: it never was. Who has an older one is out."""
+    """The cluster's generation since its last restore or recovery; 0: never restored. A node with an
+    older generation is excluded.
+    """
     @_builtins.property
     def births(self) -> _containers.ScalarMap[_builtins.str, _builtins.str]:
-        """The births the sender promised to form with, by voter; empty until it heard all of them."""
+        """The data directory IDs, by voter, with which the sender promised to form the cluster. Empty
+        until it has received all of them.
+        """
 
     @_builtins.property
     def members(self) -> _containers.ScalarMap[_builtins.str, _builtins.str]:
-        """The births of all voters and learners, by node, in the newest configuration that the sender knows to be
-        committed; empty while the cluster stands as it was formed.
+        """The data directory IDs of all voters and learners, by node, in the newest configuration that
+        the sender knows to be committed. Empty if the membership has not changed since the cluster was
+        formed.
         """
 
     @_builtins.property
     def removed(self) -> _containers.RepeatedCompositeFieldContainer[Global___RemovedMember]:
-        """Those that were removed, in the same configuration."""
+        """The removed members in that configuration."""
 
     @_builtins.property
     def held(self) -> Global___HeldEntry:
-        """What the sender was told that the receiver has on its disk: the receiver compares."""
+        """The newest entry that the receiver previously reported as durable. The receiver compares it
+        with its own log to detect lost data.
+        """
 
     def __init__(
         self,
@@ -480,7 +497,7 @@ Global___Formation: _TypeAlias = Formation  # noqa: Y015
 
 @_typing.final
 class HeldEntry(_message.Message):
-    """The newest entry of the log that a data folder was said to hold. No term: nothing was said."""
+    """The newest log entry that a data directory was reported to hold. Term 0: nothing was reported."""
 
     DESCRIPTOR: _descriptor.Descriptor
 
