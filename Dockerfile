@@ -1,5 +1,5 @@
-# An image of one node: docker build -t molecule .
-# Build arguments: PYTHON, 3.11 to 3.13; EXTRAS, names of pyproject.toml with commas between.
+# Image of a Molecule node. Build it with: docker build -t molecule .
+# Build arguments: PYTHON (3.11 to 3.13) and EXTRAS (comma-separated extras from pyproject.toml).
 ARG PYTHON=3.13
 
 FROM python:${PYTHON}-slim AS build
@@ -7,7 +7,7 @@ ARG EXTRAS=all
 ENV PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_NO_CACHE_DIR=1 PIP_ROOT_USER_ACTION=ignore
 WORKDIR /build
 COPY dev pyproject.toml requirements.lock README.md LICENSE ./
-# Every package is the one of the lock, by its hash; what only developers need stays out.
+# Packages are pinned by the hashes in the lock file. Development dependencies are excluded.
 RUN python dev requirements --build > tools.txt \
     && python dev requirements --extras "${EXTRAS}" > wanted.txt \
     && python -m venv tools \
@@ -21,7 +21,7 @@ RUN tools/bin/pip wheel --no-deps --no-build-isolation -w wheels . \
     && /opt/molecule/bin/molecule version
 
 FROM python:${PYTHON}-slim
-# Folders that named volumes take their owner from.
+# Create the mount points, because named volumes inherit their ownership.
 RUN useradd --uid 10001 --user-group --no-create-home --home-dir /var/lib/molecule molecule \
     && install -d -o molecule -g molecule -m 0700 /var/lib/molecule /cluster
 COPY --from=build /opt/molecule /opt/molecule

@@ -1,6 +1,6 @@
-# Three nodes on one machine, to try the image: docker compose up --build
-# Then: docker compose exec n1 molecule cluster status --context /cluster/files/context.json
-# One machine survives no loss of a machine: see docs/operations for more.
+# A three-node cluster on one machine, for trying out the image: docker compose up --build
+# Check it with: docker compose exec n1 molecule cluster status --context /cluster/files/context.json
+# This setup does not survive the loss of the machine. See docs/operations for production setups.
 name: molecule
 
 x-node: &node

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: molecule
-description: A clustered integration runtime that moves running work when a node dies.
+description: A clustered integration runtime that fails over running work when a node is lost.
 type: application
 version: 0.2.0-dev.0
 appVersion: 0.2.0.dev0

@@ -1,154 +1,172 @@
-# Every value has its meaning in the comment above it; README.md is drawn from this file.
+# Each value is documented by the comment above it. The table in README.md is generated from this
+# file.
 
-# Name of the cluster. Certificates carry it: it never changes.
+# Name of the Molecule cluster. It is part of the certificates, so it cannot be changed later.
 cluster: molecule
-# Instead of the name that is made of release and chart.
+# Resource name to use instead of the one derived from the release and chart names.
 fullnameOverride: ""
-# Domain of the Kubernetes cluster.
+# DNS domain of the Kubernetes cluster.
 clusterDomain: cluster.local
 
 image:
-  # Where the image is.
+  # Repository of the container image.
   repository: molecule
-  # Default: the version of the chart's application.
+  # Image tag. Default: the chart's `appVersion`.
   tag: ""
-  # Such as `sha256:...`; then the tag does not matter.
+  # Image digest, such as `sha256:...`. Takes precedence over the tag.
   digest: ""
-  # Always, IfNotPresent or Never.
+  # Image pull policy: `Always`, `IfNotPresent` or `Never`.
   pullPolicy: IfNotPresent
-  # Names of secrets for the registry: `[{name: registry}]`.
+  # Secrets for pulling the image, such as `[{name: registry}]`.
   pullSecrets: []
 
-# Further fields of each node's configuration, such as `timing`, `limits`, `retention`, `log_level`.
+# Additional configuration for every node, such as `timing`, `limits`, `retention` and `log_level`.
 settings: {}
-# So long executions may go on at a stop, to a place where they can go on elsewhere.
+# Seconds that a stopping pod gives its executions to reach a point from which another node can
+# resume them.
 drainSeconds: 50
 
 voters:
-  # 1, 3 or 5. Three survive the loss of one, five of two.
+  # Number of voters: 1, 3 or 5. Three tolerate the loss of one voter, and five the loss of two.
   replicas: 3
-  # So many pods found the cluster, while their volumes are empty. Set 0 once it runs: then a pod with an empty volume joins.
+  # Number of pods that bootstrap a new cluster when their volumes are empty. Set it to 0 once the
+  # cluster runs, so that a pod with an empty volume joins instead.
   founders: 3
-  # Executions at once on each.
+  # Maximum number of concurrent executions per voter.
   slots: 128
-  # Processes that run steps, on each.
+  # Number of worker processes per voter.
   workers: 1
-  # Labels that `placement` in processes looks at.
+  # Node labels of the voters, which a process's `placement` can select.
   labels: {}
   resources:
-    # What each asks for.
+    # Resource requests of each voter.
     requests: {cpu: 500m, memory: 1Gi}
-    # What each may have at most. No limit of processor time: heartbeats would wait for it.
+    # Resource limits of each voter. Do not set a CPU limit, because throttling delays heartbeats.
     limits: {memory: 4Gi}
   storage:
-    # Size of each volume; every voter keeps everything. To change it later takes [more](../../docs/operations/kubernetes.md#more-room-for-data).
+    # Volume size per voter; each voter stores all data. To change it later, see [Expanding
+    # volumes](../../docs/operations/kubernetes.md#expanding-volumes).
     size: 20Gi
-    # Class of the volumes, with a true `fsync`. Default: that of the cluster.
+    # Storage class of the volumes, which must honour `fsync`. Default: the Kubernetes default
+    # class.
     className: ""
-  # `hard`: never two voters on one machine. `soft`: rather not.
+  # Whether voters must (`hard`) or should (`soft`) run on different machines.
   antiAffinity: hard
-  # Further fields of the pod's specification, such as `nodeSelector`, `tolerations`, `priorityClassName`.
+  # Additional pod spec fields for voters, such as `nodeSelector`, `tolerations` and
+  # `priorityClassName`.
   pod: {}
-  # Annotations of the pods.
+  # Annotations of the voter pods.
   annotations: {}
 
 workers:
-  # Nodes without a vote, log or state. Scaled by `autoscaling` when that is on.
+  # Number of worker nodes, which run executions but do not vote or store state. Ignored when
+  # autoscaling is enabled.
   replicas: 0
-  # Executions at once on each.
+  # Maximum number of concurrent executions per worker node.
   slots: 128
-  # Processes that run steps, on each.
+  # Number of worker processes per worker node.
   workers: 1
-  # Labels that `placement` in processes looks at.
+  # Node labels of the worker nodes, which a process's `placement` can select.
   labels: {}
   resources:
-    # What each asks for.
+    # Resource requests of each worker node.
     requests: {cpu: 500m, memory: 512Mi}
-    # What each may have at most.
+    # Resource limits of each worker node.
     limits: {memory: 4Gi}
   autoscaling:
-    # `none`, `cpu` (HorizontalPodAutoscaler) or `backlog` (KEDA, by what waits).
+    # Autoscaling mode: `none`, `cpu` (HorizontalPodAutoscaler) or `backlog` (KEDA, by pending
+    # executions).
     by: none
-    # Never fewer.
+    # Minimum number of worker nodes.
     min: 1
-    # Never more.
+    # Maximum number of worker nodes.
     max: 10
-    # With `cpu`: percent of the request to aim at.
+    # With `cpu`: target CPU utilization, as a percentage of the request.
     cpuPercent: 70
-    # With `backlog`: pending executions for each worker node.
+    # With `backlog`: target number of pending executions per worker node.
     pendingPerNode: 200
-    # With `backlog`: address of Prometheus.
+    # With `backlog`: URL of the Prometheus server.
     prometheus: ""
-  # Further fields of the pod's specification, such as `nodeSelector`, `tolerations`, `priorityClassName`.
+  # Additional pod spec fields for worker nodes, such as `nodeSelector`, `tolerations` and
+  # `priorityClassName`.
   pod: {}
-  # Annotations of the pods.
+  # Annotations of the worker pods.
   annotations: {}
 
-# For all nodes: variables such as `{name: SHOP_PASSWORD, valueFrom: {secretKeyRef: {...}}}`. Not `MOLECULE_...`: that would override settings.
+# Environment variables for all nodes, such as `{name: SHOP_PASSWORD, valueFrom: {secretKeyRef:
+# {...}}}`. `MOLECULE_*` names are rejected; use `settings` instead.
 env: []
-# For all nodes: whole secrets and config maps as variables.
+# Secrets and ConfigMaps to expose as environment variables on all nodes.
 envFrom: []
-# For all nodes: further volumes.
+# Additional volumes for all nodes.
 volumes: []
-# For all nodes: where those are mounted.
+# Additional volume mounts for all nodes.
 volumeMounts: []
 
 authority:
-  # Secret with `tls.crt` and `tls.key` of the cluster's authority. Default: one is made at the first install, and kept.
+  # Secret with the `tls.crt` and `tls.key` of the cluster's certificate authority (CA). Default:
+  # generated on first install and retained.
   existingSecret: ""
-  # Let cert-manager make it instead.
+  # Have cert-manager create the CA.
   certManager: false
-  # Voters hold its key: they renew the certificates of all nodes, and let machines outside of Kubernetes join by token. Without it, restart all pods before two thirds of `certificates.days` are over.
+  # Give voters the CA key, so that they can renew node certificates and admit machines outside
+  # Kubernetes by join token. If false, restart all pods before two thirds of `certificates.days`
+  # have passed.
   onVoters: true
 certificates:
-  # How long those are good that a pod gets when it starts. It renews them after two thirds of that.
+  # Validity in days of the certificates that a pod receives at start. They are renewed after two
+  # thirds of that time.
   days: 365
-  # Secret with `tls.crt` and `tls.key` for HTTPS, of an authority that clients trust. Default: of the cluster's own.
+  # Secret with the `tls.crt` and `tls.key` for HTTPS, issued by a CA that clients trust. Default: a
+  # certificate from the cluster CA.
   gatewaySecret: ""
 masterKey:
-  # Secret with `master.key`, which seals credentials. Default: one is made at the first install, and kept.
+  # Secret with the `master.key` that encrypts stored credentials. Default: generated on first
+  # install and retained.
   existingSecret: ""
 adminToken:
-  # Secret with `token.sha256`, the digest of the admin token. Default: one is made at the first install, and kept.
+  # Secret with `token.sha256`, the digest of the admin token. Default: generated on first install
+  # and retained.
   existingSecret: ""
-  # The digest itself (64 hex digits) instead of a secret.
+  # SHA-256 digest of the admin token (64 hex digits), as an alternative to a Secret.
   sha256: ""
 
 service:
-  # ClusterIP, NodePort or LoadBalancer.
+  # Service type: `ClusterIP`, `NodePort` or `LoadBalancer`.
   type: ClusterIP
-  # Port of HTTPS.
+  # HTTPS port of the Service.
   port: 443
-  # Such as those that a cloud wants.
+  # Annotations of the Service, such as those for a cloud load balancer.
   annotations: {}
 ingress:
-  # Make an ingress to the gateways. They speak HTTPS alone.
+  # Create an Ingress for the gateways, which accept only HTTPS.
   enabled: false
-  # Which controller.
+  # Ingress class name.
   className: nginx
-  # Name under which clients come.
+  # Host name that clients use.
   host: ""
-  # Secret with the certificate of that name.
+  # Secret with the TLS certificate for `ingress.host`.
   tlsSecret: ""
-  # What tells the controller to speak HTTPS to the gateways.
+  # Annotations of the Ingress. They must make the controller use HTTPS to reach the gateways.
   annotations:
     nginx.ingress.kubernetes.io/backend-protocol: HTTPS
 networkPolicy:
-  # Only nodes reach the internal port.
+  # Create a NetworkPolicy that lets only Molecule pods reach the internal port.
   enabled: true
-  # Who reaches HTTPS, as `from` of a NetworkPolicy. Empty: everybody.
+  # Sources that may reach the HTTPS port, as the `from` of a NetworkPolicy. Empty allows all.
   clients: []
-  # Whom nodes may reach beside each other and DNS, as `egress` of a NetworkPolicy. Empty: everybody.
+  # Destinations that nodes may reach besides each other and DNS, as the `egress` of a
+  # NetworkPolicy. Empty allows all.
   egress: []
 
 monitoring:
-  # A ServiceMonitor for the operator of Prometheus.
+  # Create a ServiceMonitor for the Prometheus Operator.
   serviceMonitor: false
-  # A PrometheusRule with all alerts of `files/`.
+  # Create a PrometheusRule with the alerts in `files/`.
   rules: false
-  # A ConfigMap for each dashboard of `dashboards/`.
+  # Create a ConfigMap for each Grafana dashboard in `dashboards/`.
   dashboards: false
-  # Labels by which Prometheus and Grafana find all of these.
+  # Labels by which Prometheus and Grafana discover the monitoring resources.
   labels: {}
-  # How often metrics are read.
+  # Metrics scrape interval.
   interval: 15s

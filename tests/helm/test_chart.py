@@ -215,15 +215,15 @@ def test_more_voters_do_not_restart_those_that_run() -> None:
         ({"voters": {"replicas": 2}}, "'/voters/replicas': value must be one of 1, 3, 5"),
         ({"voters": {"replicas": 1}}, "Set voters.founders to 1 for a new cluster"),
         ({"voter": {}}, "additional properties 'voter' not allowed"),
-        ({"settings": {"peers": []}}, "settings.peers is written by the chart"),
+        ({"settings": {"peers": []}}, "settings.peers is managed by the chart"),
         ({"env": [{"name": "MOLECULE_ID", "value": "x"}]}, "MOLECULE_ID would override"),
         ({"adminToken": {"sha256": "mol_secret"}}, "/adminToken/sha256"),
-        ({"voters": {"pod": {"hostNetwork": True}}}, "voters.pod.hostNetwork belongs to the chart"),
+        ({"voters": {"pod": {"hostNetwork": True}}}, "voters.pod.hostNetwork is managed"),
         ({"ingress": {"enabled": True}}, "ingress.host is missing"),
         ({"workers": {"autoscaling": {"by": "backlog"}}}, "autoscaling.prometheus is missing"),
         (
             {"authority": {"certManager": True, "existingSecret": "a"}},
-            "exclude each other",
+            "are mutually exclusive",
         ),
     ],
 )

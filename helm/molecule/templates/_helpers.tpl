@@ -28,7 +28,7 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end -}}
 {{- end }}
 
-{{/* Names of secrets: the given one, or the one that is made at the first install. */}}
+{{/* Secret names: the configured Secret, or the one generated on first install. */}}
 {{- define "molecule.secret.authority" -}}
 {{ .Values.authority.existingSecret | default (printf "%s-authority" (include "molecule.name" .)) }}
 {{- end }}
@@ -43,13 +43,13 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end -}}
 {{- end }}
 
-{{/* Where a voter is reached; takes the root and an ordinal. */}}
+{{/* DNS name of a voter. Arguments: `root` and `ordinal`. */}}
 {{- define "molecule.voter.host" -}}
 {{- $name := include "molecule.name" .root -}}
 {{ $name }}-{{ .ordinal }}.{{ $name }}-members.{{ .root.Release.Namespace }}.svc.{{ .root.Values.clusterDomain }}
 {{- end }}
 
-{{/* A quantity of Kubernetes in bytes; 0 for one of a rare form, or none. */}}
+{{/* Converts a Kubernetes quantity to bytes. Returns 0 if it is missing or has an unsupported form. */}}
 {{- define "molecule.bytes" -}}
 {{- $units := dict "" 1 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 -}}
 {{- if kindIs "string" . -}}
@@ -65,8 +65,8 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end -}}
 {{- end }}
 
-{{/* Kubernetes ends a whole container that is over its memory: a worker has to be ended before. With
-less than 256 MiB none would get to work: it needs 100 before it has done anything. */}}
+{{/* Kubernetes kills the whole container when it exceeds its memory limit, so a worker must hit its
+own limit first. The minimum is 256 MiB, because an idle worker already uses 100 MiB. */}}
 {{- define "molecule.limits" -}}
 {{- $most := get (.of.resources | default dict) "limits" | default dict -}}
 {{- $bytes := include "molecule.bytes" (get $most "memory") | int64 -}}
@@ -77,7 +77,7 @@ own_worker_memory_bytes_max: {{ min 2147483648 (max 268435456 (div $bytes 4)) }}
 {{- end }}
 {{- end }}
 
-{{/* What no two nodes of a kind differ in; takes the root and the values of the kind. */}}
+{{/* Settings shared by all nodes of a role. Arguments: `root`, and the role's values as `of`. */}}
 {{- define "molecule.settings" -}}
 cluster: {{ .root.Values.cluster }}
 data: /var/lib/molecule
@@ -90,7 +90,7 @@ admin_token_file: /etc/molecule-secrets/admin-token/token.sha256
 {{ toYaml $settings }}
 {{- end }}
 
-{{/* What only voters have. */}}
+{{/* Settings that apply only to voters. */}}
 {{- define "molecule.settings.voter" -}}
 rpc_listen: "0.0.0.0:7400"
 http_listen: "0.0.0.0:7443"
@@ -118,7 +118,7 @@ peers:
 {{- end }}
 {{- end }}
 
-{{/* Voters on machines of their own, whatever else a person says of where they run. */}}
+{{/* Anti-affinity that keeps voters on separate machines. It is merged with the user's affinity. */}}
 {{- define "molecule.apart" -}}
 podAntiAffinity:
   {{- if eq .Values.voters.antiAffinity "hard" }}
@@ -155,7 +155,7 @@ readOnlyRootFilesystem: true
 capabilities: {drop: [ALL]}
 {{- end }}
 
-{{/* Makes the first certificates of this pod; the node renews them. */}}
+{{/* Init container that issues the pod's first certificates. The node renews them later. */}}
 {{- define "molecule.init" -}}
 - name: certificates
   image: {{ include "molecule.image" .root }}
@@ -190,7 +190,7 @@ capabilities: {drop: [ALL]}
 - {name: XDG_RUNTIME_DIR, value: /run/molecule}
 {{- end }}
 
-{{/* A worker node is called like its pod. */}}
+{{/* A worker node uses its pod name as its node id. */}}
 {{- define "molecule.env.worker" -}}
 {{ include "molecule.env" . }}
 - {name: MOLECULE_ID, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
@@ -214,7 +214,7 @@ capabilities: {drop: [ALL]}
   configMap: {name: {{ include "molecule.name" . }}-nodes}
 - name: authority
   secret: {secretName: {{ include "molecule.secret.authority" . }}, defaultMode: 0440}
-{{- /* Whom all trust. Pods that run see a changed secret. */}}
+{{- /* The trusted CA bundle. Running pods see updates to the Secret. */}}
 - name: ca
   secret:
     secretName: {{ include "molecule.secret.authority" . }}

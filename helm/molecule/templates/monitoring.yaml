@@ -21,7 +21,7 @@ spec:
       interval: {{ .Values.monitoring.interval }}
       tlsConfig:
         {{- if .Values.certificates.gatewaySecret }}
-        # Pods are asked by address, and a certificate for clients names none.
+        # Pods are scraped by IP address, which the client-facing certificate does not list.
         insecureSkipVerify: true
         {{- else }}
         serverName: {{ $name }}.{{ .Release.Namespace }}.svc

@@ -1,5 +1,5 @@
 {{- $name := include "molecule.name" . }}
-# Names of the voters, also of those that are not ready: they must find each other first.
+# DNS names of the voters. Unready pods are included, because voters must connect to become ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -50,7 +50,7 @@ spec:
       secretName: {{ . }}
   {{- end }}
   rules:
-    - host: {{ required "ingress.host is missing: the name under which clients come" .Values.ingress.host }}
+    - host: {{ required "ingress.host is missing: set it to the host name that clients use" .Values.ingress.host }}
       http:
         paths:
           - path: /
@@ -85,7 +85,7 @@ spec:
       {{- with .Values.networkPolicy.clients }}
       from:
         {{- toYaml . | nindent 8 }}
-        # `helm test` is one, too.
+        # Also allow the `helm test` pod.
         - podSelector:
             matchLabels: {{- include "molecule.selector" $ | nindent 14 }}
       {{- end }}

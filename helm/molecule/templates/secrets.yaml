@@ -22,13 +22,13 @@ spec:
   secretName: {{ include "molecule.secret.authority" . }}
   duration: 87600h
   usages: [cert sign, crl sign, digital signature]
-  # The same key for ever, so that certificates of running pods stay good when this one is renewed.
+  # Never rotate the key, so that the certificates of running pods stay valid when the CA is renewed.
   privateKey: {algorithm: ECDSA, size: 256, encoding: PKCS8, rotationPolicy: Never}
   issuerRef: {kind: Issuer, name: {{ $name }}-authority}
 ---
 {{- end }}
 {{- if or $authority $masterKey $adminToken }}
-# Makes what is missing, before the first pod starts. It may create secrets and read none.
+# Hook that creates missing Secrets before the first pod starts. It can create but not read Secrets.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

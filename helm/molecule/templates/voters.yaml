@@ -7,7 +7,7 @@ metadata:
 spec:
   replicas: {{ .Values.voters.replicas }}
   serviceName: {{ $name }}-members
-  # A new cluster needs all its founders before the first of them is ready. Updates still go one by one.
+  # No founder becomes ready until all have started. Updates still roll one pod at a time.
   podManagementPolicy: Parallel
   updateStrategy: {type: RollingUpdate}
   minReadySeconds: 5
@@ -21,7 +21,7 @@ spec:
         {{- include "molecule.selector" . | nindent 8 }}
         app.kubernetes.io/component: voter
       annotations:
-        # Not of the list of peers: more voters do not restart those that run.
+        # The checksum excludes the peer list, so that adding voters does not restart running ones.
         molecule/settings: {{ printf "%s%s" (include "molecule.settings" (dict "root" . "of" .Values.voters)) (include "molecule.settings.voter" .) | sha256sum }}
         {{- with .Values.voters.annotations }}
         {{- toYaml . | nindent 8 }}
@@ -29,7 +29,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # Then orphans of killed workers are reaped.
+      # Lets the pause container reap the orphaned children of killed workers.
       shareProcessNamespace: true
       terminationGracePeriodSeconds: {{ add .Values.drainSeconds 45 }}
       securityContext: {{- include "molecule.pod.security" . | nindent 8 }}
@@ -69,7 +69,7 @@ spec:
           ports:
             - {name: https, containerPort: 7443}
             - {name: rpc, containerPort: 7400}
-          # Reading a large journal takes its time.
+          # Replaying a large journal can take a long time.
           startupProbe:
             httpGet: {path: /startupz, port: https, scheme: HTTPS}
             periodSeconds: 2
@@ -88,7 +88,7 @@ spec:
           lifecycle:
             preStop:
               exec:
-                # The shell only puts in the name: Kubernetes does not do it here.
+                # A shell expands $POD_NAME, because Kubernetes does not expand variables in hooks.
                 command: [sh, -c, "exec molecule pod drain --config=/etc/molecule/$POD_NAME.yaml --within={{ add .Values.drainSeconds 5 }}s"]
           resources: {{- toYaml .Values.voters.resources | nindent 12 }}
           securityContext: {{- include "molecule.container.security" . | nindent 12 }}

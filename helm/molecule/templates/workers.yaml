@@ -53,7 +53,8 @@ spec:
       initContainers:
         {{- include "molecule.init" (dict "root" . "file" "worker" "env" "molecule.env.worker") | nindent 8 }}
       containers:
-        # No probes: a worker node listens nowhere. It drains on SIGTERM, and its lease tells when it is lost.
+        # No probes, because a worker node opens no ports. It drains on SIGTERM, and lease expiry
+        # detects its loss.
         - name: node
           image: {{ include "molecule.image" . }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
@@ -118,7 +119,7 @@ spec:
   triggers:
     - type: prometheus
       metadata:
-        serverAddress: {{ required "workers.autoscaling.prometheus is missing: KEDA asks there how much waits" $scaling.prometheus }}
+        serverAddress: {{ required "workers.autoscaling.prometheus is missing: set it to the Prometheus URL from which KEDA reads the backlog" $scaling.prometheus }}
         query: max(molecule_executions_active{state="PENDING", namespace="{{ .Release.Namespace }}", service="{{ $name }}"})
         threshold: {{ $scaling.pendingPerNode | quote }}
 {{- end }}
