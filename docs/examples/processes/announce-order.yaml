@@ -1,6 +1,6 @@
 molecule: 1
 process: announce-order
-description: Tell everybody whom an order concerns, all at once.
+description: Notify all departments affected by an order, in parallel.
 owner: shop@example.com
 trigger: {type: manual}
 steps:

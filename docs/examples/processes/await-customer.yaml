@@ -1,6 +1,6 @@
 molecule: 1
 process: await-customer
-description: The customer takes an offer or declines it. What comes first counts.
+description: Wait for the customer to accept or decline an offer. The first signal wins.
 owner: shop@example.com
 trigger: {type: manual}
 steps:

@@ -1,6 +1,6 @@
 molecule: 1
 process: await-payment
-description: A transfer is settled when the bank says so, which may take an hour.
+description: Poll the bank for up to an hour until a transfer is settled.
 owner: finance@example.com
 trigger: {type: manual}
 steps:

@@ -1,6 +1,6 @@
 molecule: 1
 process: book-parcels
-description: Book the parcels of a day; people get a list of those that were refused, and the others travel.
+description: Book a day's parcels and list the rejected ones for review.
 owner: shop@example.com
 trigger: {type: manual}
 steps:

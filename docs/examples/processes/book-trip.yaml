@@ -1,6 +1,6 @@
 molecule: 1
 process: book-trip
-description: A trip needs its flight and its hotel. Without a room the flight is given back.
+description: Book a flight and a hotel, and cancel the flight if no room is available.
 owner: travel@example.com
 trigger: {type: manual}
 steps:

@@ -1,6 +1,6 @@
 molecule: 1
 process: call-somebody
-description: Wake the people on call on two ways at once; go on when one of them worked.
+description: Page the on-call team over two channels, and continue when one succeeds.
 owner: shop@example.com
 trigger: {type: manual}
 steps:

@@ -1,6 +1,6 @@
 molecule: 1
 process: cancel-order
-description: An order can be cancelled while it is open, and not a moment longer.
+description: Cancel an order only while it is still open.
 owner: shop@example.com
 trigger: {type: http.listen, method: DELETE, path: "/orders/{order}"}
 steps:

@@ -1,6 +1,6 @@
 molecule: 1
 process: check-credit
-description: Ask the bank, say where it shall answer, and wait for that, for two days at most.
+description: Request a credit check with a callback URL, and wait up to two days for the result.
 owner: shop@example.com
 trigger: {type: manual}
 steps:

@@ -1,6 +1,6 @@
 molecule: 1
 process: check-scan
-description: Lay a large text aside while a person looks at it, then take it up again.
+description: Store a large text in a file during a manual review, then read it back.
 owner: shop@example.com
 trigger: {type: manual}
 steps:

@@ -1,6 +1,6 @@
 molecule: 1
 process: confirm-order
-description: A wholesaler leaves orders on its SFTP server. Each is stored and confirmed by a file beside them.
+description: Store each order from a wholesaler's SFTP server and upload a confirmation file.
 owner: shop@example.com
 trigger:
   type: sftp.watch

@@ -1,6 +1,6 @@
 molecule: 1
 process: convert-price
-description: Give prices in euro. The bank is asked for a rate only when this worker does not remember it.
+description: Convert prices to euros, caching exchange rates in the worker.
 owner: shop@example.com
 trigger: {type: manual}
 steps:

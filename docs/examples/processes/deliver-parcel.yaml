@@ -1,6 +1,6 @@
 molecule: 1
 process: deliver-parcel
-description: Each parcel that waits becomes an execution; those of one customer go one after the other.
+description: Start one execution per queued parcel, in order per customer.
 owner: shop@example.com
 trigger: {type: queue, queue: small-parcels}
 steps:

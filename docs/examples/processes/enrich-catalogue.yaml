@@ -1,6 +1,6 @@
 molecule: 1
 process: enrich-catalogue
-description: The store says how each article of a catalogue sells. There are many, so all nodes ask.
+description: Fetch sales figures for a large catalogue, using all nodes.
 owner: sales@example.com
 trigger: {type: manual}
 steps:

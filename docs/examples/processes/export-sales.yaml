@@ -1,6 +1,6 @@
 molecule: 1
 process: export-sales
-description: Each night, give the analysts what was sold in each country, as Parquet in their bucket.
+description: Export each country's sales to a bucket as Parquet every night.
 owner: shop@example.com
 trigger: {type: schedule, cron: "0 3 * * *", zone: Europe/Berlin}
 steps:

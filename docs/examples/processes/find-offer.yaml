@@ -1,6 +1,6 @@
 molecule: 1
 process: find-offer
-description: Ask all suppliers at once for a price and take the lowest. Who does not answer is left out.
+description: Request prices from all suppliers in parallel and pick the lowest, ignoring failures.
 owner: shop@example.com
 trigger: {type: manual}
 steps:

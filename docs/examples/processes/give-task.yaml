@@ -1,6 +1,6 @@
 molecule: 1
 process: give-task
-description: Give the desk something to do.
+description: Create a task at the service desk.
 owner: people@example.com
 trigger: {type: called, input: {type: object, required: [id, text]}}
 steps:

@@ -1,6 +1,6 @@
 molecule: 1
 process: greet-colleague
-description: Somebody begins to work here. First the account, then the mail that tells of it.
+description: Create a new employee's account, then send the welcome email.
 owner: people@example.com
 trigger: {type: manual}
 steps:

@@ -1,6 +1,6 @@
 molecule: 1
 process: hand-out-tasks
-description: Each task becomes an execution of its own, which nobody waits for.
+description: Start a separate execution for each task, without waiting for it.
 owner: people@example.com
 trigger: {type: manual}
 steps:

@@ -1,6 +1,6 @@
 molecule: 1
 process: hand-over-parcels
-description: What is packed goes into a queue. Who delivers it, and when, is not known here.
+description: Put packed parcels into queues for other processes to deliver.
 owner: shop@example.com
 trigger: {type: manual}
 steps:

@@ -1,6 +1,6 @@
 molecule: 1
 process: hear-partner
-description: The other side of tell-partner. Only what was signed with the common key, and a moment ago, is taken.
+description: Receive requests from tell-partner, accepting only recent ones signed with the shared key.
 owner: shop@example.com
 trigger:
   type: http.listen

@@ -1,6 +1,6 @@
 molecule: 1
 process: import-customers
-description: Clean the customers of a file and store them. Bad ones are kept for repair.
+description: Clean and store the customers in a file. Invalid records become dead letters.
 owner: shop@example.com
 trigger:
   type: file.watch

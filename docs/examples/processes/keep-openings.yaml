@@ -1,6 +1,6 @@
 molecule: 1
 process: keep-openings
-description: Keep each opening of a gate that a broker tells, once, however often it is delivered.
+description: Store each gate-opening event once, even if the broker redelivers it.
 owner: shop@example.com
 trigger: {type: amqp, connection: broker, queue: openings}
 steps:

@@ -1,6 +1,6 @@
 molecule: 1
 process: load-catalogue
-description: The whole catalogue of a supplier, some gigabytes of CSV, goes into the table of articles.
+description: Stream a supplier's multi-gigabyte CSV catalogue into the articles table.
 owner: shop@example.com
 trigger: {type: manual}
 options: {timeout: 1d, max_failed: 100}

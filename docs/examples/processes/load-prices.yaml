@@ -1,6 +1,6 @@
 molecule: 1
 process: load-prices
-description: Each morning the price list of a supplier, a sheet of Excel, goes into the table of prices.
+description: Load a supplier's Excel price list into the prices table every morning.
 owner: shop@example.com
 trigger: {type: schedule, cron: "0 6 * * 1-5", zone: Europe/Berlin}
 options: {timeout: 1h}

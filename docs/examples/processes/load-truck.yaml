@@ -1,6 +1,6 @@
 molecule: 1
 process: load-truck
-description: Twice a day a truck takes the large parcels that wait, at most 40.
+description: Load up to 40 queued large parcels onto a truck twice a day.
 owner: shop@example.com
 trigger: {type: schedule, cron: "0 8,15 * * *", zone: Europe/Berlin}
 steps:

@@ -1,6 +1,6 @@
 molecule: 1
 process: mail-stock
-description: Each Monday the buyers get a mail with a file of what is nearly sold out.
+description: Email the buyers a file of low-stock articles every Monday.
 owner: shop@example.com
 trigger: {type: schedule, cron: "0 6 * * 1"}
 steps:
@@ -14,5 +14,5 @@ steps:
     subject: Nearly sold out
     text: Please see the attached list.
     attachments: [{name: "stock-${$trigger.date}.csv", media_type: text/csv}]
-    effect: idempotent  # rather told twice than never
+    effect: idempotent  # a duplicate email is better than none
     timeout: 30s

@@ -1,6 +1,6 @@
 molecule: 1
 process: match-payments
-description: One list has invoices and payments; find the invoices that nobody has paid.
+description: Find the unpaid invoices in a list of invoices and payments.
 owner: finance@example.com
 trigger: {type: manual}
 steps:

@@ -1,6 +1,6 @@
 molecule: 1
 process: mirror-customers
-description: Each night the desk hears which customers are new, changed or gone since the night before.
+description: Send added, changed and removed customers to the service desk every night.
 owner: shop@example.com
 trigger: {type: schedule, cron: "0 2 * * *", zone: Europe/Berlin}
 steps:

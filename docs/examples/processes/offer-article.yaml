@@ -1,6 +1,6 @@
 molecule: 1
 process: offer-article
-description: Ask for what is left and for the price at the same time, and put both together.
+description: Fetch stock and price in parallel and merge them into an offer.
 owner: shop@example.com
 trigger: {type: manual}
 steps:

@@ -1,6 +1,6 @@
 molecule: 1
 process: order-of-shop
-description: An order from what the shop calls a basket.
+description: Convert a shop basket into an order.
 owner: shop@example.com
 trigger: {type: called, returns: {type: object, required: [number, lines]}}
 steps:

@@ -1,6 +1,6 @@
 molecule: 1
 process: order-of-text
-description: An order from lines such as "7;A1;2", one for each article.
+description: Parse an order from lines such as "7;A1;2", one per article.
 owner: shop@example.com
 trigger: {type: called, returns: {type: object, required: [number, lines]}}
 steps:

@@ -1,6 +1,6 @@
 molecule: 1
 process: pack-order
-description: Do with an order what its list of wishes says, in the warehouse of its country.
+description: Apply an order's requested packing options at its country's warehouse.
 owner: shop@example.com
 trigger: {type: manual}
 steps:

@@ -1,6 +1,6 @@
 molecule: 1
 process: pass-on-customers
-description: Each change of a customer, as triggers of the database note it, is told to the desk at once.
+description: Forward each row of the customer change table to the service desk.
 owner: shop@example.com
 trigger: {type: sql.watch, connection: store, table: customer_changes, key: number}
 options: {concurrency: {by: id}}

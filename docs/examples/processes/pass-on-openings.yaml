@@ -1,6 +1,6 @@
 molecule: 1
 process: pass-on-openings
-description: Gates tell by MQTT when they open; those who count that listen at another broker.
+description: Bridge gate-opening events from MQTT to another broker.
 owner: shop@example.com
 trigger: {type: mqtt, connection: gates, topics: [gates/+/open]}
 options: {concurrency: {by: $trigger.message.topic}, track: {gate: gate}}
@@ -11,5 +11,5 @@ steps:
     exchange: openings
     routing_key: gate.${gate}
     effect_key: gate & " " & at
-    target_honours_key: true  # keep-openings knows a message again by its id
+    target_honours_key: true  # keep-openings deduplicates by message ID
     timeout: 10s

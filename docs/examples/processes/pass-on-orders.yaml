@@ -1,6 +1,6 @@
 molecule: 1
 process: pass-on-orders
-description: Orders leave the broker of the shop for that of the warehouse, those of one customer in their order.
+description: Forward orders from the shop's broker to the warehouse's, in order per customer.
 owner: shop@example.com
 trigger: {type: kafka, connection: shop-events, topics: orders, partitioned: key}
 steps:
@@ -10,5 +10,5 @@ steps:
     connection: warehouse-events
     subject: orders.${country}
     headers: {Customer: "${$trigger.message.key}"}
-    effect: idempotent   # the stream drops what it has already
+    effect: idempotent   # the stream drops duplicates
     timeout: 10s

@@ -1,6 +1,6 @@
 molecule: 1
 process: pay-invoice
-description: Pay invoices exactly once, and keep what became of each.
+description: Pay each invoice exactly once and record the outcome.
 owner: finance@example.com
 trigger: {type: manual}
 options: {concurrency: {by: customer, limit: 1}, expires: 1d}

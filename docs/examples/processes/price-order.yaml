@@ -1,6 +1,6 @@
 molecule: 1
 process: price-order
-description: Price each line of an order, then put the order together again.
+description: Price each order line, then reassemble the order.
 owner: shop@example.com
 trigger: {type: manual}
 steps:

@@ -1,6 +1,6 @@
 molecule: 1
 process: rate-customers
-description: An agency says how good a customer is. It takes five questions a second, and none while it is down.
+description: Fetch credit scores through a rate limit and a circuit breaker.
 owner: finance@example.com
 trigger: {type: manual}
 steps:

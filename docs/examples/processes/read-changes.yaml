@@ -1,6 +1,6 @@
 molecule: 1
 process: read-changes
-description: Hand on what has changed since the last time, each change once.
+description: Forward each change since the last run once.
 owner: shop@example.com
 trigger: {type: schedule, every: 5m}
 steps:

@@ -1,6 +1,6 @@
 molecule: 1
 process: read-order
-description: Orders come in two forms and go on in one.
+description: Normalize orders from several input formats.
 owner: shop@example.com
 trigger: {type: http.listen, method: POST, path: "/orders-of/{partner}", reply: accepted}
 steps:

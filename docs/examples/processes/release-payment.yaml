@@ -1,6 +1,6 @@
 molecule: 1
 process: release-payment
-description: Somebody looks at a large payment before it is made. After two days it is rejected.
+description: Require approval for large payments, and reject them after two days without a decision.
 owner: finance@example.com
 trigger: {type: manual}
 steps:

@@ -1,6 +1,6 @@
 molecule: 1
 process: remind-debtors
-description: Whoever has not paid is reminded each morning, and somebody hears when nobody is left.
+description: Remind debtors every morning, and log a message if there are none.
 owner: finance@example.com
 trigger: {type: schedule, cron: "0 7 * * *"}
 steps:

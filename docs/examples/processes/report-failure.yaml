@@ -1,6 +1,6 @@
 molecule: 1
 process: report-failure
-description: Tell the desk of each order that could not be taken, and why.
+description: Report each failed order and its error to the service desk.
 owner: shop@example.com
 trigger: {type: process, process: take-order, on: [failed]}
 steps:

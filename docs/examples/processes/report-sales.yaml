@@ -1,6 +1,6 @@
 molecule: 1
 process: report-sales
-description: Each night, write what was sold in each country to a file.
+description: Write each country's sales to a file every night.
 owner: shop@example.com
 trigger: {type: schedule, cron: "0 2 * * *", zone: Europe/Berlin}
 steps:

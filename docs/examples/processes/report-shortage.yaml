@@ -1,6 +1,6 @@
 molecule: 1
 process: report-shortage
-description: Tell the buyers of articles that run out.
+description: Notify the buyers about articles that are running out.
 owner: shop@example.com
 trigger: {type: manual}
 steps:

@@ -1,6 +1,6 @@
 molecule: 1
 process: send-archive
-description: Put a text into the envelope of the partner; packed, as base64, with its hash.
+description: Wrap a text in the partner's envelope, compressed, base64-encoded and hashed.
 owner: shop@example.com
 trigger: {type: manual}
 steps:

@@ -1,6 +1,6 @@
 molecule: 1
 process: send-changes
-description: Send only those articles to the desk that are new or have changed since the last time.
+description: Send only new or changed articles to the service desk.
 owner: shop@example.com
 trigger: {type: manual}
 steps:

@@ -1,6 +1,6 @@
 molecule: 1
 process: send-payout
-description: Tell the bank to pay somebody. Nobody on the way can read the account, nor change the rest.
+description: Send the bank a signed payout with an encrypted account number.
 owner: shop@example.com
 trigger: {type: manual}
 steps:

@@ -1,6 +1,6 @@
 molecule: 1
 process: send-together
-description: Parts of an order are packed one by one. When all are there, or after two days, they go in one delivery.
+description: Collect an order's parts, and ship them together when all are packed or after two days.
 owner: shop@example.com
 trigger: {type: http.listen, method: POST, path: /packed, reply: accepted}
 steps:

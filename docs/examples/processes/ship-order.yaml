@@ -1,6 +1,6 @@
 molecule: 1
 process: ship-order
-description: Choose who carries a parcel, then book it there.
+description: Choose a carrier for each parcel and book it.
 owner: shop@example.com
 trigger: {type: manual}
 steps:

@@ -1,6 +1,6 @@
 molecule: 1
 process: sum-scans
-description: How often each article was scanned in a month, from a file of any size.
+description: Count a month's scans per article in a file of any size.
 owner: shop@example.com
 trigger: {type: manual}
 options: {timeout: 1d}

@@ -1,6 +1,6 @@
 molecule: 1
 process: take-mailed-prices
-description: Suppliers mail their prices as files. Keep the files, and ask whoever sent none.
+description: Store the price lists that suppliers email, and reply if the attachment is missing.
 owner: shop@example.com
 trigger: {type: mail, connection: post, folder: Prices, move_to: Taken}
 steps:
@@ -21,5 +21,5 @@ steps:
         subject: "Re: ${subject}"
         text: There was no file in your mail. Please send it again.
         answers: "${id}"
-        effect: idempotent  # rather asked twice than never
+        effect: idempotent  # a duplicate email is better than none
         timeout: 30s

@@ -1,6 +1,6 @@
 molecule: 1
 process: take-order
-description: A shop sends an order over HTTP. It is kept once, however often it comes.
+description: Accept an order over HTTP and store it once, even if the shop resends it.
 owner: shop@example.com
 trigger: {type: http.listen, method: POST, path: /orders, dedup: number}
 options: {timeout: 1m, dedup_window: 1d, track: {order: number}}

@@ -1,6 +1,6 @@
 molecule: 1
 process: take-payout
-description: The other side of send-payout. What was not signed with the common key is turned away.
+description: Receive payouts from send-payout, rejecting any not signed with the shared key.
 owner: bank@example.com
 trigger: {type: http.listen, method: PUT, path: "/payouts/{signature}"}
 options: {timeout: 1m}

@@ -1,6 +1,6 @@
 molecule: 1
 process: tell-partner
-description: Tell a partner that an article has changed. It knows by the signature who says so.
+description: Send a partner a signed notification that an article changed.
 owner: shop@example.com
 trigger: {type: manual}
 steps:

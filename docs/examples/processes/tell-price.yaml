@@ -1,6 +1,6 @@
 molecule: 1
 process: tell-price
-description: A caller asks for the price of an article and waits for it.
+description: Return an article's price to an HTTP caller.
 owner: shop@example.com
 trigger: {type: http.listen, method: GET, path: "/prices/{article}"}
 options: {durability: volatile, timeout: 5s}

@@ -1,6 +1,6 @@
 molecule: 1
 process: tell-stock
-description: Callers ask here instead of at the desk, which is slow and sometimes away.
+description: Proxy stock queries to a slow and unreliable service.
 owner: shop@example.com
 trigger: {type: http.listen, method: GET, path: "/stock/{article}"}
 options: {durability: volatile, timeout: 20s}

@@ -1,11 +1,11 @@
 process: await-customer
 cases:
-  - name: an offer that is taken becomes an order
+  - name: creates an order for an accepted offer
     input: {number: "7"}
     signals: [{name: taken, value: {number: "7"}}]
     answers: {order: {status: 201}}
     expect: {effects: [order]}
-  - name: an offer that is declined leaves no trace
+  - name: does nothing for a declined offer
     input: {number: "7"}
     signals: [{name: declined}]
     expect: {effects: []}

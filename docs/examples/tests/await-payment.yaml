@@ -1,6 +1,6 @@
 process: await-payment
 cases:
-  - name: the bank is asked until the money is there
+  - name: polls until the transfer is settled
     input: {number: "7"}
     answers:
       look:
@@ -9,7 +9,7 @@ cases:
         - {status: 200, body: {state: settled}}
     expect:
       documents: [{number: "7", payment: {state: settled}}]
-  - name: a bank that never says so is no reason to wait for ever
+  - name: gives up if the transfer never settles
     input: {number: "7"}
     answers:
       look: {status: 200, body: {state: sent}}

@@ -1,6 +1,6 @@
 process: book-trip
 cases:
-  - name: both are there
+  - name: books both the flight and the hotel
     input: {number: "7"}
     answers:
       flight: {status: 201}
@@ -9,7 +9,7 @@ cases:
     expect:
       documents: [{number: "7", state: booked}]
       effects: [flight, hotel]
-  - name: without a room the flight is given back
+  - name: cancels the flight when no room is available
     input: {number: "7"}
     answers:
       flight: {status: 201}

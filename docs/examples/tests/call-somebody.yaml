@@ -1,10 +1,10 @@
 process: call-somebody
 cases:
-  - name: one way is enough
+  - name: succeeds if one channel works
     input: {alarm: "7"}
     answers: {ring: {status: 404}, page: {status: 201}}
     expect: {effects: [page]}
-  - name: no way is an error
+  - name: fails if no channel works
     input: {alarm: "7"}
     answers: {ring: {status: 404}, page: {status: 404}}
     expect: {error: http_404}

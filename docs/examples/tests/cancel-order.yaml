@@ -1,11 +1,11 @@
 process: cancel-order
 cases:
-  - name: an open order is cancelled
+  - name: cancels an open order
     input: [null]
     trigger: {path: {order: "7"}}
     tables: {orders: {"7": open}}
     expect: {effects: [cancel], answer: {status: 200}}
-  - name: an order that was sent is not
+  - name: does not cancel a shipped order
     input: [null]
     trigger: {path: {order: "7"}}
     tables: {orders: {"7": sent}}

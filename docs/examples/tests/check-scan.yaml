@@ -1,6 +1,6 @@
 process: check-scan
 cases:
-  - name: the text is there again when somebody has looked
+  - name: restores the text after the review
     input: {number: "7", text: a long text}
     signals: [{name: looked, correlation: "7", value: {by: Ada}}]
     answers: {take: [a long text]}

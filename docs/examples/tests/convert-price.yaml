@@ -1,6 +1,6 @@
 process: convert-price
 cases:
-  - name: the bank is asked once for two prices
+  - name: fetches the rate once for two prices
     input:
       - {article: A1, country: FR, price: "10.00", currency: CHF, note: gone afterwards}
       - {article: B4, country: AT, price: "20.00", currency: CHF}

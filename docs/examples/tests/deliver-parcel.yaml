@@ -1,6 +1,6 @@
 process: deliver-parcel
 cases:
-  - name: the carrier hears of it
+  - name: notifies the carrier
     input: {id: p1, customer: Ada, size: small}
     trigger: {name: queue, queue: small-parcels, key: Ada}
     answers: {tell: {status: 204}}

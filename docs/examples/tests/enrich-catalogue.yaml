@@ -1,6 +1,6 @@
 process: enrich-catalogue
 cases:
-  - name: what was sold is added up by group
+  - name: totals sales by group
     input: {articles: [{article: A1, group: tea}, {article: A2, group: tea}, {article: B7, group: cups}]}
     answers: {sales: {status: 200, body: {sold: 5}}}
     expect:

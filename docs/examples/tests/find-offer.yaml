@@ -1,6 +1,6 @@
 process: find-offer
 cases:
-  - name: the lowest price wins, and one supplier is silent
+  - name: picks the lowest price although one supplier fails
     input: {article: A1, suppliers: [north, south, west]}
     answers:
       ask:

@@ -1,6 +1,6 @@
 process: greet-colleague
 cases:
-  - name: the account comes before the mail
+  - name: creates the account before sending the email
     input: {number: 7, name: Ada}
     answers: {ways/open/give: {status: 201}, ways/greet/give: {status: 201}}
     expect:

@@ -1,6 +1,6 @@
 process: hand-out-tasks
 cases:
-  - name: an execution for each task
+  - name: starts one execution per task
     input: [{number: "1", text: count}, {number: "2", text: pack}]
     expect:
       effects:

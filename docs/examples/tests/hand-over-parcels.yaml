@@ -1,6 +1,6 @@
 process: hand-over-parcels
 cases:
-  - name: large parcels wait apart from small ones
+  - name: queues large and small parcels separately
     input: [{id: p1, customer: Ada, size: small}, {id: p2, customer: Bob, size: large}]
     expect:
       effects:

@@ -1,5 +1,5 @@
 process: hear-partner
 cases:
-  - name: what the partner tells is kept
+  - name: stores the partner's change
     input: {change: C7, article: A1, price: "9.50"}
     expect: {effects: [keep]}

@@ -1,11 +1,11 @@
 process: import-customers
 cases:
-  - name: blanks go, a country is filled in, tests are left out
+  - name: trims spaces, fills in the country and skips test records
     input: [{id: " 7", name: "Ada ", country: fr}, {id: "8", name: Bob, country: ""}, {id: "9", name: TEST, country: fr}]
     expect:
       documents: [{id: "7", name: Ada, country: FR}, {id: "8", name: Bob, country: DE}]
       effects: [store, store]
-  - name: one bad customer of two is too much, and is kept
+  - name: fails and stores a dead letter when half the customers are invalid
     input: [{id: x, name: Eve, country: fr}, {id: "8", name: Bob, country: de}]
     expect:
       state: FAILED

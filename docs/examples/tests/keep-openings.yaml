@@ -1,5 +1,5 @@
 process: keep-openings
 cases:
-  - name: an opening is kept
+  - name: stores an event
     input: {gate: 7, at: "2026-01-01T08:00:00Z"}
     expect: {effects: [keep]}

@@ -1,6 +1,6 @@
 process: load-catalogue
 cases:
-  - name: all rows are stored together
+  - name: stores all rows in one batch
     input: {name: all.csv}
     answers:
       read: [["article,name\n4711,Lamp\n4712,Shade\n"]]

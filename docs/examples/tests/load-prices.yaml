@@ -1,13 +1,13 @@
 process: load-prices
 cases:
-  - name: what has a price is stored
+  - name: stores the rows that have a price
     trigger: {date: "2026-03-02"}
     answers:
       read: [[{article: "4711", price: 2.5}, {article: A-7, price: null}]]
     expect:
       documents: [{article: "4711", price: 2.5}]
       effects: [fetch, store]
-  - name: a list that is not there yet is asked for again
+  - name: retries while the price list is unavailable
     trigger: {date: "2026-03-02"}
     answers:
       fetch: [{error: transient.unknown, code: cut_off}, []]

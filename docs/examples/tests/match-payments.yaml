@@ -1,11 +1,11 @@
 process: match-payments
 cases:
-  - name: the invoice that nobody paid is left
+  - name: outputs the unpaid invoice
     input:
       - {kind: invoice, number: "1", amount: 20}
       - {kind: payment, number: "1", amount: 20}
       - {kind: invoice, number: "2", amount: 30}
     expect: {documents: [{kind: invoice, number: "2", amount: 30}]}
-  - name: a list without payments is half of one
+  - name: fails on a list without payments
     input: [{kind: invoice, number: "1", amount: 20}]
     expect: {error: assert}

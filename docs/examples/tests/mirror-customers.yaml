@@ -1,6 +1,6 @@
 process: mirror-customers
 cases:
-  - name: what is as it was is not told again
+  - name: does not resend unchanged customers
     last: {changes: [{id: 1, name: Ada}, {id: 2, name: Bob}, {id: 3, name: Cy}]}
     answers:
       customers: [[{id: 1, name: Ada}, {id: 2, name: Bo}]]

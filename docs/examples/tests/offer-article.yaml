@@ -1,6 +1,6 @@
 process: offer-article
 cases:
-  - name: what both say stands in one offer
+  - name: merges both responses into one offer
     input: {article: A1}
     answers:
       left: {status: 200, body: {left: 5}}

@@ -1,6 +1,6 @@
 process: pack-order
 cases:
-  - name: only what was wished is done
+  - name: applies only the requested options
     input: {number: "7", customer: Ada, country: FR, wishes: [wrap]}
     answers: {wrap: {status: 201}}
     expect:

@@ -1,13 +1,13 @@
 process: pass-on-openings
 cases:
-  - name: an opening is passed on under the name of its gate
+  - name: forwards an event under its gate's name
     input: {gate: 7, at: "2026-01-01T08:00:00Z"}
     trigger: {message: {topic: gates/7/open}}
     expect:
       effects:
         - step: tell
           target: "publish to openings: gate.7"
-  - name: a broker that is full is tried again
+  - name: retries when the broker is full
     input: {gate: 7, at: "2026-01-01T08:00:00Z"}
     trigger: {message: {topic: gates/7/open}}
     answers: {tell: [{error: transient.definite, code: not_taken}, {}]}

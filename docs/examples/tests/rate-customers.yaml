@@ -1,6 +1,6 @@
 process: rate-customers
 cases:
-  - name: score and limit are kept
+  - name: stores the score and the credit limit
     input: [{customer: Ada}, {customer: Bob}]
     answers:
       score: {status: 200, body: 9}

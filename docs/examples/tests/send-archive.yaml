@@ -1,6 +1,6 @@
 process: send-archive
 cases:
-  - name: the text is in the envelope
+  - name: wraps the text in the envelope
     input: {text: molecule}
     answers: {send: {status: 201}}
     expect:

@@ -1,6 +1,6 @@
 process: send-payout
 cases:
-  - name: the account is hidden and the content signed
+  - name: encrypts the account and signs the content
     input: {number: P7, iban: DE02120300000000202051}
     answers: {send: {status: 200}}
     expect:

@@ -1,9 +1,9 @@
 process: send-together
 cases:
-  - name: a part that is not the last one waits for the others
+  - name: waits while parts are missing
     input: {order: A1, parts: 2, box: b1}
     expect: {documents: [], effects: [{step: complete, target: add to A1}]}
-  - name: with the last one all of them go
+  - name: ships all parts when the last one arrives
     input: {order: A1, parts: 2, box: b2}
     answers:
       complete: [[{order: A1, parts: 2, box: b1}, {order: A1, parts: 2, box: b2}]]

@@ -1,6 +1,6 @@
 process: ship-order
 cases:
-  - name: each parcel goes where it belongs
+  - name: routes each parcel to the right carrier
     input:
       - {number: "1", country: DE, kilos: 2}
       - {number: "2", country: DE, kilos: 40}

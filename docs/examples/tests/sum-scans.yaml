@@ -1,6 +1,6 @@
 process: sum-scans
 cases:
-  - name: the article that was scanned most stands first
+  - name: lists the most scanned article first
     input: {month: "2026-03"}
     answers:
       read: [["article\n4711\n4712\n4712\n"]]

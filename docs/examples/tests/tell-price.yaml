@@ -1,11 +1,11 @@
 process: tell-price
 cases:
-  - name: the caller gets the price
+  - name: returns the price
     input: [null]
     trigger: {path: {article: A1}}
     answers: {find: [[{article: A1, price: "9.50"}]]}
     expect: {documents: [{article: A1, price: "9.50"}]}
-  - name: an unknown article is an error
+  - name: returns an error for an unknown article
     input: [null]
     trigger: {path: {article: A9}}
     answers: {find: [[]]}

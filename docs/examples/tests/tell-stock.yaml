@@ -1,6 +1,6 @@
 process: tell-stock
 cases:
-  - name: the desk is away for a moment and nobody notices
+  - name: hides a brief outage from the caller
     input: [null]
     trigger: {path: {article: A1}}
     answers: {ask: [{status: 503}, {status: 200, body: {left: 5, shelf: 12}}]}

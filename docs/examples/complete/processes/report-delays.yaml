@@ -1,8 +1,8 @@
 molecule: 1
 process: report-delays
 description: >-
-  Each night the files of the day become a report of delays by airline, and one of the rows that were wrong. Files go away when both
-  are written, so after a failure the next run, or `execution retry`, reads them again.
+  Every night, turn the day's files into a report of delays by airline and a report of invalid rows. The files are moved only after
+  both reports are written, so the next run or `execution retry` rereads them after a failure.
 owner: flights@example.com
 trigger: {type: schedule, cron: "30 2 * * *", zone: America/New_York}
 options: {timeout: 2h, overlap: queue}

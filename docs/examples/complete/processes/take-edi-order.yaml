@@ -1,8 +1,8 @@
 molecule: 1
 process: take-edi-order
 description: >-
-  A partner sends orders as X12 850. Above 10,000 a person decides. Pieces are taken from one database and the order is written into
-  another; when one of the two fails, the other is taken back. The partner gets an 855 that says what became of the order.
+  Process a partner's X12 850 orders. Orders above 10,000 need approval. Stock is reserved in one database and the order is stored in
+  another; if either write fails, the other is compensated. The partner receives an 855 with the outcome.
 owner: orders@example.com
 trigger:
   type: file.watch

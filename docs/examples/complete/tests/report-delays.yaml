@@ -1,6 +1,6 @@
 process: report-delays
 cases:
-  - name: two files become one report, and wrong rows another one
+  - name: writes one report from two files and another for invalid rows
     trigger: {date: "2013-01-02"}
     answers:
       files: [[{path: flights-1.csv.gz}, {path: flights-2.csv.gz}]]
@@ -15,7 +15,7 @@ cases:
         - {step: write, sent: "carrier,airline,flights,late,latest\r\nUA,United Air Lines,2,3.5,5\r\nZZ,ZZ,1,-1.0,-1\r\n"}
         - {step: away, target: move flights-1.csv.gz to done/flights-1.csv.gz}
         - away
-  - name: a file that cannot be read stays, and spoils no other
+  - name: leaves an unreadable file in place and processes the others
     trigger: {date: "2013-01-02"}
     answers:
       files: [[{path: flights-1.csv.gz}, {path: flights-2.csv.gz}]]
@@ -25,6 +25,6 @@ cases:
     expect:
       effects: [write, away]
       dead_letters: [{step: read, code: data, document: {path: flights-1.csv.gz}}]
-  - name: a night without files is told
+  - name: reports a night without files
     answers: {files: [[]]}
     expect: {error: empty}

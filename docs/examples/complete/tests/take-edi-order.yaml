@@ -1,6 +1,6 @@
 process: take-edi-order
 cases:
-  - name: a small order is taken and acknowledged
+  - name: accepts and acknowledges a small order
     input:
       interchange: {e6: [{c1: BUYER}]}
       segments:
@@ -17,14 +17,14 @@ cases:
         - write
         - {step: count, sent: {number: "4711", answer: AD}}
         - {step: acknowledge, target: write out/4711.855}
-  - name: a large order waits for a person and is rejected
+  - name: rejects a large order after waiting for approval
     input:
       interchange: {e6: [{c1: BUYER}]}
       segments: [{tag: BEG, e3: [{c1: "4712"}]}, {tag: PO1, e2: [{c1: "12000"}], e4: [{c1: "2.50"}], e7: [{c1: A-1}]}]
     answers: {release: reject, count: {id: 8}}
     expect:
       effects: [{step: count, sent: {number: "4712", answer: RD}}, acknowledge]
-  - name: an order that cannot be written gives its pieces back
+  - name: releases the stock when the order cannot be stored
     input:
       interchange: {e6: [{c1: BUYER}]}
       segments: [{tag: BEG, e3: [{c1: "4713"}]}, {tag: PO1, e2: [{c1: "12"}], e4: [{c1: "2.50"}], e7: [{c1: A-1}]}]
