@@ -16,14 +16,14 @@ from typing import Self, TextIO, TypeVar
 
 from pydantic import ValidationError
 
-from chaos.declared import Header
-from chaos.outside import Publish
-from chaos.record import Record
+from chaos.external_records import Publish
+from chaos.history_header import Header
+from chaos.record_base import Record
 from chaos.records import (
     RECORD,
     Answered,
-    Ask,
     Cancel,
+    ClientRequest,
     Closed,
     Ending,
     FaultBegan,
@@ -40,7 +40,7 @@ from chaos.records import (
     Timeline,
     Write,
 )
-from molecule.model.execution import TERMINAL, ExecutionState
+from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
 
 LINE_CHARACTERS_MAX = 4 * 2**20
 """The harness never writes a longer line."""
@@ -65,7 +65,7 @@ class Operation:
     answered: Answered
 
     @property
-    def ask(self) -> Ask:
+    def ask(self) -> ClientRequest:
         """The request that the client sent."""
         return self.invoked.ask
 
@@ -86,7 +86,7 @@ class Operation:
 
 
 @dataclass(frozen=True, slots=True)
-class Fault:
+class InjectedFault:
     """The records of one fault from injection to healing; missing records are None."""
 
     began: FaultBegan
@@ -102,11 +102,11 @@ class History:
         self.records = records
 
     @classmethod
-    def of(cls, records: Iterable[Record]) -> Self:
+    def from_records(cls, records: Iterable[Record]) -> Self:
         """Build a validated history from records, numbering them; raise `BrokenHistory`."""
         numbered = tuple(record.numbered(line) for line, record in enumerate(records, start=1))
         header = _header(numbered)
-        _check_ends(numbered)
+        _check_closed(numbered)
         _check_operations(numbered)
         _check_faults(numbered)
         _check_phases(numbered)
@@ -118,10 +118,10 @@ class History:
 
     @cached_property
     def _by_kind(self) -> dict[type[Record], list[Record]]:
-        found: dict[type[Record], list[Record]] = defaultdict(list)
+        by_kind: dict[type[Record], list[Record]] = defaultdict(list)
         for record in self.records:
-            found[type(record)].append(record)
-        return found
+            by_kind[type(record)].append(record)
+        return by_kind
 
     @cached_property
     def operations(self) -> tuple[Operation, ...]:
@@ -140,45 +140,45 @@ class History:
         return tuple((one.ask, one) for one in self.operations if isinstance(one.ask, Publish))
 
     @cached_property
-    def asked_for(self) -> tuple[tuple[Submit | Publish, Operation], ...]:
+    def execution_requests(self) -> tuple[tuple[Submit | Publish, Operation], ...]:
         """Every request for an execution: submissions, and messages for a trigger."""
         return (*self.submissions, *self.messages)
 
     @cached_property
-    def ends_told(self) -> tuple[tuple[str, ExecutionState, Operation], ...]:
+    def reported_terminal_states(self) -> tuple[tuple[str, ExecutionState, Operation], ...]:
         """Every response that reported the terminal state of an execution to a client."""
-        found = []
+        reports = []
         for operation in self.operations:
             state = operation.answered.state
             if not operation.is_ok or state not in TERMINAL:
                 continue
             match operation.ask:
                 case Submit():
-                    found.append((operation.answered.execution, state, operation))
+                    reports.append((operation.answered.execution, state, operation))
                 case Cancel(execution=execution) | Show(execution=execution):
-                    found.append((execution, state, operation))
+                    reports.append((execution, state, operation))
                 case Publish() | Read() | Write() | Swap():
                     pass
-        return tuple(found)
+        return tuple(reports)
 
     @cached_property
-    def faults(self) -> tuple[Fault, ...]:
+    def faults(self) -> tuple[InjectedFault, ...]:
         """Every fault, in order of injection."""
         confirmed = {record.fault: record for record in reversed(self.each(FaultConfirmed))}
         ended = {record.fault: record for record in self.each(FaultEnded)}
         return tuple(
-            Fault(began, confirmed.get(began.fault), ended.get(began.fault))
+            InjectedFault(began, confirmed.get(began.fault), ended.get(began.fault))
             for began in self.each(FaultBegan)
         )
 
-    def is_struck(self, first_us: int, last_us: int) -> bool:
+    def has_fault_between(self, first_us: int, last_us: int) -> bool:
         """Return whether any fault was active between two instants, inclusive."""
-        begins, lasts = self._struck
-        place = bisect_right(begins, last_us)
-        return place > 0 and lasts[place - 1] >= first_us
+        begins, lasts = self._fault_intervals
+        index = bisect_right(begins, last_us)
+        return index > 0 and lasts[index - 1] >= first_us
 
     @cached_property
-    def _struck(self) -> tuple[list[int], list[float]]:
+    def _fault_intervals(self) -> tuple[list[int], list[float]]:
         """The sorted start times of the faults, and the running maximum of their end times."""
         spans = sorted(
             (fault.began.at_us, fault.ended.at_us if fault.ended else float("inf"))
@@ -189,10 +189,10 @@ class History:
     @cached_property
     def endings(self) -> dict[str, tuple[Ending, ...]]:
         """The final state that each node reported, by execution ID."""
-        found: dict[str, list[Ending]] = defaultdict(list)
+        by_execution: dict[str, list[Ending]] = defaultdict(list)
         for ending in self.each(Ending):
-            found[ending.execution].append(ending)
-        return {execution: tuple(told) for execution, told in found.items()}
+            by_execution[ending.execution].append(ending)
+        return {execution: tuple(reports) for execution, reports in by_execution.items()}
 
     @cached_property
     def timelines(self) -> dict[str, Timeline]:
@@ -208,19 +208,19 @@ class History:
     @classmethod
     def read(cls, file: Iterable[str]) -> Self:
         """Read a history file; raise `BrokenHistory` for the first invalid line."""
-        return cls.of(_records(file))
+        return cls.from_records(_parse_records(file))
 
     def write(self, file: TextIO) -> None:
         """Write the history in the format that `read` accepts."""
-        file.writelines(line_of(record) for record in self.records)
+        file.writelines(to_line(record) for record in self.records)
 
 
-def line_of(record: Record) -> str:
+def to_line(record: Record) -> str:
     """Serialize a record as one line, including the newline."""
     return record.model_dump_json() + "\n"
 
 
-def _records(file: Iterable[str]) -> Iterator[Record]:
+def _parse_records(file: Iterable[str]) -> Iterator[Record]:
     for number, line in enumerate(file, start=1):
         if len(line) > LINE_CHARACTERS_MAX:
             raise BrokenHistory(number, f"longer than {LINE_CHARACTERS_MAX} characters")
@@ -229,14 +229,14 @@ def _records(file: Iterable[str]) -> Iterator[Record]:
         try:
             record: Record = RECORD.validate_json(line)
         except ValidationError as error:
-            raise BrokenHistory(number, _said(error)) from error
+            raise BrokenHistory(number, _describe_error(error)) from error
         yield record
 
 
-def _said(error: ValidationError) -> str:
+def _describe_error(error: ValidationError) -> str:
     first = error.errors(include_url=False, include_input=False)[0]
-    place = ".".join(str(part) for part in first["loc"])
-    return f"{place}: {first['msg']}" if place else first["msg"]
+    location = ".".join(str(part) for part in first["loc"])
+    return f"{location}: {first['msg']}" if location else first["msg"]
 
 
 def _header(records: tuple[Record, ...]) -> Header:
@@ -251,7 +251,7 @@ def _header(records: tuple[Record, ...]) -> Header:
     return header
 
 
-def _check_ends(records: tuple[Record, ...]) -> None:
+def _check_closed(records: tuple[Record, ...]) -> None:
     for record in records[:-1]:
         if isinstance(record, Closed):
             raise BrokenHistory(record.line + 1, "this record follows the closing record")
@@ -266,17 +266,17 @@ def _check_ends(records: tuple[Record, ...]) -> None:
 
 
 def _check_operations(records: tuple[Record, ...]) -> None:
-    asked: dict[int, Invoked] = {}
+    invoked: dict[int, Invoked] = {}
     answered: set[int] = set()
     for record in records:
         if isinstance(record, Invoked):
-            if record.operation in asked:
+            if record.operation in invoked:
                 raise BrokenHistory(
                     record.line, f"operation {record.operation} was already invoked"
                 )
-            asked[record.operation] = record
+            invoked[record.operation] = record
         elif isinstance(record, Answered):
-            sent = asked.get(record.operation)
+            sent = invoked.get(record.operation)
             if sent is None or record.operation in answered:
                 raise BrokenHistory(
                     record.line, f"operation {record.operation} is not waiting for a response"
@@ -287,15 +287,15 @@ def _check_operations(records: tuple[Record, ...]) -> None:
                     record.line,
                     f"the response is timestamped before its request in line {sent.line}",
                 )
-            missing = _missing(sent.ask, record)
+            missing = _missing_field(sent.ask, record)
             if missing:
                 raise BrokenHistory(record.line, f"the response has no {missing}")
-    for operation, sent in asked.items():
+    for operation, sent in invoked.items():
         if operation not in answered:
             raise BrokenHistory(sent.line, f"operation {operation} has no response")
 
 
-def _missing(ask: Ask, answer: Answered) -> str:
+def _missing_field(ask: ClientRequest, answer: Answered) -> str:
     """Return the name of a required field that a response lacks, or an empty string."""
     if answer.outcome is not Outcome.OK:
         return ""

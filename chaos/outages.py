@@ -9,7 +9,7 @@ from itertools import pairwise
 
 from chaos.history import History
 
-_BEHIND_MS = 3_000
+_AFTERMATH_MS = 3_000
 """An outage that starts within this time after a fault ends is attributed to that fault."""
 
 
@@ -25,10 +25,10 @@ def outages_ms(history: History) -> dict[int, int]:
     accepted = accepted_ms(history)
     begins = sorted(fault.began.at_us // 1000 for fault in history.faults)
     return {
-        fault.began.fault: _longest(
+        fault.began.fault: _longest_gap(
             accepted,
             first_ms=fault.began.at_us // 1000,
-            last_ms=fault.ended.at_us // 1000 + _BEHIND_MS,
+            last_ms=fault.ended.at_us // 1000 + _AFTERMATH_MS,
             begins=begins,
         )
         for fault in history.faults
@@ -36,7 +36,7 @@ def outages_ms(history: History) -> dict[int, int]:
     }
 
 
-def alone(history: History) -> set[int]:
+def isolated_faults(history: History) -> set[int]:
     """Return the numbers of the faults that overlapped with no other fault."""
     spans = {
         fault.began.fault: (
@@ -56,15 +56,15 @@ def alone(history: History) -> set[int]:
     }
 
 
-def _longest(accepted: list[int], *, first_ms: int, last_ms: int, begins: list[int]) -> int:
+def _longest_gap(accepted: list[int], *, first_ms: int, last_ms: int, begins: list[int]) -> int:
     later = bisect_right(begins, first_ms)
     next_ms = begins[later] if later < len(begins) else None
     if next_ms is not None:
         last_ms = min(last_ms, next_ms)
     first = max(0, bisect_left(accepted, first_ms) - 1)
-    behind = bisect_right(accepted, last_ms)
+    past_window = bisect_right(accepted, last_ms)
     # An outage at the end of the window lasts until the next acknowledgement or the next fault.
-    heard_ms = accepted[behind] if behind < len(accepted) else last_ms
-    end_ms = heard_ms if next_ms is None else min(heard_ms, next_ms)
-    gaps = (after - before for before, after in pairwise([*accepted[first:behind], end_ms]))
+    next_accepted_ms = accepted[past_window] if past_window < len(accepted) else last_ms
+    end_ms = next_accepted_ms if next_ms is None else min(next_accepted_ms, next_ms)
+    gaps = (after - before for before, after in pairwise([*accepted[first:past_window], end_ms]))
     return max(gaps, default=0)

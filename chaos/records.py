@@ -11,10 +11,10 @@ from typing import Annotated, Any, Final, Literal, Self
 
 from pydantic import Field, JsonValue, TypeAdapter, model_validator
 
-from chaos.declared import Header
-from chaos.outside import Outside, Publish
-from chaos.record import Record, Value
-from molecule.model.execution import TERMINAL, ExecutionState
+from chaos.external_records import ExternalRecord, Publish
+from chaos.history_header import Header
+from chaos.record_base import Record, Value
+from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
 
 
 class Outcome(StrEnum):
@@ -102,7 +102,7 @@ class Swap(Value):
     value: JsonValue
 
 
-Ask = Annotated[
+ClientRequest = Annotated[
     Submit | Publish | Cancel | Show | Read | Write | Swap, Field(discriminator="action")
 ]
 
@@ -113,7 +113,7 @@ class Invoked(Record):
     kind: Literal["invoked"] = "invoked"
     operation: int
     client: str
-    ask: Ask
+    ask: ClientRequest
 
 
 class Answered(Record):
@@ -298,7 +298,7 @@ class TimelineRow(Value):
     facts: dict[str, JsonValue] = Field(default_factory=dict)
 
     @model_validator(mode="after")
-    def _an_end_tells_its_state(self) -> Self:
+    def _require_terminal_state(self) -> Self:
         if self.kind == "ended" and self.facts.get("state") not in TERMINAL:
             raise ValueError("an `ended` row must have a terminal state")
         return self
@@ -386,7 +386,7 @@ AnyRecord = Annotated[
     | Word
     | Ending
     | Timeline
-    | Outside
+    | ExternalRecord
     | Books
     | Probed
     | Measured

@@ -9,10 +9,10 @@ from typing import Annotated, Final, Literal, Self
 
 from pydantic import Field, field_validator, model_validator
 
-from molecule.model.backups import BackupSettings
-from molecule.model.keeping import Headroom, Retention, Settings
-from molecule.model.limits import ExpressionLimits, WatchdogLimits
-from molecule.model.telemetry_settings import TelemetrySettings
+from molecule.model.settings.backup_settings import BackupSettings
+from molecule.model.settings.limits import ExpressionLimits, WatchdogLimits
+from molecule.model.settings.storage_settings import Headroom, Retention, Settings
+from molecule.model.settings.telemetry_settings import TelemetrySettings
 
 NODE_NAME: Final = r"^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$"
 Name = Annotated[str, Field(pattern=NODE_NAME)]

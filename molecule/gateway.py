@@ -4,7 +4,7 @@ The supervisor starts it, passes its settings in environment variables, and outl
 is stateless, so it can be killed at any time. It imports neither Raft nor storage.
 """
 
-from molecule.telemetry import lean
+from molecule.telemetry import startup_tuning
 
 # isort: split
 import asyncio
@@ -22,12 +22,11 @@ from typing import Any, Final
 import structlog
 import uvloop
 
-from molecule.api import listener
-from molecule.api.application import build, patient
-from molecule.api.hold import Patience
-from molecule.api.live_certificate import LiveCertificate
+from molecule.api import server as api_server
+from molecule.api.application import build, real_retry_timing
+from molecule.api.certificate_reloader import CertificateReloader
+from molecule.api.http.retry import RetryTiming
 from molecule.config import Limits, NodeConfig
-from molecule.model import shortages
 from molecule.model.errors import (
     DeadlineExceeded,
     InvalidConfig,
@@ -35,9 +34,10 @@ from molecule.model.errors import (
     OutcomeUnknown,
     Unavailable,
 )
+from molecule.model.runtime import resource_shortages
 from molecule.rpc import errors
 from molecule.rpc.local_channel import local_channel
-from molecule.rpc.submissions import SubmissionCalls
+from molecule.rpc.submissions import SubmissionClient
 from molecule.telemetry import logs, otlp
 from molecule.wire.v1.door_pb2 import (
     ActRequest,
@@ -50,30 +50,30 @@ from molecule.wire.v1.door_pb2 import (
 )
 from molecule.wire.v1.door_pb2_grpc import DoorStub
 from molecule.wire.v1.submissions_pb2_grpc import SubmissionsStub
-from molecule.worker import kernel
+from molecule.worker.node_client import kernel_lease
 
 log = structlog.get_logger()
 
 EXIT_CONFIG: Final = 78
 """Exit code for a configuration error. It signals to the supervisor that a restart cannot help."""
 
-_OBJECTS: Final = 20_000
+_GC_THRESHOLD: Final = 20_000
 """Garbage collection threshold in new objects. One request creates a few hundred."""
 
-_SPANS_S: Final = 1.0
+_SPAN_FLUSH_S: Final = 1.0
 """How long a stopping gateway waits for its last trace spans to be exported."""
 
 _BIND_PAUSE_MS: Final = 100
-_LONG_S: Final = 1e9
+_EXPIRE_ALL_S: Final = 1e9
 """A clock jump that exceeds the deadline of every waiting request."""
 
 
-class GrpcDoor:
+class GrpcNodeClient:
     """The gateway's gRPC client for the node process, connected over its Unix socket."""
 
     def __init__(self, channel: Any, limits: Limits) -> None:
         self._stub: Any = DoorStub(channel)
-        self._submissions = SubmissionCalls(SubmissionsStub(channel), limits, _of_link)
+        self._submissions = SubmissionClient(SubmissionsStub(channel), limits, _transport_error)
 
     async def run(self) -> None:
         """Forward submissions to the node process until cancelled."""
@@ -85,36 +85,36 @@ class GrpcDoor:
 
     async def wait_for(self, request: AwaitRequest, *, timeout_s: float) -> AwaitReply:
         """Send a request that waits for an execution's result."""
-        with _from_node_process():
+        with _translate_errors():
             reply: AwaitReply = await self._stub.Await(request, timeout=timeout_s)
         return reply
 
     async def read(self, request: ReadRequest, *, timeout_s: float) -> ReadReply:
         """Send a read request to the node process."""
-        with _from_node_process():
+        with _translate_errors():
             reply: ReadReply = await self._stub.Read(request, timeout=timeout_s)
         return reply
 
     async def act(self, request: ActRequest, *, timeout_s: float) -> ReadReply:
         """Send an action request to the node process."""
-        with _from_node_process():
+        with _translate_errors():
             reply: ReadReply = await self._stub.Act(request, timeout=timeout_s)
         return reply
 
 
 @contextlib.contextmanager
-def _from_node_process() -> Iterator[None]:
+def _translate_errors() -> Iterator[None]:
     """Re-raise the node's errors, and replace transport errors, which reveal local paths."""
     try:
-        with errors.translated():
+        with errors.translate_errors():
             yield
     except (Unavailable, DeadlineExceeded) as error:
-        if _was_sent(error.__cause__):
+        if _came_from_node(error.__cause__):
             raise
-        raise _of_link(error) from None
+        raise _transport_error(error) from None
 
 
-def _of_link(error: MoleculeError) -> MoleculeError:
+def _transport_error(error: MoleculeError) -> MoleculeError:
     """Convert a transport failure into the error that API callers receive."""
     if not isinstance(error, Unavailable | DeadlineExceeded):
         return error
@@ -125,14 +125,14 @@ def _of_link(error: MoleculeError) -> MoleculeError:
     return Unavailable("the node process is not running yet; it is being started")
 
 
-def _was_sent(cause: BaseException | None) -> bool:
+def _came_from_node(cause: BaseException | None) -> bool:
     """Return whether the error was sent by the node process, rather than by the transport."""
     trailing: Any = getattr(cause, "trailing_metadata", tuple)()
     return any(key == errors.METADATA_KEY for key, _ in trailing or ())
 
 
 @dataclass(frozen=True, slots=True)
-class Told:
+class GatewaySettings:
     """The gateway's startup settings, which the supervisor passes in environment variables."""
 
     config: NodeConfig
@@ -141,7 +141,7 @@ class Told:
     supervisor: int
 
     @classmethod
-    def by(cls, environ: Mapping[str, str]) -> "Told":
+    def from_environ(cls, environ: Mapping[str, str]) -> "GatewaySettings":
         """Read the settings. Raises `InvalidConfig` if no supervisor started this process."""
         try:
             return cls(
@@ -155,30 +155,34 @@ class Told:
             raise InvalidConfig(message) from None
 
 
-async def run(told: Told) -> None:
+async def run(settings: GatewaySettings) -> None:
     """Serve requests until SIGTERM or SIGINT. Raises `InvalidConfig` if it cannot start."""
-    config = told.config
+    config = settings.config
     files = config.http_tls or config.tls
-    context = listener.tls_context(files, setting="http_tls")
-    certificate = LiveCertificate(files, context)
+    context = api_server.tls_context(files, setting="http_tls")
+    certificate = CertificateReloader(files, context)
     listening = await _bind(config)
     channel = local_channel(
-        told.socket_path, secret=told.secret, role="gateway", name=config.id, limits=config.limits
+        settings.socket_path,
+        secret=settings.secret,
+        role="gateway",
+        name=config.id,
+        limits=config.limits,
     )
     loop = asyncio.get_running_loop()
     stopping = asyncio.Event()
-    door = GrpcDoor(channel, config.limits)
-    patience = _until(stopping, config.limits)
-    spans = otlp.of(config, os.environ, role="gateway")
+    node_client = GrpcNodeClient(channel, config.limits)
+    retry_policy = _retry_until_stopped(stopping, config.limits)
+    spans = otlp.start_recorder(config, os.environ, role="gateway")
     app = build(
-        door,
+        node_client,
         config.limits,
-        patience=patience,
-        expired=certificate.expired,
-        take_certificate=certificate.look,
+        retry_timing=retry_policy,
+        expired=certificate.expiry_message,
+        take_certificate=certificate.reload,
         spans=spans,
     )
-    server = listener.server(app, context, limits=config.limits)
+    server = api_server.create_server(app, context, limits=config.limits)
 
     def stop() -> None:
         stopping.set()
@@ -189,44 +193,46 @@ async def run(told: Told) -> None:
     try:
         log.info("gateway_started", http=config.http)
         async with asyncio.TaskGroup() as group:
-            beside = [group.create_task(part) for part in (door.run(), certificate.run())]
+            background = [
+                group.create_task(part) for part in (node_client.run(), certificate.run())
+            ]
             await server.serve(sockets=[listening])
-            for task in beside:
+            for task in background:
                 task.cancel()
     finally:
         await channel.close()
         if spans is not None:
-            await asyncio.to_thread(spans.close, within_s=_SPANS_S)
+            await asyncio.to_thread(spans.close, within_s=_SPAN_FLUSH_S)
 
 
 def main() -> int:
     """Run the gateway. Return 0 on a stop, 78 on a configuration error, 1 on a transient one."""
     logs.configure(node="", role="gateway", level="info")
     try:
-        told = Told.by(os.environ)
+        settings = GatewaySettings.from_environ(os.environ)
         # Die immediately with the supervisor, because the node's next gateway needs the port.
-        kernel.die_with_parent(told.supervisor)
-        config = told.config
+        kernel_lease.die_with_parent(settings.supervisor)
+        config = settings.config
         logs.configure(
             node=config.id, role="gateway", level=config.log_level, form=config.log_format
         )
-        lean.settle(objects=_OBJECTS)
-        uvloop.run(run(told))
+        startup_tuning.freeze_heap(objects=_GC_THRESHOLD)
+        uvloop.run(run(settings))
     except InvalidConfig as error:
         # Log the reason without a traceback, which would bury it.
         log.error("gateway_not_started", reason=error.message, **error.facts)  # noqa: TRY400
-        return 1 if shortages.may_pass(error) else EXIT_CONFIG
+        return 1 if resource_shortages.is_transient(error) else EXIT_CONFIG
     return 0
 
 
-def _until(stopping: asyncio.Event, limits: Limits) -> Patience:
+def _retry_until_stopped(stopping: asyncio.Event, limits: Limits) -> RetryTiming:
     """Return a retry policy whose deadlines all expire when the gateway stops.
 
     Waiting callers then receive the last known state and their idempotency key.
     """
-    patience = patient(limits)
+    policy = real_retry_timing(limits)
     return replace(
-        patience, now_s=lambda: patience.now_s() + (_LONG_S if stopping.is_set() else 0.0)
+        policy, now_s=lambda: policy.now_s() + (_EXPIRE_ALL_S if stopping.is_set() else 0.0)
     )
 
 
@@ -234,13 +240,13 @@ async def _bind(config: NodeConfig) -> socket.socket:
     """Bind the listening socket, retrying briefly while a previous gateway holds the port."""
     for _ in range(config.limits.http_bind_ms_max // _BIND_PAUSE_MS):
         try:
-            return listener.bind(config.http_listen or config.http, setting="http")
+            return api_server.bind(config.http_listen or config.http, setting="http")
         except InvalidConfig as error:
             if error.facts.get("errno") != errno.EADDRINUSE:
                 raise
         # There is no event for a port becoming free.
         await asyncio.sleep(_BIND_PAUSE_MS / 1000)
-    return listener.bind(config.http_listen or config.http, setting="http")
+    return api_server.bind(config.http_listen or config.http, setting="http")
 
 
 if __name__ == "__main__":

@@ -39,8 +39,8 @@ def memfd_create(name: str) -> int:
     return _checked(_LIBC.memfd_create(name.encode(), _CLOSE_ON_EXEC))
 
 
-def _checked(answer: int) -> int:
-    if answer < 0:
+def _checked(result: int) -> int:
+    if result < 0:
         code = ctypes.get_errno()
         raise OSError(code, os.strerror(code))
-    return answer
+    return result

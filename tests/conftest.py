@@ -8,7 +8,7 @@ from collections.abc import Iterator
 import pytest
 from hypothesis import HealthCheck, settings
 
-from molecule.cli import local_files
+from molecule.cli.local import cluster_folder
 
 # Examples are derandomized so that a commit gives the same result on every run. There are no
 # deadlines because test machines are slow and shared.
@@ -48,7 +48,7 @@ def _ports() -> Iterator[None]:
     number = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
     count = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(local_files, "_PORTS", local_files._PORTS[number % count :: count])
+        patch.setattr(cluster_folder, "_PORTS", cluster_folder._PORTS[number % count :: count])
         yield
 
 

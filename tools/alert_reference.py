@@ -1,7 +1,7 @@
 """Generates the table of alerts and the header of each runbook from the alert definitions."""
 
-from molecule.model.alerts import ALERTS, Alert
-from molecule.model.conditions import Always
+from molecule.model.alerting.alert_catalog import ALERTS, Alert
+from molecule.model.alerting.conditions import Always
 from tools.markdown_format import table
 
 

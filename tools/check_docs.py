@@ -10,7 +10,7 @@ import sys
 from collections.abc import Callable, Mapping
 from pathlib import PurePosixPath
 
-from molecule.cli import alert_rules
+from molecule.cli.commands import prometheus_rules
 from tools.dashboards import grafana
 from tools.generated_sections import GENERATORS
 from tools.markdown_format import slug
@@ -88,7 +88,7 @@ def _read_pages() -> dict[str, str]:
 
 
 def _generated_files() -> dict[str, str]:
-    return {**grafana.files(), "helm/molecule/files/rules.yaml": alert_rules.written()}
+    return {**grafana.files(), "helm/molecule/files/rules.yaml": prometheus_rules.rules_yaml()}
 
 
 def find_problems() -> list[str]:

@@ -11,10 +11,10 @@ from pydantic import BaseModel
 
 from chaos.report.record import reliability
 from molecule.config import Limits, NodeConfig, Timing
-from molecule.definition import routing
-from molecule.model.alerts import ALERTS
-from molecule.model.backups import BackupSettings
-from molecule.model.execution import ACTIVE, PARKED, TERMINAL, TRANSITIONS
+from molecule.definition.resources import notification_routes
+from molecule.model.alerting.alert_catalog import ALERTS
+from molecule.model.runtime.execution_states import ACTIVE, PARKED, TERMINAL, TRANSITIONS
+from molecule.model.settings.backup_settings import BackupSettings
 from tests.bench.page import performance
 from tools import alert_reference, chart_values, component_reference, metric_reference, sizing
 from tools.markdown_format import default_value, table
@@ -79,7 +79,7 @@ GENERATORS: Final[Mapping[str, Callable[[], str]]] = {
     "timings": partial(_defaults_table, Timing, "Default (ms)"),
     "limits": partial(_defaults_table, Limits, "Default"),
     "components": component_reference.components,
-    "routes": partial(component_reference.field_table, routing.FIELDS),
+    "routes": partial(component_reference.field_table, notification_routes.FIELDS),
     "performance": performance,
     "reliability": reliability,
     "chart values": chart_values.values,

@@ -6,7 +6,7 @@ from typing import Any, Final, NamedTuple
 
 from prometheus_client import CollectorRegistry
 
-from molecule.api.metrics import GatewayMetrics
+from molecule.api.middleware.metrics import GatewayMetrics
 from molecule.config import Limits
 from molecule.telemetry.node_metrics import NodeMetrics
 from tools.markdown_format import code_list, table

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from functools import cached_property
 from typing import Any, Final
 
-from molecule.model.keeping import Retention
+from molecule.model.settings.storage_settings import Retention
 from tools.markdown_format import table
 from tools.repository import ROOT
 

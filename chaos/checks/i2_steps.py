@@ -11,37 +11,41 @@ from collections.abc import Iterator
 from itertools import pairwise
 
 from chaos.checks.violation import Violation, sorted_lines
-from chaos.declared import DeclaredProcess
 from chaos.history import History
+from chaos.history_header import DeclaredProcess
 from chaos.records import EffectSeen, Ending, Timeline
-from molecule.model.execution import ExecutionState
+from molecule.model.runtime.execution_states import ExecutionState
 
 
 def violations(history: History) -> tuple[Violation, ...]:
     """Return all violations of I2."""
-    heard: dict[tuple[str, str], set[int]] = defaultdict(set)
+    effect_lines: dict[tuple[str, str], set[int]] = defaultdict(set)
     first: dict[tuple[str, str], EffectSeen] = {}
     for effect in history.each(EffectSeen):
-        heard[effect.origin, effect.step].add(effect.line)
-        known = first.setdefault((effect.origin, effect.step), effect)
-        if effect.at_us < known.at_us:
+        effect_lines[effect.origin, effect.step].add(effect.line)
+        earliest = first.setdefault((effect.origin, effect.step), effect)
+        if effect.at_us < earliest.at_us:
             first[effect.origin, effect.step] = effect
-    found: list[Violation] = []
-    for execution, told in history.endings.items():
-        declared = history.header.processes.get(told[0].process)
+    results: list[Violation] = []
+    for execution, reports in history.endings.items():
+        declared = history.header.processes.get(reports[0].process)
         if declared is None:
             continue
         timeline = history.timelines.get(execution)
-        committed = _committed(timeline)
-        completed = [ending for ending in told if ending.state is ExecutionState.COMPLETED]
+        committed = _committed_counts(timeline)
+        completed = [ending for ending in reports if ending.state is ExecutionState.COMPLETED]
         if completed:
-            found += _completed(completed, declared, heard=heard, timeline=timeline)
-        found += _turns(told[0], declared, first=first)
-        found += _told(told[0], declared, committed=committed, heard=heard, timeline=timeline)
-    return tuple(found)
+            results += _check_completed(
+                completed, declared, effect_lines=effect_lines, timeline=timeline
+            )
+        results += _check_step_order(reports[0], declared, first=first)
+        results += _check_committed(
+            reports[0], declared, committed=committed, effect_lines=effect_lines, timeline=timeline
+        )
+    return tuple(results)
 
 
-def _committed(timeline: Timeline | None) -> dict[str, int]:
+def _committed_counts(timeline: Timeline | None) -> dict[str, int]:
     """Count how often the timeline records each step as done."""
     counts: dict[str, int] = defaultdict(int)
     for row in timeline.rows if timeline is not None else ():
@@ -53,18 +57,18 @@ def _committed(timeline: Timeline | None) -> dict[str, int]:
     return counts
 
 
-def _completed(
+def _check_completed(
     completed: list[Ending],
     declared: DeclaredProcess,
     *,
-    heard: dict[tuple[str, str], set[int]],
+    effect_lines: dict[tuple[str, str], set[int]],
     timeline: Timeline | None,
 ) -> Iterator[Violation]:
     """Check that a completed execution ran every declared step and recorded it."""
     ending = completed[0]
     lines = {one.line for one in completed}
     for step in declared.steps:
-        if not heard.get((ending.origin, step.step)):
+        if not effect_lines.get((ending.origin, step.step)):
             yield Violation(
                 "I2",
                 "completed without a step",
@@ -74,9 +78,9 @@ def _completed(
             )
     if timeline is None or any(row.kind == "truncated" for row in timeline.rows):
         return
-    told = _committed(timeline)
+    committed = _committed_counts(timeline)
     for step in declared.steps:
-        if step.step not in told:
+        if step.step not in committed:
             yield Violation(
                 "I2",
                 "completed, and a step is not in the timeline",
@@ -86,13 +90,13 @@ def _completed(
             )
 
 
-def _turns(
+def _check_step_order(
     ending: Ending, declared: DeclaredProcess, *, first: dict[tuple[str, str], EffectSeen]
 ) -> Iterator[Violation]:
     """Check that the steps first reached the target in their declared order."""
     names = [step.step for step in declared.steps]
-    heard = [first[ending.origin, name] for name in names if (ending.origin, name) in first]
-    for earlier, later in pairwise(heard):
+    arrivals = [first[ending.origin, name] for name in names if (ending.origin, name) in first]
+    for earlier, later in pairwise(arrivals):
         if later.at_us < earlier.at_us:
             yield Violation(
                 "I2",
@@ -103,12 +107,12 @@ def _turns(
             )
 
 
-def _told(
+def _check_committed(
     ending: Ending,
     declared: DeclaredProcess,
     *,
     committed: dict[str, int],
-    heard: dict[tuple[str, str], set[int]],
+    effect_lines: dict[tuple[str, str], set[int]],
     timeline: Timeline | None,
 ) -> Iterator[Violation]:
     """Check that each committed step had its effect and did not run again."""
@@ -116,7 +120,7 @@ def _told(
         return
     for step in declared.steps:
         times = committed.get(step.step, 0)
-        effects = heard.get((ending.origin, step.step), set())
+        effects = effect_lines.get((ending.origin, step.step), set())
         if times and not effects and ending.state is not ExecutionState.COMPLETED:
             yield Violation(
                 "I2",

@@ -13,16 +13,16 @@ from collections.abc import Iterator
 from itertools import pairwise
 
 from chaos.checks.violation import Violation, sorted_lines
-from chaos.declared import DeclaredStep
 from chaos.history import History
+from chaos.history_header import DeclaredStep
 from chaos.records import EffectSeen
 from molecule.model.effect import Effect
 
 
 def violations(history: History) -> tuple[Violation, ...]:
     """Return all violations of I3."""
-    executions = Counter(told[0].origin for told in history.endings.values())
-    process_of = {told[0].origin: told[0].process for told in history.endings.values()}
+    executions = Counter(reports[0].origin for reports in history.endings.values())
+    process_of = {reports[0].origin: reports[0].process for reports in history.endings.values()}
     for submit, operation in history.submissions:
         if operation.is_ok:
             process_of.setdefault(operation.answered.execution, submit.process)
@@ -34,26 +34,28 @@ def violations(history: History) -> tuple[Violation, ...]:
     by_step: dict[tuple[str, str], list[EffectSeen]] = defaultdict(list)
     for effect in history.each(EffectSeen):
         by_step[effect.origin, effect.step].append(effect)
-    found: list[Violation] = []
-    owners = _owners(history)
+    results: list[Violation] = []
+    owners = _assignment_counts(history)
     for (origin, name), arrived in by_step.items():
         process = process_of.get(origin, "")
         step = declared.get((process, name))
         if step is not None:
-            found += _of_step(step, origin, arrived=arrived, allowed=max(1, executions[origin]))
+            results += _check_step(
+                step, origin, arrived=arrived, allowed=max(1, executions[origin])
+            )
             if step.effect is not Effect.ONCE and origin in owners:
-                found += _repeats(history, arrived, owners=owners[origin])
+                results += _check_repeats(history, arrived, owners=owners[origin])
         elif process in history.header.processes:
-            found.append(
+            results.append(
                 _violation(
                     "a step that nobody declared", f"{origin}: {name} of {process}", arrived=arrived
                 )
             )
-        found += _bytes(origin, arrived)
-    return (*found, *_shared(history), *_mixed(history))
+        results += _check_same_bytes(origin, arrived)
+    return (*results, *_check_shared_keys(history), *_check_documents(history))
 
 
-def _shared(history: History) -> Iterator[Violation]:
+def _check_shared_keys(history: History) -> Iterator[Violation]:
     """Check that no two steps share an effect key; the target would drop the second."""
     arrived: dict[str, list[EffectSeen]] = defaultdict(list)
     for effect in history.each(EffectSeen):
@@ -66,7 +68,7 @@ def _shared(history: History) -> Iterator[Violation]:
             )
 
 
-def _mixed(history: History) -> Iterator[Violation]:
+def _check_documents(history: History) -> Iterator[Violation]:
     """Check that each execution processes the document that it was submitted with."""
     by_key: dict[str, str] = {}
     by_execution: dict[str, str] = {}
@@ -78,48 +80,50 @@ def _mixed(history: History) -> Iterator[Violation]:
     for effect in history.each(EffectSeen):
         endings = history.endings.get(effect.origin)
         # If the two differ, the keys were mixed up, which I1 reports.
-        asked = {by_execution.get(effect.origin, "")}
-        asked.add(by_key.get(endings[0].idempotency_key, "") if endings else "")
-        if any(asked) and effect.about not in {"", *asked}:
+        submitted = {by_execution.get(effect.origin, "")}
+        submitted.add(by_key.get(endings[0].idempotency_key, "") if endings else "")
+        if any(submitted) and effect.about not in {"", *submitted}:
             yield _violation(
                 "an effect with the document of another",
-                f"{effect.effect_key}: {effect.about}, but {max(asked)} was submitted",
+                f"{effect.effect_key}: {effect.about}, but {max(submitted)} was submitted",
                 arrived=[effect],
             )
 
 
-def _owners(history: History) -> dict[str, int]:
+def _assignment_counts(history: History) -> dict[str, int]:
     """Count the assignments of each origin, omitting those without a complete timeline."""
     counts: dict[str, int] = defaultdict(int)
-    cut: set[str] = set()
-    for execution, told in history.endings.items():
+    truncated: set[str] = set()
+    for execution, reports in history.endings.items():
         timeline = history.timelines.get(execution)
         kinds = Counter(row.kind for row in timeline.rows) if timeline is not None else Counter()
-        counts[told[0].origin] += kinds["assigned"]
+        counts[reports[0].origin] += kinds["assigned"]
         if timeline is None or kinds["truncated"]:
-            cut.add(told[0].origin)
-    return {origin: count for origin, count in counts.items() if origin not in cut}
+            truncated.add(reports[0].origin)
+    return {origin: count for origin, count in counts.items() if origin not in truncated}
 
 
-def _repeats(history: History, arrived: list[EffectSeen], *, owners: int) -> Iterator[Violation]:
+def _check_repeats(
+    history: History, arrived: list[EffectSeen], *, owners: int
+) -> Iterator[Violation]:
     """Check that each owner sends a request once, unless a fault or timeout intervened."""
     times = sorted(effect.at_us for effect in arrived)
     timed_out_ms = history.header.bounds.timed_out_ms
-    patience_us = float("inf") if timed_out_ms is None else timed_out_ms * 1000
-    alone = sum(
-        after - before < patience_us and not history.is_struck(before, after)
+    timeout_us = float("inf") if timed_out_ms is None else timed_out_ms * 1000
+    unexplained = sum(
+        after - before < timeout_us and not history.has_fault_between(before, after)
         for before, after in pairwise(times)
     )
-    if alone >= max(1, owners):
+    if unexplained >= max(1, owners):
         yield _violation(
             "repeated without a reason",
-            f"{arrived[0].effect_key}: repeated {alone} times without a fault, with "
+            f"{arrived[0].effect_key}: repeated {unexplained} times without a fault, with "
             f"{owners} owners",
             arrived=arrived,
         )
 
 
-def _of_step(
+def _check_step(
     step: DeclaredStep, origin: str, *, arrived: list[EffectSeen], allowed: int
 ) -> Iterator[Violation]:
     keys = sorted({effect.effect_key for effect in arrived})
@@ -141,7 +145,7 @@ def _of_step(
                 )
 
 
-def _bytes(origin: str, arrived: list[EffectSeen]) -> Iterator[Violation]:
+def _check_same_bytes(origin: str, arrived: list[EffectSeen]) -> Iterator[Violation]:
     """Check that every repeat of a request has the same bytes."""
     digests: dict[str, set[str]] = defaultdict(set)
     for effect in arrived:

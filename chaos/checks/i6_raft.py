@@ -21,21 +21,21 @@ def violations(history: History) -> tuple[Violation, ...]:
     """Return all violations of I6."""
     return tuple(
         chain(
-            _leaders(history),
-            _votes(history),
-            _prefixes(history),
-            _timelines(history),
-            _promises(history),
+            _check_leaders(history),
+            _check_votes(history),
+            _check_prefixes(history),
+            _check_timelines(history),
+            _check_durability(history),
         )
     )
 
 
-def _leaders(history: History) -> Iterator[Violation]:
+def _check_leaders(history: History) -> Iterator[Violation]:
     terms: dict[int, Led] = {}
     epochs: dict[int, Led] = {}
     for led in history.each(Led):
-        for what, number, known in (("term", led.term, terms), ("epoch", led.epoch, epochs)):
-            first = known.setdefault(number, led)
+        for what, number, by_number in (("term", led.term, terms), ("epoch", led.epoch, epochs)):
+            first = by_number.setdefault(number, led)
             if first.node != led.node:
                 yield Violation(
                     "I6",
@@ -44,14 +44,14 @@ def _leaders(history: History) -> Iterator[Violation]:
                     (first.node, led.node),
                     sorted_lines((first.line, led.line)),
                 )
-        given = epochs[led.epoch]
-        if given.node == led.node and given.term != led.term:
+        first_in_epoch = epochs[led.epoch]
+        if first_in_epoch.node == led.node and first_in_epoch.term != led.term:
             yield Violation(
                 "I6",
                 "an epoch was given twice",
-                f"{led.epoch} to {led.node} in term {given.term} and in term {led.term}",
+                f"{led.epoch} to {led.node} in term {first_in_epoch.term} and in term {led.term}",
                 (led.node,),
-                sorted_lines((given.line, led.line)),
+                sorted_lines((first_in_epoch.line, led.line)),
             )
     in_order = sorted(epochs.values(), key=lambda led: led.epoch)
     for earlier, later in pairwise(in_order):
@@ -66,7 +66,7 @@ def _leaders(history: History) -> Iterator[Violation]:
             )
 
 
-def _votes(history: History) -> Iterator[Violation]:
+def _check_votes(history: History) -> Iterator[Violation]:
     votes: dict[tuple[str, int], Voted] = {}
     for record in history.records:
         if isinstance(record, Wiped):
@@ -84,7 +84,7 @@ def _votes(history: History) -> Iterator[Violation]:
                 )
 
 
-def _prefixes(history: History) -> Iterator[Violation]:
+def _check_prefixes(history: History) -> Iterator[Violation]:
     """Check that all nodes that applied an index have the same rolling hash at it."""
     digests: dict[int, Applied] = {}
     for applied in history.each(Applied):
@@ -99,7 +99,7 @@ def _prefixes(history: History) -> Iterator[Violation]:
             )
 
 
-def _timelines(history: History) -> Iterator[Violation]:
+def _check_timelines(history: History) -> Iterator[Violation]:
     """Check that all nodes report the same timeline for an execution at the end."""
     for timeline in history.each(Timeline):
         first = history.timelines[timeline.execution]
@@ -114,7 +114,7 @@ def _timelines(history: History) -> Iterator[Violation]:
 
 
 @dataclass(slots=True)
-class _Disk:
+class _LogProgress:
     """The highest log indexes that a node has acknowledged and applied.
 
     Only `_check_durability` updates it, while scanning the node's records.
@@ -124,26 +124,26 @@ class _Disk:
     applied: int = 0
     line: int = 0
 
-    def holds(self) -> int:
+    def required_index(self) -> int:
         """Return the index that the node's log must reach."""
         return max(self.promised, self.applied)
 
 
-def _promises(history: History) -> Iterator[Violation]:
+def _check_durability(history: History) -> Iterator[Violation]:
     """Check that acknowledged entries survive a restart unless a leader truncated them."""
-    disks: dict[str, _Disk] = defaultdict(_Disk)
+    disks: dict[str, _LogProgress] = defaultdict(_LogProgress)
     for record in history.records:
         match record:
             case Wiped(node=node):
-                disks[node] = _Disk()
+                disks[node] = _LogProgress()
             case Promised(node=node, index=index):
                 disk = disks[node]
-                if index > disk.holds():
+                if index > disk.required_index():
                     disk.line = record.line
                 disk.promised = max(disk.promised, index)
             case Applied(node=node, index=index):
                 disk = disks[node]
-                if index > disk.holds():
+                if index > disk.required_index():
                     disk.line = record.line
                 disk.applied = max(disk.applied, index)
             case Cut(node=node, index=index):
@@ -151,15 +151,19 @@ def _promises(history: History) -> Iterator[Violation]:
                 disk.promised = min(disk.promised, index - 1)
                 if index <= disk.applied:
                     detail = f"{node} truncated its log from {index} but had applied {disk.applied}"
-                    yield _on_disk("an applied entry was cut", node, detail, disk, record.line)
+                    yield _disk_violation(
+                        "an applied entry was cut", node, detail, disk, record.line
+                    )
             case Restarted(node=node, index=index):
                 disk = disks[node]
-                if index < disk.holds():
-                    detail = f"{node} had acknowledged {disk.holds()} but restarted with {index}"
-                    yield _on_disk("durable is less than promised", node, detail, disk, record.line)
+                if index < disk.required_index():
+                    detail = f"{node} had acknowledged {disk.required_index()} but restarted with {index}"
+                    yield _disk_violation(
+                        "durable is less than promised", node, detail, disk, record.line
+                    )
             case _:
                 pass
 
 
-def _on_disk(rule: str, node: str, detail: str, disk: _Disk, line: int) -> Violation:
+def _disk_violation(rule: str, node: str, detail: str, disk: _LogProgress, line: int) -> Violation:
     return Violation("I6", rule, detail, (node,), sorted_lines((disk.line, line)))

@@ -14,23 +14,23 @@ from pydantic import JsonValue
 
 from chaos.checks.violation import Violation, sorted_lines
 from chaos.history import History, Operation
-from chaos.linearizable import NEVER, Call, Finding, Judgement, judge
+from chaos.linearizability import NEVER, Call, SearchOutcome, SearchResult, check_register
 from chaos.records import Read, Swap, Write
 
-Called = list[tuple[Operation, Call]]
+RegisterCalls = list[tuple[Operation, Call]]
 
 
 def violations(history: History) -> tuple[Violation, ...]:
     """Return all violations of I7."""
-    found: list[Violation] = []
-    for name, called, finding in _judged(history):
-        if finding.judgement is not Judgement.NOT_LINEARIZABLE:
+    results: list[Violation] = []
+    for name, called, finding in _check_registers(history):
+        if finding.outcome is not SearchOutcome.NOT_LINEARIZABLE:
             continue
-        stuck = [called[place][0] for place in finding.stuck] or [one for one, _ in called]
-        found.append(
+        stuck = [called[index][0] for index in finding.stuck] or [one for one, _ in called]
+        results.append(
             Violation(
                 "I7",
-                f"a register is {finding.judgement}",
+                f"a register is {finding.outcome}",
                 f"{name}: {len(called)} operations; the longest valid linearization ends "
                 "before operation "
                 f"{', '.join(str(one.invoked.operation) for one in stuck[:5])}",
@@ -38,13 +38,15 @@ def violations(history: History) -> tuple[Violation, ...]:
                 sorted_lines(line for one in stuck for line in one.lines),
             )
         )
-    return tuple(found)
+    return tuple(results)
 
 
 def undecided(history: History) -> tuple[str, ...]:
     """Return the registers for which the search gave up due to too many unknown outcomes."""
     return tuple(
-        name for name, _, finding in _judged(history) if finding.judgement is Judgement.UNDECIDED
+        name
+        for name, _, finding in _check_registers(history)
+        if finding.outcome is SearchOutcome.UNDECIDED
     )
 
 
@@ -65,19 +67,20 @@ def unread(history: History) -> tuple[str, ...]:
 
 
 @lru_cache(maxsize=1)
-def _judged(history: History) -> tuple[tuple[str, Called, Finding], ...]:
+def _check_registers(history: History) -> tuple[tuple[str, RegisterCalls, SearchResult], ...]:
     """Check each register. The result is cached because a search takes seconds."""
-    registers: dict[str, Called] = defaultdict(list)
+    registers: dict[str, RegisterCalls] = defaultdict(list)
     for operation in history.operations:
-        call = call_of(operation)
+        call = to_call(operation)
         if call is not None and isinstance(operation.ask, Read | Write | Swap):
             registers[operation.ask.register_name].append((operation, call))
     return tuple(
-        (name, called, judge([call for _, call in called])) for name, called in registers.items()
+        (name, called, check_register([call for _, call in called]))
+        for name, called in registers.items()
     )
 
 
-def call_of(operation: Operation) -> Call | None:
+def to_call(operation: Operation) -> Call | None:
     """Convert an operation for the search; None if it observed and changed nothing."""
     if not operation.may_have_happened:
         return None
@@ -87,15 +90,17 @@ def call_of(operation: Operation) -> Call | None:
         case Read():
             if not operation.is_ok:
                 return None
-            return Call("read", began, ended, _text(operation.answered.value))
+            return Call("read", began, ended, _canonical_json(operation.answered.value))
         case Write(value=value):
-            return Call("write", began, ended, _text(value))
+            return Call("write", began, ended, _canonical_json(value))
         case Swap(value=value, expected=expected):
             matched = operation.answered.matched if operation.is_ok else None
-            return Call("swap", began, ended, _text(value), _text(expected), matched)
+            return Call(
+                "swap", began, ended, _canonical_json(value), _canonical_json(expected), matched
+            )
         case _:
             return None
 
 
-def _text(value: JsonValue) -> str | None:
+def _canonical_json(value: JsonValue) -> str | None:
     return None if value is None else json.dumps(value, sort_keys=True)

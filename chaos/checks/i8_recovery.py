@@ -10,11 +10,11 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import accumulate, chain
 
-from chaos import goals
-from chaos.checks import i8_deaths
+from chaos import recovery_goals
+from chaos.checks import i8_false_node_loss
 from chaos.checks.violation import Violation, sorted_lines
-from chaos.history import Fault, History
-from chaos.outages import alone, outages_ms
+from chaos.history import History, InjectedFault
+from chaos.outages import isolated_faults, outages_ms
 from chaos.records import Phase, Probed
 
 
@@ -33,8 +33,15 @@ class Recovery:
 
 def violations(history: History) -> tuple[Violation, ...]:
     """Return all violations of I8."""
-    deaths = i8_deaths.violations(history)
-    return tuple(chain(_nodes(history), _recovered(history), _outages(history), deaths))
+    false_losses = i8_false_node_loss.violations(history)
+    return tuple(
+        chain(
+            _check_nodes(history),
+            _check_recovery_time(history),
+            _check_outages(history),
+            false_losses,
+        )
+    )
 
 
 def recoveries(history: History) -> tuple[Recovery, ...]:
@@ -46,15 +53,15 @@ def recoveries(history: History) -> tuple[Recovery, ...]:
     )
     sent = [one for one, _ in accepted]
     # For each position, the earliest acknowledgement among the submissions from there on.
-    first_told = list(accumulate(reversed([told for _, told in accepted]), min))[::-1]
-    found = []
+    first_acknowledged = list(accumulate(reversed([message for _, message in accepted]), min))[::-1]
+    results = []
     for fault in history.faults:
         if fault.ended is None:
             continue
         end_us = fault.ended.at_us
-        place = bisect_left(sent, end_us)
-        first_us = first_told[place] if place < len(sent) else None
-        found.append(
+        index = bisect_left(sent, end_us)
+        first_us = first_acknowledged[index] if index < len(sent) else None
+        results.append(
             Recovery(
                 fault.began.fault,
                 fault.began.fault_kind,
@@ -62,18 +69,18 @@ def recoveries(history: History) -> tuple[Recovery, ...]:
                 None if first_us is None else (first_us - end_us) // 1000,
             )
         )
-    return tuple(found)
+    return tuple(results)
 
 
-def _nodes(history: History) -> Iterator[Violation]:
+def _check_nodes(history: History) -> Iterator[Violation]:
     """Check that each node responds and has no backlog in its last probe after the faults."""
     healed = max((fault.ended.line for fault in history.faults if fault.ended), default=0)
     calm = history.phase(Phase.CALM)
     after = max(healed, calm.line if calm is not None else 0)
     last: dict[str, Probed] = {}
-    for look in history.each(Probed):
-        if look.line > after:
-            last[look.node] = look
+    for probe in history.each(Probed):
+        if probe.line > after:
+            last[probe.node] = probe
     for node in history.header.nodes:
         probed = last.get(node)
         if probed is None or not probed.answered:
@@ -96,7 +103,7 @@ def _nodes(history: History) -> Iterator[Violation]:
             )
 
 
-def _recovered(history: History) -> Iterator[Violation]:
+def _check_recovery_time(history: History) -> Iterator[Violation]:
     allowed_ms = history.header.bounds.recovery_ms_max
     for recovery in recoveries(history):
         what = f"fault {recovery.fault} ({recovery.fault_kind})"
@@ -113,14 +120,14 @@ def _recovered(history: History) -> Iterator[Violation]:
             )
 
 
-def missed(history: History, times: int) -> Iterator[tuple[Fault, str]]:
+def missed_goals(history: History, times: int) -> Iterator[tuple[InjectedFault, str]]:
     """Yield each isolated fault whose outage exceeded `times` its goal, with a message."""
-    outages, on_its_own = outages_ms(history), alone(history)
+    outages, isolated = outages_ms(history), isolated_faults(history)
     for fault in history.faults:
-        if fault.confirmed is None or fault.began.fault not in outages.keys() & on_its_own:
+        if fault.confirmed is None or fault.began.fault not in outages.keys() & isolated:
             continue
         aim = str(fault.confirmed.evidence.get("aim", ""))
-        goal = goals.of_outage(fault.began.fault_kind, aim)
+        goal = recovery_goals.outage_goal(fault.began.fault_kind, aim)
         outage_ms = outages[fault.began.fault]
         if goal is not None and outage_ms > times * goal.longest_ms:
             what = f"fault {fault.began.fault} ({fault.began.fault_kind} of {aim})"
@@ -130,9 +137,9 @@ def missed(history: History, times: int) -> Iterator[tuple[Fault, str]]:
             )
 
 
-def _outages(history: History) -> Iterator[Violation]:
+def _check_outages(history: History) -> Iterator[Violation]:
     times = history.header.bounds.goals_times
     if times is not None:
-        for fault, told in missed(history, times):
+        for fault, message in missed_goals(history, times):
             ids, lines = (str(fault.began.fault),), (fault.began.line,)
-            yield Violation("I8", "nobody took work for too long", told, ids, lines)
+            yield Violation("I8", "nobody took work for too long", message, ids, lines)

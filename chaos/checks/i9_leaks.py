@@ -16,14 +16,14 @@ from chaos.records import Measured, Searched, Stored
 
 
 @dataclass(frozen=True, slots=True)
-class Compared:
+class LeakCoverage:
     """How much a run could check for leaks. Frequent kills reduce it, which is not a gap."""
 
     measured: int
     """The number of measured processes. Most of them exit before the run ends."""
     submissions: tuple[int, ...]
     """For each compared process, the number of submissions accepted between its measurements."""
-    nodes_not_judged: tuple[str, ...]
+    unchecked_nodes: tuple[str, ...]
 
     def __str__(self) -> str:
         if not self.submissions:
@@ -31,20 +31,20 @@ class Compared:
                 f"process leaks were not checked: none of {self.measured} processes "
                 "handled work after its warm-up and survived to the end"
             )
-        told = (
+        message = (
             f"leaks: {len(self.submissions)} of {self.measured} processes were compared, over"
             f" {min(self.submissions):,} to {max(self.submissions):,} submissions"
         )
-        without = ", ".join(self.nodes_not_judged)
-        return f"{told}; not checked on {without}" if without else told
+        without = ", ".join(self.unchecked_nodes)
+        return f"{message}; not checked on {without}" if without else message
 
 
 def violations(history: History) -> tuple[Violation, ...]:
     """Return all violations of I9."""
-    return (*_growth(history), *_canary(history))
+    return (*_check_growth(history), *_check_canary(history))
 
 
-def lives(history: History) -> tuple[tuple[Measured, Measured], ...]:
+def measurement_pairs(history: History) -> tuple[tuple[Measured, Measured], ...]:
     """Return the baseline (after warm-up) and final measurement of each process.
 
     Both may be from the same instant. `leak_coverage` counts the meaningful pairs.
@@ -59,54 +59,52 @@ def lives(history: History) -> tuple[tuple[Measured, Measured], ...]:
     return tuple((base[life], last) for life, last in end.items() if life in base)
 
 
-def compared(history: History) -> Compared:
+def leak_coverage(history: History) -> LeakCoverage:
     """Return which processes handled work between their measurements and could show a leak."""
     accepted = [one for _, one in history.submissions if one.is_ok]
     loads: list[tuple[str, int]] = []
-    for base, end in lives(history):
+    for base, end in measurement_pairs(history):
         between = sum(
             base.at_us <= one.invoked.at_us and one.answered.at_us <= end.at_us for one in accepted
         )
         if between:
             loads.append((base.node, between))
-    return Compared(
+    return LeakCoverage(
         measured=len({(one.node, one.life) for one in history.each(Measured)}),
         submissions=tuple(sorted(between for _, between in loads)),
-        nodes_not_judged=tuple(sorted(set(history.header.nodes) - {node for node, _ in loads})),
+        unchecked_nodes=tuple(sorted(set(history.header.nodes) - {node for node, _ in loads})),
     )
 
 
-def _growth(history: History) -> Iterator[Violation]:
+def _check_growth(history: History) -> Iterator[Violation]:
     bounds = history.header.bounds
-    for first, last in lives(history):
+    for first, last in measurement_pairs(history):
         for what, before, after, allowed in (
             ("memory", first.memory_bytes, last.memory_bytes, bounds.memory_growth_bytes_max),
             ("descriptors", first.descriptors, last.descriptors, bounds.descriptors_growth_max),
             ("tasks", first.tasks, last.tasks, bounds.tasks_growth_max),
         ):
             if after - before > allowed:
-                told = (
+                message = (
                     f"{last.life}: grew from {before} to {after}; the allowed growth is {allowed}"
                 )
-                yield _grown(what, last.node, told, lines=(first.line, last.line))
+                yield _growth_violation(what, last.node, message, lines=(first.line, last.line))
     stored = history.each(Stored)
     base = {one.node: one for one in reversed(stored) if one.moment == "base"}
     allowed = bounds.disk_growth_bytes_max
     for one in stored:
-        known = base.get(one.node, one)
-        if one.moment == "end" and one.disk_bytes - known.disk_bytes > allowed:
-            told = (
-                f"grew from {known.disk_bytes} to {one.disk_bytes}; the allowed growth is {allowed}"
-            )
-            yield _grown("disk", one.node, told, lines=(known.line, one.line))
+        baseline = base.get(one.node, one)
+        if one.moment == "end" and one.disk_bytes - baseline.disk_bytes > allowed:
+            message = f"grew from {baseline.disk_bytes} to {one.disk_bytes}; the allowed growth is {allowed}"
+            yield _growth_violation("disk", one.node, message, lines=(baseline.line, one.line))
 
 
-def _grown(what: str, node: str, told: str, *, lines: tuple[int, ...]) -> Violation:
-    detail = f"{node} {told}"
+def _growth_violation(what: str, node: str, message: str, *, lines: tuple[int, ...]) -> Violation:
+    detail = f"{node} {message}"
     return Violation("I9", f"{what} did not come back", detail, (node,), sorted_lines(lines))
 
 
-def _canary(history: History) -> Iterator[Violation]:
+def _check_canary(history: History) -> Iterator[Violation]:
     for searched in history.each(Searched):
         if searched.found:
             yield Violation(

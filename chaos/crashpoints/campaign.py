@@ -16,24 +16,24 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from chaos.crashpoints import syscalls
-from chaos.crashpoints.disk import Disk, Image
-from chaos.crashpoints.script import Violation, progress
+from chaos.crashpoints import strace_parser
+from chaos.crashpoints.disk_model import DiskImage, DiskModel
+from chaos.crashpoints.script_protocol import Violation, progress
 from chaos.crashpoints.scripts import SCRIPTS
-from chaos.crashpoints.syscalls import Operation, Said
+from chaos.crashpoints.strace_parser import Operation, ProgressMarker
 
 _MEMORY = Path("/dev/shm")
 _MEMORY_BYTES_MIN = 1 << 28
 
 
 @dataclass(frozen=True, slots=True)
-class Case:
+class CrashState:
     """One disk state after a crash, with its crash point and the script's progress."""
 
     script: str
     point: int
-    image: Image
-    begun: int
+    image: DiskImage
+    started: int
     done: int
 
     @property
@@ -51,22 +51,22 @@ class Result:
     points: int = 0
     kinds: Counter[str] = field(default_factory=Counter)
     """The number of states by kind, including duplicates."""
-    judged: int = 0
+    checked: int = 0
     """The number of distinct states that were checked."""
     violations: list[str] = field(default_factory=list)
 
-    def as_values(self) -> dict[str, Any]:
+    def to_json(self) -> dict[str, Any]:
         """Return the result as JSON-serializable values."""
         return {
             "script": self.script,
             "points": self.points,
-            "judged": self.judged,
+            "judged": self.checked,
             "kinds": dict(self.kinds),
             "violations": self.violations,
         }
 
 
-def recorded(script: str) -> tuple[str, list[Operation]]:
+def trace_script(script: str) -> tuple[str, list[Operation]]:
     """Run a script under strace and return its directory and its file operations.
 
     Raises OSError if strace is missing.
@@ -75,29 +75,29 @@ def recorded(script: str) -> tuple[str, list[Operation]]:
         folder, record = Path(base).resolve() / "files", Path(base) / "record"
         folder.mkdir()
         command = ["strace", "-f", "-qq", "-y", "-xx", "-s", str(1 << 26), "-o", str(record)]
-        command += ["-e", f"trace={syscalls.CALLS}", "-e", "signal=none"]
-        command += [sys.executable, "-m", "chaos.crashpoints.child", script, str(folder)]
+        command += ["-e", f"trace={strace_parser.CALLS}", "-e", "signal=none"]
+        command += [sys.executable, "-m", "chaos.crashpoints.traced_process", script, str(folder)]
         ran = subprocess.run(command, capture_output=True, text=True, check=False)
         if ran.returncode != 0:
             raise RuntimeError(f"the script {script} failed:\n{ran.stderr[-2000:]}")
         with record.open(encoding="ascii") as lines:
-            return str(folder), syscalls.operations(lines, within=str(folder))
+            return str(folder), strace_parser.parse_operations(lines, within=str(folder))
 
 
-def cases(script: str, folder: str, made: list[Operation]) -> Iterator[Case]:
+def crash_states(script: str, folder: str, operations: list[Operation]) -> Iterator[CrashState]:
     """Yield every crash state of every crash point, in order."""
-    disk = Disk(folder)
-    said: list[str] = []
-    for point, operation in enumerate(made):
-        if isinstance(operation, Said):
-            said.append(operation.text)
-        if disk.do(operation) or isinstance(operation, Said):
-            begun, done = progress(said)
+    disk = DiskModel(folder)
+    markers: list[str] = []
+    for point, operation in enumerate(operations):
+        if isinstance(operation, ProgressMarker):
+            markers.append(operation.text)
+        if disk.apply(operation) or isinstance(operation, ProgressMarker):
+            started, done = progress(markers)
             for image in disk.images(operation):
-                yield Case(script, point, image, begun, done)
+                yield CrashState(script, point, image, started, done)
 
 
-def _quick_folder() -> str | None:
+def _memory_folder() -> str | None:
     """Return a memory-backed directory for crash states, or None if it lacks space.
 
     Recovery syncs often, so thousands of states would mostly wait for a real disk. The disk model
@@ -108,16 +108,16 @@ def _quick_folder() -> str | None:
     return str(_MEMORY)
 
 
-def judge(case: Case) -> str:
+def check_state(case: CrashState) -> str:
     """Recover from a crash state and return the violation, or an empty string."""
-    with tempfile.TemporaryDirectory(prefix="molecule-crash-", dir=_quick_folder()) as base:
+    with tempfile.TemporaryDirectory(prefix="molecule-crash-", dir=_memory_folder()) as base:
         folder = Path(base)
         for name in sorted(case.image.folders):
             (folder / name).mkdir(parents=True)
         for name, content in case.image.files.items():
             (folder / name).write_bytes(content)
         try:
-            SCRIPTS[case.script].check(folder, case.begun, case.done)
+            SCRIPTS[case.script].check(folder, case.started, case.done)
         except Violation as broken:
             return f"{case.name}: {broken}"
         # any exception during recovery is a violation
@@ -134,17 +134,17 @@ def run(script: str, *, point: int | None = None) -> Result:
 
 def _run(script: str, point: int | None) -> Result:
     result = Result(script)
-    folder, made = recorded(script)
-    known: set[object] = set()
+    folder, operations = trace_script(script)
+    seen: set[object] = set()
     points: set[int] = set()
-    for case in cases(script, folder, made):
+    for case in crash_states(script, folder, operations):
         points.add(case.point)
         result.kinds[case.image.kind] += 1
-        key = (case.image.key, case.begun, case.done)
-        if (point is None or case.point == point) and key not in known:
-            known.add(key)
-            result.judged += 1
-            violation = judge(case)
+        key = (case.image.key, case.started, case.done)
+        if (point is None or case.point == point) and key not in seen:
+            seen.add(key)
+            result.checked += 1
+            violation = check_state(case)
             if violation:
                 result.violations.append(violation)
     result.points = len(points)

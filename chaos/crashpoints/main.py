@@ -17,9 +17,9 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, Final
 
-from chaos.commit import commit
 from chaos.crashpoints import campaign
 from chaos.crashpoints.scripts import SCRIPTS
+from chaos.git_commit import current_commit
 
 POINTS_MIN: Final[Mapping[str, int]] = {
     "journal": 100,
@@ -37,39 +37,39 @@ script lost steps.
 def main(argv: Sequence[str]) -> int:
     """Run the crash-point tests and return the exit code."""
     parser = _parser()
-    given = parser.parse_args(argv)
-    if given.point is not None and len(given.script or ()) != 1:
+    args = parser.parse_args(argv)
+    if args.point is not None and len(args.script or ()) != 1:
         parser.error("--point requires exactly one --script")
-    refusal = why_not()
+    refusal = unavailable_reason()
     if refusal:
         print(f"crash points: {refusal}", file=sys.stderr)
         return 2
-    scripts = given.script or list(SCRIPTS)
+    scripts = args.script or list(SCRIPTS)
     if len(scripts) == 1:
-        results = [campaign.run(scripts[0], point=given.point).as_values()]
+        results = [campaign.run(scripts[0], point=args.point).to_json()]
     else:
         # Start the longest script first, so that no CPU is idle at the end.
         longest_first = sorted(scripts, key=POINTS_MIN.__getitem__, reverse=True)
-        with ThreadPoolExecutor(given.processes) as pool:
-            results = list(pool.map(_apart, longest_first))
+        with ThreadPoolExecutor(args.processes) as pool:
+            results = list(pool.map(_run_in_subprocess, longest_first))
         results.sort(key=lambda result: scripts.index(result["script"]))
-    if given.json is not None:
-        told = {"commit": commit(), "scripts": results}
-        given.json.write_text(json.dumps(told, indent=1) + "\n", encoding="utf-8")
-    faults = [
-        fault for result in results for fault in _faults(result, is_whole=given.point is None)
+    if args.json is not None:
+        summary = {"commit": current_commit(), "scripts": results}
+        args.json.write_text(json.dumps(summary, indent=1) + "\n", encoding="utf-8")
+    failures = [
+        fault for result in results for fault in _failures(result, is_full_run=args.point is None)
     ]
     for result in results:
         kinds = ", ".join(f"{kind} {count}" for kind, count in result["kinds"].items())
         print(f"{result['script']}: {result['points']} points, {result['judged']} states ({kinds})")
-    for fault in faults:
+    for fault in failures:
         print(fault)
-    judged = sum(result["judged"] for result in results)
-    print(f"{judged} states after a crash, {len(faults)} violations")
-    return 1 if faults else 0
+    checked = sum(result["judged"] for result in results)
+    print(f"{checked} states after a crash, {len(failures)} violations")
+    return 1 if failures else 0
 
 
-def why_not() -> str:
+def unavailable_reason() -> str:
     """Return why crash-point tests cannot run here, or an empty string if they can."""
     if shutil.which("strace") is None:
         return "strace is missing; install it (Debian: apt-get install strace)"
@@ -84,26 +84,26 @@ def why_not() -> str:
     return ""
 
 
-def _faults(result: Mapping[str, Any], *, is_whole: bool) -> list[str]:
-    faults = [f"violation: ./dev chaos crashpoints {text}" for text in result["violations"]]
+def _failures(result: Mapping[str, Any], *, is_full_run: bool) -> list[str]:
+    failures = [f"violation: ./dev chaos crashpoints {text}" for text in result["violations"]]
     least = POINTS_MIN[result["script"]]
-    if is_whole and result["points"] < least:
-        faults.append(f"{result['script']}: {result['points']} points, at least {least} expected")
+    if is_full_run and result["points"] < least:
+        failures.append(f"{result['script']}: {result['points']} points, at least {least} expected")
     if not result["judged"]:
-        faults.append(
+        failures.append(
             f"{result['script']}: no state was checked: the script has no such crash point"
         )
-    return faults
+    return failures
 
 
-def _apart(script: str) -> dict[str, Any]:
+def _run_in_subprocess(script: str) -> dict[str, Any]:
     """Check a script in a subprocess, so that scripts can run in parallel."""
-    command = [sys.executable, "-m", "chaos.crashpoints.apart", script]
+    command = [sys.executable, "-m", "chaos.crashpoints.isolated_campaign", script]
     ran = subprocess.run(command, capture_output=True, text=True, check=False)
     if ran.returncode != 0:
         raise RuntimeError(f"checking {script} failed: {ran.stderr[-2000:]}")
-    found: dict[str, Any] = json.loads(ran.stdout)
-    return found
+    result: dict[str, Any] = json.loads(ran.stdout)
+    return result
 
 
 def _parser() -> argparse.ArgumentParser:

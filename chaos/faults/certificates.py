@@ -16,13 +16,13 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
-from chaos.faults.fault import Aim, FaultKind, NotConfirmed, OnLinks
-from chaos.runner import handshakes
-from chaos.runner.site import READY_WITHIN_S, Site
-from molecule.cli import ca_files, local_files
-from molecule.cli.waiting import NotInTime, until
-from molecule.rpc import authorities, certificates, renewal
-from molecule.rpc.renewal import Leaf
+from chaos.faults.base import FaultKind, LinkFault, NotConfirmed, VictimRole
+from chaos.runner import tls_probes
+from chaos.runner.cluster_under_test import READY_WITHIN_S, ClusterUnderTest
+from molecule.cli.client.polling import PollTimeout, poll_until
+from molecule.cli.local import ca_files, cluster_folder
+from molecule.rpc import certificate_authorities, certificate_renewal, certificates
+from molecule.rpc.certificate_renewal import LeafCertificate
 
 EXPIRES: Final = "certificate_expired"
 _OLD_LASTS: Final = timedelta(days=20)
@@ -31,105 +31,129 @@ _EXPIRING_LASTS: Final = timedelta(seconds=6)
 """A node checks its files every two seconds and does not load an expired certificate."""
 _RENEWED_WITHIN_S: Final = 120.0
 """A failed renewal, for example during another fault, is retried only after a minute."""
-_SEEN_WITHIN_S: Final = 30.0
+_CONFIRM_WITHIN_S: Final = 30.0
 _PAUSE_S: Final = 0.3
-_PRINT: Final = 12
+_FINGERPRINT_CHARACTERS: Final = 12
 """The number of fingerprint characters shown in the evidence."""
 _T = TypeVar("_T")
 
 
 @dataclass(slots=True)
-class Renewed(OnLinks):
+class RenewCertificates(LinkFault):
     """Gives a node new keys with certificates so close to expiry that it renews them."""
 
     nodes: tuple[str, ...]
     unseats: bool = False
     kind: str = "certificate_renewed"
-    _known: set[str] = field(default_factory=set)
+    _old_fingerprints: set[str] = field(default_factory=set)
 
-    async def begin(self, site: Site) -> None:
+    async def begin(self, cluster: ClusterUnderTest) -> None:
         """Replace the certificates of the node and of its gateway."""
         (node,) = self.nodes
-        before = await _seen(partial(_leaves, site, node), f"the certificates of {node}")
-        old = await asyncio.to_thread(_give, site, node, key=_key(site), lasts=_OLD_LASTS)
-        self._known = {leaf.fingerprint for leaf in before} | old
+        before = await _wait_for_evidence(
+            partial(_presented_certificates, cluster, node), f"the certificates of {node}"
+        )
+        old = await asyncio.to_thread(
+            _install_certificates, cluster, node, key=_ca_key_path(cluster), lasts=_OLD_LASTS
+        )
+        self._old_fingerprints = {leaf.fingerprint for leaf in before} | old
 
-    async def confirm(self, site: Site) -> dict[str, Any]:
+    async def confirm(self, cluster: ClusterUnderTest) -> dict[str, Any]:
         """Confirm that both ports present a certificate that is neither old nor injected."""
         (node,) = self.nodes
-        internal, front = await _seen(
-            partial(_leaves, site, node, lambda leaf: leaf.fingerprint not in self._known),
+        internal, front = await _wait_for_evidence(
+            partial(
+                _presented_certificates,
+                cluster,
+                node,
+                lambda leaf: leaf.fingerprint not in self._old_fingerprints,
+            ),
             f"new certificates of {node}",
             within_s=_RENEWED_WITHIN_S,
         )
         return {
-            "node_shows": internal.fingerprint[:_PRINT],
-            "gateway_shows": front.fingerprint[:_PRINT],
-            "connections_broken": _break_links(site, self.nodes),
+            "node_shows": internal.fingerprint[:_FINGERPRINT_CHARACTERS],
+            "gateway_shows": front.fingerprint[:_FINGERPRINT_CHARACTERS],
+            "connections_broken": _break_links(cluster, self.nodes),
         }
 
-    async def end(self, site: Site) -> None:
+    async def end(self, cluster: ClusterUnderTest) -> None:
         """Wait for the node. It renews by itself, and the injected certificates last weeks."""
-        await site.ready(*self.nodes)
+        await cluster.ready(*self.nodes)
 
 
 @dataclass(slots=True)
-class Expired:
+class ExpireCertificates:
     """Lets a running node's certificates expire while no node has the CA key."""
 
     nodes: tuple[str, ...]
     unseats: bool
     kind: str = EXPIRES
-    _given: set[str] = field(default_factory=set)
+    _injected_fingerprints: set[str] = field(default_factory=set)
 
-    async def begin(self, site: Site) -> None:
+    async def begin(self, cluster: ClusterUnderTest) -> None:
         """Hide the CA key and give the node certificates that expire within seconds."""
         (node,) = self.nodes
-        site.down.add(node)
-        away = _key(site).rename(_away(site))
-        self._given = await asyncio.to_thread(_give, site, node, key=away, lasts=_EXPIRING_LASTS)
+        cluster.down.add(node)
+        away = _ca_key_path(cluster).rename(_hidden_key_path(cluster))
+        self._injected_fingerprints = await asyncio.to_thread(
+            _install_certificates, cluster, node, key=away, lasts=_EXPIRING_LASTS
+        )
 
-    async def confirm(self, site: Site) -> dict[str, Any]:
+    async def confirm(self, cluster: ClusterUnderTest) -> dict[str, Any]:
         """Confirm that clients and peers reject the expired certificates and lose the node."""
         (node,) = self.nodes
-        place = site.local.node(node)
-        others = [other for other in site.nodes if other != node]
+        place = cluster.local.node(node)
+        others = [other for other in cluster.nodes if other != node]
 
-        def is_over(leaf: Leaf) -> bool:
-            return leaf.fingerprint in self._given and leaf.expires_at < datetime.now(UTC)
+        def is_expired(leaf: LeafCertificate) -> bool:
+            return (
+                leaf.fingerprint in self._injected_fingerprints
+                and leaf.expires_at < datetime.now(UTC)
+            )
 
-        async def objects() -> str | None:
-            return await handshakes.objection(place.http, site.trust) or None
+        async def verification_error() -> str | None:
+            return await tls_probes.verification_error(place.http, cluster.trust) or None
 
         async def is_lost() -> bool | None:
-            told = (await site.status()).get("nodes", ())
-            return any(one["id"] == node and not one["up"] for one in told) or None
+            statuses = (await cluster.status()).get("nodes", ())
+            return any(one["id"] == node and not one["up"] for one in statuses) or None
 
-        await _seen(partial(_leaves, site, node, is_over), f"expired certificates of {node}")
-        objection = await _seen(objects, f"a client to reject {node}")
-        await _refuse(site, others, handshakes.holder(place.folder))
-        broken = _break_links(site, self.nodes)
-        await _seen(is_lost, f"{node} to be declared lost")
+        await _wait_for_evidence(
+            partial(_presented_certificates, cluster, node, is_expired),
+            f"expired certificates of {node}",
+        )
+        objection = await _wait_for_evidence(verification_error, f"a client to reject {node}")
+        await _wait_for_rejection(cluster, others, tls_probes.node_client_context(place.folder))
+        broken = _break_links(cluster, self.nodes)
+        await _wait_for_evidence(is_lost, f"{node} to be declared lost")
         return {"callers_say": objection, "refused_by": others, "connections_broken": broken}
 
-    async def end(self, site: Site) -> None:
+    async def end(self, cluster: ClusterUnderTest) -> None:
         """Run `molecule ca issue --offline`, as the node's log advises, without a restart."""
         (node,) = self.nodes
-        place, away = site.local.node(node), _away(site)
+        place, away = cluster.local.node(node), _hidden_key_path(cluster)
         try:
-            refusal = await _ca("issue", "--offline", "--config", place.config, "--ca-key", away)
+            refusal = await _run_ca_command(
+                "issue", "--offline", "--config", place.config, "--ca-key", away
+            )
         finally:
-            away.rename(_key(site))
+            away.rename(_ca_key_path(cluster))
         if refusal:
             raise RuntimeError(refusal)
-        is_new = partial(_leaves, site, node, lambda leaf: leaf.fingerprint not in self._given)
-        await until(is_new, what=f"valid certificates of {node}", within_s=READY_WITHIN_S)
-        await site.ready(node)
-        site.down.discard(node)
+        is_new = partial(
+            _presented_certificates,
+            cluster,
+            node,
+            lambda leaf: leaf.fingerprint not in self._injected_fingerprints,
+        )
+        await poll_until(is_new, what=f"valid certificates of {node}", within_s=READY_WITHIN_S)
+        await cluster.ready(node)
+        cluster.down.discard(node)
 
 
 @dataclass(slots=True)
-class AuthorityChanged:
+class RotateCa:
     """Runs `molecule ca rotate` three times: trust a new CA, sign with it, drop the old one."""
 
     nodes: tuple[str, ...]
@@ -138,65 +162,79 @@ class AuthorityChanged:
     _former: ssl.SSLContext | None = None
     _signer: str = ""
 
-    async def begin(self, site: Site) -> None:
+    async def begin(self, cluster: ClusterUnderTest) -> None:
         """Run the first two rotation steps, adding the new CA to the clients in between."""
-        self._former = handshakes.holder(site.local.node(self.nodes[0]).folder)
-        self._signer = _signers(site)[0]
-        await _seen(partial(_answer, site, self.nodes, self._former, lets_in=True), "open ports")
-        await _rotate(site)
-        site.trust.load_verify_locations(site.local.place.ca)
-        await _rotate(site)
+        self._former = tls_probes.node_client_context(cluster.local.node(self.nodes[0]).folder)
+        self._signer = _signers(cluster)[0]
+        await _wait_for_evidence(
+            partial(_all_respond, cluster, self.nodes, self._former, lets_in=True), "open ports"
+        )
+        await _rotate(cluster)
+        cluster.trust.load_verify_locations(cluster.local.files.ca)
+        await _rotate(cluster)
 
-    async def confirm(self, site: Site) -> dict[str, Any]:
+    async def confirm(self, cluster: ClusterUnderTest) -> dict[str, Any]:
         """Confirm that all ports use the new CA, and reject the old one after the last step."""
         assert self._former is not None
-        signer = _signers(site)[0]
+        signer = _signers(cluster)[0]
         for node in self.nodes:
-            await _seen(
-                partial(_leaves, site, node, lambda leaf: leaf.signer == signer != self._signer),
+            await _wait_for_evidence(
+                partial(
+                    _presented_certificates,
+                    cluster,
+                    node,
+                    lambda leaf: leaf.signer == signer != self._signer,
+                ),
                 f"certificates from the new CA on {node}",
                 within_s=_RENEWED_WITHIN_S,
             )
-        await _rotate(site)
-        await _refuse(site, self.nodes, self._former)
+        await _rotate(cluster)
+        await _wait_for_rejection(cluster, self.nodes, self._former)
         return {
-            "signed_before": self._signer[:_PRINT],
-            "signed_now": signer[:_PRINT],
+            "signed_before": self._signer[:_FINGERPRINT_CHARACTERS],
+            "signed_now": signer[:_FINGERPRINT_CHARACTERS],
             "former_refused_by": list(self.nodes),
-            "connections_broken": _break_links(site, self.nodes),
+            "connections_broken": _break_links(cluster, self.nodes),
         }
 
-    async def end(self, site: Site) -> None:
+    async def end(self, cluster: ClusterUnderTest) -> None:
         """Finish a rotation that stopped halfway."""
-        site.trust.load_verify_locations(site.local.place.ca)
-        while len(_signers(site)) > 1:
-            await _rotate(site)
-        await site.ready(*self.nodes)
+        cluster.trust.load_verify_locations(cluster.local.files.ca)
+        while len(_signers(cluster)) > 1:
+            await _rotate(cluster)
+        await cluster.ready(*self.nodes)
 
 
-def _key(site: Site) -> Path:
-    return site.local.place.folder / "ca.key"
+def _ca_key_path(cluster: ClusterUnderTest) -> Path:
+    return cluster.local.files.folder / "ca.key"
 
 
-def _away(site: Site) -> Path:
+def _hidden_key_path(cluster: ClusterUnderTest) -> Path:
     """Return a path at which no node looks for the CA key."""
-    return site.local.place.folder / "away.key"
+    return cluster.local.files.folder / "away.key"
 
 
-def _signers(site: Site) -> list[str]:
+def _signers(cluster: ClusterUnderTest) -> list[str]:
     """Return the fingerprints of the trusted CAs. The first one signs."""
-    trusted = authorities.parse(site.local.place.ca.read_bytes())
-    return [authorities.fingerprint(authorities.pem([one])) for one in trusted]
+    trusted = certificate_authorities.parse(cluster.local.files.ca.read_bytes())
+    return [
+        certificate_authorities.fingerprint(certificate_authorities.to_pem([one]))
+        for one in trusted
+    ]
 
 
-def _give(site: Site, node: str, *, key: Path, lasts: timedelta) -> set[str]:
+def _install_certificates(
+    cluster: ClusterUnderTest, node: str, *, key: Path, lasts: timedelta
+) -> set[str]:
     """Write new keys and certificates that expire after `lasts`; return the fingerprints."""
-    authority = ca_files.authority(site.local.place.ca, key)
-    folder = site.local.node(node).folder
-    held = renewal.read((folder / "node.pem").read_bytes(), authority.certificate_pem)
+    authority = ca_files.load_ca(cluster.local.files.ca, key)
+    folder = cluster.local.node(node).folder
+    held = certificate_renewal.parse_leaf(
+        (folder / "node.pem").read_bytes(), authority.certificate_pem
+    )
     same: dict[str, Any] = {
         "cluster": held.holder.cluster,
-        "addresses": (local_files.HOST, "localhost"),
+        "addresses": (cluster_folder.HOST, "localhost"),
         "now": datetime.now(UTC) + lasts - timedelta(days=certificates.LEAF_DAYS),
     }
     pairs = {
@@ -208,59 +246,65 @@ def _give(site: Site, node: str, *, key: Path, lasts: timedelta) -> set[str]:
     return {certificates.fingerprint(pair.certificate_pem) for pair in pairs.values()}
 
 
-async def _leaves(
-    site: Site, node: str, is_wanted: Callable[[Leaf], bool] = bool
-) -> list[Leaf] | None:
+async def _presented_certificates(
+    cluster: ClusterUnderTest, node: str, is_wanted: Callable[[LeafCertificate], bool] = bool
+) -> list[LeafCertificate] | None:
     """Return the certificates of the internal and gateway ports if both satisfy `is_wanted`."""
-    place, trusted = site.local.node(node), site.local.place.ca.read_bytes()
-    shown = [await handshakes.shown(address) for address in (place.rpc, place.http)]
-    leaves = [renewal.read(one, trusted) for one in shown if one is not None]
+    place, trusted = cluster.local.node(node), cluster.local.files.ca.read_bytes()
+    shown = [await tls_probes.presented_certificate(address) for address in (place.rpc, place.http)]
+    leaves = [certificate_renewal.parse_leaf(one, trusted) for one in shown if one is not None]
     return leaves if len(leaves) == len(shown) and all(map(is_wanted, leaves)) else None
 
 
-async def _answer(
-    site: Site, nodes: Sequence[str], caller: ssl.SSLContext, *, lets_in: bool
+async def _all_respond(
+    cluster: ClusterUnderTest, nodes: Sequence[str], caller: ssl.SSLContext, *, lets_in: bool
 ) -> bool | None:
     """Return True if every node's internal port treats `caller` as `lets_in` expects."""
-    told = [await handshakes.lets_in(site.local.node(node).rpc, caller) for node in nodes]
-    return all(one is lets_in for one in told) or None
+    accepted = [
+        await tls_probes.accepts_client(cluster.local.node(node).rpc, caller) for node in nodes
+    ]
+    return all(one is lets_in for one in accepted) or None
 
 
-async def _refuse(site: Site, nodes: Sequence[str], caller: ssl.SSLContext) -> None:
-    look = partial(_answer, site, nodes, caller, lets_in=False)
-    await _seen(look, f"{', '.join(nodes)} to reject the certificate")
+async def _wait_for_rejection(
+    cluster: ClusterUnderTest, nodes: Sequence[str], caller: ssl.SSLContext
+) -> None:
+    poll = partial(_all_respond, cluster, nodes, caller, lets_in=False)
+    await _wait_for_evidence(poll, f"{', '.join(nodes)} to reject the certificate")
 
 
-def _break_links(site: Site, nodes: tuple[str, ...]) -> int:
+def _break_links(cluster: ClusterUnderTest, nodes: tuple[str, ...]) -> int:
     """Reset every connection between these nodes and their peers; return the count."""
     broken = 0
-    for pair in itertools.combinations(site.nodes, 2):
+    for pair in itertools.combinations(cluster.nodes, 2):
         if set(pair) & set(nodes):
-            before = site.links.resets(*pair)
-            site.links.reset(*pair)
-            broken += site.links.resets(*pair) - before
+            before = cluster.links.resets(*pair)
+            cluster.links.reset(*pair)
+            broken += cluster.links.resets(*pair) - before
     if not broken:
         raise NotConfirmed(f"{', '.join(nodes)} had no connection to reset")
     return broken
 
 
-async def _rotate(site: Site) -> None:
+async def _rotate(cluster: ClusterUnderTest) -> None:
     """Run the next rotation step, retrying until it would lock out no node."""
-    context = site.local.place.folder / local_files.CONTEXT_FILE
+    context = cluster.local.files.folder / cluster_folder.CONTEXT_FILE
     refusal = ""
 
-    async def look() -> bool | None:
+    async def poll() -> bool | None:
         nonlocal refusal
-        refusal = await _ca("rotate", "--yes", "--ca-key", _key(site), "--context", context)
+        refusal = await _run_ca_command(
+            "rotate", "--yes", "--ca-key", _ca_key_path(cluster), "--context", context
+        )
         return None if refusal else True
 
     try:
-        await _seen(look, "a CA rotation step", within_s=_RENEWED_WITHIN_S)
+        await _wait_for_evidence(poll, "a CA rotation step", within_s=_RENEWED_WITHIN_S)
     except NotConfirmed as error:
         raise NotConfirmed(f"{error}: {refusal}") from None
 
 
-async def _ca(*arguments: str | Path) -> str:
+async def _run_ca_command(*arguments: str | Path) -> str:
     """Run `molecule ca` and return its error message, or an empty string on success."""
     process = await asyncio.create_subprocess_exec(
         *(sys.executable, "-m", "molecule", "ca", *arguments),
@@ -269,41 +313,43 @@ async def _ca(*arguments: str | Path) -> str:
         stderr=asyncio.subprocess.STDOUT,
     )
     try:
-        words, _ = await process.communicate()
+        output, _ = await process.communicate()
     finally:
         if process.returncode is None:
             process.kill()
             await process.wait()
-    told = " ".join(words.decode(errors="replace").split())
-    return f"molecule ca exited with {process.returncode}: {told}" if process.returncode else ""
+    message = " ".join(output.decode(errors="replace").split())
+    return f"molecule ca exited with {process.returncode}: {message}" if process.returncode else ""
 
 
-async def _seen(
-    look: Callable[[], Awaitable[_T | None]], what: str, *, within_s: float = _SEEN_WITHIN_S
+async def _wait_for_evidence(
+    poll: Callable[[], Awaitable[_T | None]], what: str, *, within_s: float = _CONFIRM_WITHIN_S
 ) -> _T:
     try:
-        return await until(look, what=what, within_s=within_s, pause_s=_PAUSE_S)
-    except NotInTime as error:
+        return await poll_until(poll, what=what, within_s=within_s, pause_s=_PAUSE_S)
+    except PollTimeout as error:
         raise NotConfirmed(str(error)) from None
 
 
-_AIMS: Final = (Aim.LEADER, Aim.BUSY, Aim.IDLE)
+_AIMS: Final = (VictimRole.LEADER, VictimRole.BUSY, VictimRole.IDLE)
 KINDS: Final = (
-    FaultKind("certificate_renewed", _AIMS, lambda _, nodes, __: Renewed(nodes), is_long=True),
+    FaultKind(
+        "certificate_renewed", _AIMS, lambda _, nodes, __: RenewCertificates(nodes), is_long=True
+    ),
     # Never combined: the CA key is hidden from all nodes, and a node with a slow clock would accept
     # expired certificates.
     FaultKind(
         EXPIRES,
         _AIMS,
-        lambda _, nodes, aim: Expired(nodes, unseats=aim is Aim.LEADER),
+        lambda _, nodes, aim: ExpireCertificates(nodes, unseats=aim is VictimRole.LEADER),
         is_long=True,
-        is_alone=True,
+        is_exclusive=True,
     ),
     FaultKind(
         "authority_changed",
-        (Aim.ALL,),
-        lambda _, nodes, __: AuthorityChanged(nodes),
+        (VictimRole.ALL,),
+        lambda _, nodes, __: RotateCa(nodes),
         is_long=True,
-        is_alone=True,
+        is_exclusive=True,
     ),
 )

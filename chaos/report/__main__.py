@@ -6,11 +6,11 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
+from chaos.checker import check_history
 from chaos.history import BrokenHistory, History
-from chaos.report import figures
-from chaos.report.page import page
-from chaos.runner.main import exit_code, tell
-from chaos.verdict import judge
+from chaos.report import report_data
+from chaos.report.html_report import render_page
+from chaos.runner.main import exit_code, print_result
 
 
 def main(argv: Sequence[str]) -> int:
@@ -23,8 +23,8 @@ def main(argv: Sequence[str]) -> int:
     parser.add_argument("history", type=Path, help="history.jsonl of a run, or its folder")
     parser.add_argument("--html", type=Path, help="write the HTML report to this file")
     parser.add_argument("--json", type=Path, help="write the JSON report to this file")
-    given = parser.parse_args(argv)
-    path = given.history / "history.jsonl" if given.history.is_dir() else given.history
+    args = parser.parse_args(argv)
+    path = args.history / "history.jsonl" if args.history.is_dir() else args.history
     try:
         with path.open(encoding="utf-8", errors="replace") as file:
             history = History.read(file)
@@ -40,18 +40,18 @@ def main(argv: Sequence[str]) -> int:
             "  next: if `molecule chaos run` wrote it, use `molecule chaos report`\n"
         )
         return 2
-    verdict = judge(history)
-    found = figures.of(history, verdict)
-    tell(history, verdict)
+    result = check_history(history)
+    report = report_data.build_report_data(history, result)
+    print_result(history, result)
     try:
-        if given.html is not None:
-            given.html.write_text(page(found), encoding="utf-8")
-        if given.json is not None:
-            given.json.write_text(json.dumps(found, indent=1) + "\n", encoding="utf-8")
+        if args.html is not None:
+            args.html.write_text(render_page(report), encoding="utf-8")
+        if args.json is not None:
+            args.json.write_text(json.dumps(report, indent=1) + "\n", encoding="utf-8")
     except OSError as error:
         sys.stderr.write(f"chaos report: the report cannot be written: {error}\n")
         return 2
-    return exit_code(verdict)
+    return exit_code(result)
 
 
 if __name__ == "__main__":

@@ -13,8 +13,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from chaos.report import newest
-from chaos.report.figures import COSTS, GOALS
+from chaos.report import latest_results
+from chaos.report.report_data import COSTS, GOALS
 
 ROOT: Final = Path(__file__).parents[2]
 RECORD: Final = ROOT / "docs" / "reference" / "reliability.json"
@@ -63,7 +63,7 @@ def main(argv: Sequence[str]) -> int:
         record["mutation_tests"] = {**record.get("mutation_tests", {}), **medians}
     if options.runs:
         _add_runs(record, options.runs, keep_stored=options.add)
-    record["commits"] = newest.described(record)
+    record["commits"] = latest_results.describe_commits(record)
     RECORD.write_text(json.dumps(record, indent=1, sort_keys=True) + "\n", encoding="utf-8")
     sys.stdout.write(f"wrote {RECORD.relative_to(ROOT)}; run ./dev docs to update the page\n")
     return 0
@@ -151,7 +151,7 @@ def reliability() -> str:
     """Return the generated section of docs/reliability.md."""
     record = _read(RECORD)
     lines = [
-        *newest.table(record),
+        *latest_results.table(record),
         *_mutation_summary(record.get("mutation_tests", {})),
         *_chaos_summary(record.get("runs", ()), record.get("kinds", ())),
         *_recovery_table(record.get("kinds", ())),

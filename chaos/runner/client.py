@@ -9,8 +9,8 @@ from typing import Any
 import httpx2
 
 from chaos.records import Answered, Cancel, Outcome, Read, Submit, Swap, Write
-from chaos.runner.recording import Recording
-from molecule.model.execution import ExecutionState
+from chaos.runner.history_recorder import HistoryRecorder
+from molecule.model.runtime.execution_states import ExecutionState
 
 ENVIRONMENT = "chaos"
 TABLE = "registers"
@@ -24,7 +24,7 @@ class Client:
 
     name: str
     http: httpx2.AsyncClient
-    recording: Recording
+    recorder: HistoryRecorder
     urls: tuple[str, ...]
     rng: random.Random
 
@@ -48,7 +48,7 @@ class Client:
             about=str(value["name"]),
         )
         url = f"{self.rng.choice(self.urls)}/api/v1/executions"
-        return await self.recording.ask(
+        return await self.recorder.record_request(
             self.name,
             ask,
             lambda: self.http.post(
@@ -58,27 +58,30 @@ class Client:
                 params={"wait": wait} if wait else {},
                 timeout=timeout_s,
             ),
-            _submitted,
+            _submission_fields,
         )
 
     async def cancel(self, execution: str) -> Answered:
         """Send one cancellation to a random node."""
         url = f"{self.rng.choice(self.urls)}/api/v1/executions/{execution}/cancel"
-        return await self.recording.ask(
-            self.name, Cancel(execution=execution), lambda: self.http.post(url, json={}), _state
+        return await self.recorder.record_request(
+            self.name,
+            Cancel(execution=execution),
+            lambda: self.http.post(url, json={}),
+            _state_fields,
         )
 
     async def read(self, name: str) -> Answered:
         """Read the current value of a register."""
-        return await self.recording.ask(
+        return await self.recorder.record_request(
             self.name,
             Read(register_name=name),
-            lambda: self._row_now(name),
+            lambda: self._get_fresh_row(name),
             lambda response: {"value": response.json().get("value")},
         )
 
-    async def _row_now(self, name: str) -> httpx2.Response:
-        response = await self.http.get(self._row(name), params={"fresh": "true"})
+    async def _get_fresh_row(self, name: str) -> httpx2.Response:
+        response = await self.http.get(self._row_url(name), params={"fresh": "true"})
         if response.status_code == httpx2.codes.NOT_FOUND:
             # A missing row is a valid register value, not a failure.
             return httpx2.Response(200, json={"value": None})
@@ -86,36 +89,36 @@ class Client:
 
     async def write(self, name: str, value: Any) -> Answered:
         """Set a register."""
-        return await self.recording.ask(
+        return await self.recorder.record_request(
             self.name,
             Write(register_name=name, value=value),
-            lambda: self.http.put(self._row(name), json={"value": value}),
+            lambda: self.http.put(self._row_url(name), json={"value": value}),
             lambda _: {},
         )
 
     async def swap(self, name: str, expected: Any, value: Any) -> Answered:
         """Compare and swap a register. An `expected` of None means that no row exists."""
         condition = {"if": "absent"} if expected is None else {"if": "equals", "equals": expected}
-        return await self.recording.ask(
+        return await self.recorder.record_request(
             self.name,
             Swap(register_name=name, expected=expected, value=value),
-            lambda: self._swapped(name, {"value": value, **condition}),
+            lambda: self._put_conditional(name, {"value": value, **condition}),
             lambda response: {"matched": response.json()["matched"]},
         )
 
-    async def _swapped(self, name: str, body: dict[str, Any]) -> httpx2.Response:
-        response = await self.http.put(self._row(name), json=body)
+    async def _put_conditional(self, name: str, body: dict[str, Any]) -> httpx2.Response:
+        response = await self.http.put(self._row_url(name), json=body)
         if response.is_success:
             return httpx2.Response(200, json={"matched": True})
-        if response.status_code == httpx2.codes.CONFLICT and _is_condition(response):
+        if response.status_code == httpx2.codes.CONFLICT and _is_condition_failure(response):
             return httpx2.Response(200, json={"matched": False})
         return response
 
-    def _row(self, name: str) -> str:
+    def _row_url(self, name: str) -> str:
         return f"{self.rng.choice(self.urls)}/api/v1/tables/{ENVIRONMENT}/{TABLE}/{name}"
 
 
-def happened(answered: Answered) -> bool:
+def succeeded(answered: Answered) -> bool:
     """Return whether the client received a successful response."""
     return answered.outcome is Outcome.OK
 
@@ -124,19 +127,19 @@ def _digest(value: Any) -> str:
     return hashlib.sha256(json.dumps(value, sort_keys=True).encode()).hexdigest()
 
 
-def _submitted(response: httpx2.Response) -> dict[str, Any]:
-    told = response.json()
-    documents = told.get("documents", ())
+def _submission_fields(response: httpx2.Response) -> dict[str, Any]:
+    body = response.json()
+    documents = body.get("documents", ())
     return {
-        "execution": told["execution"],
-        "state": ExecutionState(told["state"]),
+        "execution": body["execution"],
+        "state": ExecutionState(body["state"]),
         "digest": _digest(documents[0]["value"]) if len(documents) == 1 else "",
     }
 
 
-def _state(response: httpx2.Response) -> dict[str, Any]:
+def _state_fields(response: httpx2.Response) -> dict[str, Any]:
     return {"state": ExecutionState(response.json()["state"])}
 
 
-def _is_condition(response: httpx2.Response) -> bool:
+def _is_condition_failure(response: httpx2.Response) -> bool:
     return bool(response.json().get("code") == "conflict")

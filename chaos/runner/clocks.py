@@ -23,7 +23,7 @@ _MOVE: Final = struct.Struct("=qqq")
 _HOUR_NS: Final = 3_600 * 10**9
 
 
-class NoClock(Exception):
+class ClockUnavailable(Exception):
     """The clock library cannot be compiled on this machine."""
 
 
@@ -43,15 +43,15 @@ class Clock:
         """Shift the clock by `offset_ns` now, and let it drift by `drift_ppm` from now on."""
         self._write(_MOVE.pack(offset_ns, drift_ppm, time.time_ns()))
 
-    def right(self) -> None:
+    def reset(self) -> None:
         """Reset the clock to the machine's time."""
         self._write(_MOVE.pack(0, 0, 0))
 
-    def reads(self) -> int:
+    def read_count(self) -> int:
         """Return how often the clock was read while it was skewed."""
         return int(_FORM.unpack(self.path.read_bytes())[3])
 
-    def told_off_by_ns(self) -> int:
+    def last_offset_ns(self) -> int:
         """Return the offset that the last read of the skewed clock saw."""
         return int(_FORM.unpack(self.path.read_bytes())[4])
 
@@ -60,17 +60,17 @@ class Clock:
             file.write(move)
 
 
-def compiled(folder: Path) -> Path:
+def compile_library(folder: Path) -> Path:
     """Compile the library into `folder`, or raise `ClockUnavailable` with the error."""
     compiler = shutil.which("cc")
     if compiler is None:
-        raise NoClock("cc is missing")
-    made = folder / _LIBRARY
-    command = [compiler, "-O2", "-shared", "-fPIC", "-o", str(made), str(_SOURCE), "-ldl"]
+        raise ClockUnavailable("cc is missing")
+    library = folder / _LIBRARY
+    command = [compiler, "-O2", "-shared", "-fPIC", "-o", str(library), str(_SOURCE), "-ldl"]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     if done.returncode:
-        raise NoClock(f"cc: {done.stderr.strip()[:200]}")
-    return made
+        raise ClockUnavailable(f"cc: {done.stderr.strip()[:200]}")
+    return library
 
 
 def make(library: Path, path: Path) -> Clock:
@@ -79,13 +79,13 @@ def make(library: Path, path: Path) -> Clock:
     return Clock(library, path)
 
 
-def why_not() -> str:
+def unavailable_reason() -> str:
     """Return why clocks cannot be skewed here, or an empty string if they can."""
     with tempfile.TemporaryDirectory(prefix="molecule-chaos-") as name:
         folder = Path(name)
         try:
-            clock = make(compiled(folder), folder / "clock")
-        except NoClock as error:
+            clock = make(compile_library(folder), folder / "clock")
+        except ClockUnavailable as error:
             return f"clocks cannot be skewed here: {error}"
         clock.move(offset_ns=-_HOUR_NS)
         subprocess.run(
@@ -96,6 +96,6 @@ def why_not() -> str:
         )
         return (
             ""
-            if clock.reads()
+            if clock.read_count()
             else "clocks cannot be skewed here: the preloaded library has no effect"
         )

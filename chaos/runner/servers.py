@@ -54,7 +54,7 @@ def used_by(processes: Iterable[str]) -> tuple[str, ...]:
     return tuple(name for name in _CONNECTORS if any(f"connection: {name}" in one for one in texts))
 
 
-def why_not(name: str) -> str:
+def unavailable_reason(name: str) -> str:
     """Return why a server cannot start on this machine, or an empty string if it can."""
     if name == DATABASE:
         return "" if postgresql_server.found() else "PostgreSQL is not installed"
@@ -70,40 +70,40 @@ def connector_of(name: str) -> str:
 async def running(names: Collection[str]) -> AsyncIterator[dict[str, Server]]:
     """Start fresh instances of the named servers and yield them by name."""
     async with AsyncExitStack() as stack:
-        found = {}
+        started = {}
         if DATABASE in names:
             database = await stack.enter_async_context(postgresql_server.running())
-            line = await _line(stack, database.port)
-            url = database.url.replace(str(database.port), str(line.port))
+            proxy = await _start_proxy(stack, database.port)
+            url = database.url.replace(str(database.port), str(proxy.port))
             settings = _settings(database.folder, url, postgresql_server.PASSWORD)
-            found[DATABASE] = Server(DATABASE, database, line, database.run, settings)
+            started[DATABASE] = Server(DATABASE, database, proxy, database.run, settings)
         if BROKER in names:
             broker = await stack.enter_async_context(redis_server.running())
-            line = await _line(stack, broker.port)
+            proxy = await _start_proxy(stack, broker.port)
             settings = _settings(
-                broker.folder, f"redis://127.0.0.1:{line.port}", redis_server.PASSWORD
+                broker.folder, f"redis://127.0.0.1:{proxy.port}", redis_server.PASSWORD
             )
 
-            async def ask(*command: str | int) -> Any:
+            async def query(*command: str | int) -> Any:
                 return await redis_server.asked(broker, *command)
 
-            found[BROKER] = Server(BROKER, broker, line, ask, settings)
-        yield found
+            started[BROKER] = Server(BROKER, broker, proxy, query, settings)
+        yield started
 
 
-async def _line(stack: AsyncExitStack, port: int) -> Wire:
-    line = await stack.enter_async_context(wire.between(port))
-    line.keeps_said = False
-    return line
+async def _start_proxy(stack: AsyncExitStack, port: int) -> Wire:
+    proxy = await stack.enter_async_context(wire.between(port))
+    proxy.keeps_said = False
+    return proxy
 
 
 def _settings(folder: Path, url: str, password: str) -> dict[str, str]:
-    word = folder / "password"
-    word.write_text(password, encoding="utf-8")
-    return {"url": url, "password": f"file:{word}", "tls": "off"}
+    password_file = folder / "password"
+    password_file.write_text(password, encoding="utf-8")
+    return {"url": url, "password": f"file:{password_file}", "tls": "off"}
 
 
-async def down(server: Server, seconds: float) -> None:
+async def kill_and_restart(server: Server, seconds: float) -> None:
     """Kill a server, wait, and restart it with all of its acknowledged data."""
     await server.program.kill()
     server.line.cut()

@@ -18,10 +18,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from molecule.cli import local_process
-from molecule.cli.local_process import ProcessMark
-from molecule.cli.waiting import NotInTime, until
-from molecule.raft.files import sync_folder
+from molecule.cli.client.polling import PollTimeout, poll_until
+from molecule.cli.local import process_sessions
+from molecule.cli.local.process_sessions import ProcessIdentity
+from molecule.raft.persistence.disk_files import sync_directory
 
 _BYTES: Final = 8 * 2**30
 _BALLAST_BYTES: Final = _BYTES * 11 // 20
@@ -70,7 +70,7 @@ class Volume:
         finally:
             os.close(descriptor)
 
-    def empty(self) -> None:
+    def remove_filler(self) -> None:
         """Free the space that `fill` took."""
         (self.root / "filler").unlink(missing_ok=True)
 
@@ -86,7 +86,7 @@ class Volume:
         finally:
             os.close(descriptor)
 
-    async def mend(self) -> None:
+    async def repair(self) -> None:
         """Check and remount the volume, which must be unused. Unsynced data is lost."""
         await self.unmount()
         # Exit code 1 means that errors were corrected.
@@ -100,7 +100,7 @@ class Volume:
     async def unmount(self) -> None:
         """Unmount the volume, waiting until it is unused."""
 
-        async def look() -> bool | None:
+        async def poll() -> bool | None:
             if not self.root.is_mount():
                 return True
             with contextlib.suppress(VolumeFailed):
@@ -108,8 +108,8 @@ class Volume:
             return None
 
         try:
-            await until(look, what=f"{self.root} to be unused", within_s=_GONE_WITHIN_S)
-        except NotInTime as error:
+            await poll_until(poll, what=f"{self.root} to be unused", within_s=_GONE_WITHIN_S)
+        except PollTimeout as error:
             raise VolumeFailed(str(error)) from None
 
 
@@ -120,7 +120,7 @@ def make(folder: Path, *, owner: str = "") -> Volume:
     process.
     """
     if not owner:
-        mark = local_process.own()
+        mark = process_sessions.current_process()
         owner = f"{mark.pid}-{mark.started_ticks}"
     folder.mkdir(parents=True, exist_ok=True)
     volume = Volume(folder / f"{owner}{_SUFFIX}", folder / "volume")
@@ -133,7 +133,7 @@ def make(folder: Path, *, owner: str = "") -> Volume:
         os.posix_fallocate(file.fileno(), 0, _BALLAST_BYTES)
     (volume.root / "data").mkdir(mode=0o700)
     # In production this directory already exists durably. The node syncs only what it creates.
-    sync_folder(volume.root)
+    sync_directory(volume.root)
     (folder / "data").symlink_to(volume.root / "data", target_is_directory=True)
     return volume
 
@@ -147,16 +147,16 @@ def sweep() -> None:
             image = Path(backing.read_text().strip().removesuffix(" (deleted)"))
             if image.name.endswith(_SUFFIX):
                 pid, ticks = image.name.removesuffix(_SUFFIX).split("-")
-                if not local_process.is_running(ProcessMark(int(pid), int(ticks))):
-                    take_away(Path(root))
+                if not process_sessions.is_running(ProcessIdentity(int(pid), int(ticks))):
+                    force_unmount(Path(root))
 
 
-def take_away(root: Path) -> None:
+def force_unmount(root: Path) -> None:
     """Unmount a volume lazily, even if it is still in use."""
     _run("umount", "--lazy", str(root))
 
 
-def why_not() -> str:
+def unavailable_reason() -> str:
     """Return why volumes cannot be created here, or an empty string if they can."""
     for command in ("mount", "umount", "mkfs.ext4", "e2fsck"):
         if shutil.which(command) is None:
@@ -189,5 +189,5 @@ async def unmount_all(volumes: list[Volume]) -> None:
 def _run(*command: str, allowed: tuple[int, ...] = (0,)) -> None:
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     if done.returncode not in allowed:
-        told = (done.stderr or done.stdout).strip().splitlines()
-        raise VolumeFailed(f"{command[0]}: {told[0] if told else done.returncode}")
+        lines = (done.stderr or done.stdout).strip().splitlines()
+        raise VolumeFailed(f"{command[0]}: {lines[0] if lines else done.returncode}")

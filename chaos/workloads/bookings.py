@@ -8,12 +8,12 @@ import asyncio
 from collections.abc import Mapping
 from typing import Final
 
-from chaos.declared import DeclaredProcess
-from chaos.outside import Held
-from chaos.runner.recording import Recording
+from chaos.external_records import Held
+from chaos.history_header import DeclaredProcess
+from chaos.runner.cluster_under_test import ClusterUnderTest
+from chaos.runner.history_recorder import HistoryRecorder
 from chaos.runner.servers import DATABASE
-from chaos.runner.site import Site
-from chaos.workloads.workload import IN_LANES, Scene, exactly_once, head
+from chaos.workloads.base import IN_LANES, WorkloadContext, exactly_once_step, process_header
 
 _LANES: Final = 4
 _PAUSE_S: Final = (0.1, 0.8)
@@ -44,8 +44,10 @@ class Bookings:
 
     def processes(self) -> Mapping[str, str]:
         """Return the `bookings` process: an insert and an upsert, serialized per lane."""
-        add = exactly_once("add", "sql.insert", connection=DATABASE, table="booked", values=_VALUES)
-        change = exactly_once(
+        add = exactly_once_step(
+            "add", "sql.insert", connection=DATABASE, table="booked", values=_VALUES
+        )
+        change = exactly_once_step(
             "change",
             "sql.upsert",
             connection=DATABASE,
@@ -53,7 +55,9 @@ class Bookings:
             match="lane",
             values=_VALUES,
         )
-        return {"bookings": head("bookings", options=IN_LANES) + "steps:\n" + add + change}
+        return {
+            "bookings": process_header("bookings", options=IN_LANES) + "steps:\n" + add + change
+        }
 
     def declared(self) -> Mapping[str, DeclaredProcess]:
         """Declare that each execution writes to both tables exactly once, in order."""
@@ -63,24 +67,24 @@ class Bookings:
         """Require a minimum of stored rows and ordered executions."""
         return {"held": int(20 * minutes), "ordered_executions": int(10 * minutes)}
 
-    async def run(self, scene: Scene) -> None:
+    async def run(self, context: WorkloadContext) -> None:
         """Create the tables and run all clients."""
-        await scene.site.servers[DATABASE].ask(*_TABLES)
+        await context.cluster.servers[DATABASE].ask(*_TABLES)
         async with asyncio.TaskGroup() as group:
             for number in range(_LANES):
-                group.create_task(self._client(scene, f"lane{number}"))
+                group.create_task(self._client(context, f"lane{number}"))
 
-    async def _client(self, scene: Scene, lane: str) -> None:
-        client = scene.client(f"bookings {lane}")
-        while not scene.stopping.is_set():
-            key = scene.name("booking")
+    async def _client(self, context: WorkloadContext, lane: str) -> None:
+        client = context.client(f"bookings {lane}")
+        while not context.stopping.is_set():
+            key = context.name("booking")
             value = {"name": key, "lane": lane}
-            await scene.insist(client, "bookings", key, value, order_key=lane)
-            await scene.pause(client.rng.uniform(*_PAUSE_S))
+            await context.submit_with_retries(client, "bookings", key, value, order_key=lane)
+            await context.pause(client.rng.uniform(*_PAUSE_S))
 
-    async def read(self, site: Site, recording: Recording) -> None:
+    async def read(self, cluster: ClusterUnderTest, recorder: HistoryRecorder) -> None:
         """Record the rows of both tables, in stored order."""
-        found = await site.servers[DATABASE].ask(*_READ.values())
-        for place, rows in zip(_READ, found, strict=True):
+        results = await cluster.servers[DATABASE].ask(*_READ.values())
+        for place, rows in zip(_READ, results, strict=True):
             for (name,) in rows:
-                recording.add(Held, place=place, idempotency_key=name)
+                recorder.add(Held, place=place, idempotency_key=name)

@@ -3,8 +3,14 @@
 from collections.abc import Mapping
 from typing import Final
 
-from chaos.declared import DeclaredProcess
-from chaos.workloads.workload import Scene, declared_keyed, head, keyed, together
+from chaos.history_header import DeclaredProcess
+from chaos.workloads.base import (
+    WorkloadContext,
+    declare_idempotent,
+    idempotent_step,
+    process_header,
+    run_clients,
+)
 
 _CLIENTS: Final = 3
 _PAUSE_S: Final = (0.1, 0.8)
@@ -17,25 +23,25 @@ class Callers:
 
     def processes(self) -> Mapping[str, str]:
         """Return the `callers` process, which has one idempotent step."""
-        return {"callers": head("callers") + "steps:\n" + keyed("look")}
+        return {"callers": process_header("callers") + "steps:\n" + idempotent_step("look")}
 
     def declared(self) -> Mapping[str, DeclaredProcess]:
         """Declare the step, and that the process returns its input."""
-        return {"callers": DeclaredProcess(steps=declared_keyed("look"), gives_back=True)}
+        return {"callers": DeclaredProcess(steps=declare_idempotent("look"), gives_back=True)}
 
     def demands(self, minutes: float) -> Mapping[str, int]:
         """Require no additional coverage."""
         del minutes
         return {}
 
-    async def run(self, scene: Scene) -> None:
+    async def run(self, context: WorkloadContext) -> None:
         """Run all callers."""
         names = (f"callers {number}" for number in range(_CLIENTS))
-        await together(scene, self._caller, names)
+        await run_clients(context, self._caller, names)
 
-    async def _caller(self, scene: Scene, name: str) -> None:
-        client = scene.client(name)
-        while not scene.stopping.is_set():
-            key = scene.name("call")
-            await scene.insist(client, "callers", key, {"name": key}, wait="15s")
-            await scene.pause(client.rng.uniform(*_PAUSE_S))
+    async def _caller(self, context: WorkloadContext, name: str) -> None:
+        client = context.client(name)
+        while not context.stopping.is_set():
+            key = context.name("call")
+            await context.submit_with_retries(client, "callers", key, {"name": key}, wait="15s")
+            await context.pause(client.rng.uniform(*_PAUSE_S))

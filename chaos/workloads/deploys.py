@@ -6,10 +6,10 @@ from typing import Final
 
 import httpx2
 
-from chaos.declared import DeclaredProcess
-from chaos.outside import Deployed
+from chaos.external_records import Deployed
+from chaos.history_header import DeclaredProcess
 from chaos.runner.client import ENVIRONMENT
-from chaos.workloads.workload import Scene, Workload, repository
+from chaos.workloads.base import Workload, WorkloadContext, repository_files
 
 _PAUSE_S: Final = (5.0, 15.0)
 _FIRST_PAUSE_S: Final = (5.0, 8.0)
@@ -39,33 +39,33 @@ class Deploys:
         del minutes
         return {"deployments": 1}
 
-    async def run(self, scene: Scene) -> None:
+    async def run(self, context: WorkloadContext) -> None:
         """Deploy repeatedly, each time through a random node."""
         pause_s = _FIRST_PAUSE_S
         while True:
-            await scene.pause(scene.rng.uniform(*pause_s))
-            if scene.stopping.is_set():
+            await context.pause(context.rng.uniform(*pause_s))
+            if context.stopping.is_set():
                 return
             pause_s = _AGAIN_S
-            files = repository(
+            files = repository_files(
                 self._workloads,
-                target=scene.site.target.url,
-                servers=scene.site.servers,
+                target=context.cluster.target.url,
+                servers=context.cluster.servers,
                 edition=next(self._editions),
             )
-            node = scene.rng.choice(scene.site.nodes)
+            node = context.rng.choice(context.cluster.nodes)
             try:
-                answer = await scene.site.http.post(
-                    f"{scene.site.url(node)}/api/v1/apply",
+                answer = await context.cluster.http.post(
+                    f"{context.cluster.url(node)}/api/v1/apply",
                     json={"files": files},
                     params={"environment": ENVIRONMENT},
                 )
             except httpx2.TransportError:
                 continue  # a fault interfered; retry soon
             if answer.is_success:
-                scene.recording.add(Deployed, node=node)
+                context.recorder.add(Deployed, node=node)
             elif answer.json().get("retryable"):
                 continue
             else:
-                scene.trouble.append(f"a deployment was rejected: {answer.text[:500]}")
+                context.trouble.append(f"a deployment was rejected: {answer.text[:500]}")
             pause_s = _PAUSE_S

@@ -8,20 +8,20 @@ import textwrap
 from collections.abc import Mapping
 from typing import Final
 
-from chaos.declared import DeclaredProcess
-from chaos.workloads.workload import (
+from chaos.history_header import DeclaredProcess
+from chaos.workloads.base import (
     EFFECT_TIMEOUT_MAX_S,
-    Scene,
-    declared_once,
-    head,
-    once,
-    together,
+    WorkloadContext,
+    declare_once,
+    once_step,
+    process_header,
+    run_clients,
 )
 
 _CLIENTS: Final = 2
 _PAUSE_S: Final = (2.0, 5.0)
 _STEP: Final = "toilsome_pay"
-_LOOK: Final = """- id: look
+_READ_STEP: Final = """- id: look
   type: http.request
   connection: target
   path: "/late/look/${name}"
@@ -36,28 +36,28 @@ class Forks:
 
     def processes(self) -> Mapping[str, str]:
         """Return the `forks` process, which runs both requests in parallel."""
-        pay = textwrap.indent(once(_STEP, timeout_s=EFFECT_TIMEOUT_MAX_S), " " * 6)
-        look = textwrap.indent(_LOOK, " " * 8)
-        fork = f"  - id: fork\n    type: parallel\n    paths:\n      look:\n{look}      pay:\n{pay}"
-        return {"forks": head("forks") + "steps:\n" + fork}
+        pay = textwrap.indent(once_step(_STEP, timeout_s=EFFECT_TIMEOUT_MAX_S), " " * 6)
+        read_step = textwrap.indent(_READ_STEP, " " * 8)
+        fork = f"  - id: fork\n    type: parallel\n    paths:\n      look:\n{read_step}      pay:\n{pay}"
+        return {"forks": process_header("forks") + "steps:\n" + fork}
 
     def declared(self) -> Mapping[str, DeclaredProcess]:
         """Declare the payment; the read has no effect."""
-        return {"forks": DeclaredProcess(steps=declared_once(_STEP))}
+        return {"forks": DeclaredProcess(steps=declare_once(_STEP))}
 
     def demands(self, minutes: float) -> Mapping[str, int]:
         """Require no additional coverage beyond one completed execution."""
         del minutes
         return {}
 
-    async def run(self, scene: Scene) -> None:
+    async def run(self, context: WorkloadContext) -> None:
         """Run all clients."""
         names = (f"forks {number}" for number in range(_CLIENTS))
-        await together(scene, self._client, names)
+        await run_clients(context, self._client, names)
 
-    async def _client(self, scene: Scene, name: str) -> None:
-        client = scene.client(name)
-        while not scene.stopping.is_set():
-            key = scene.name("fork")
-            await scene.insist(client, "forks", key, {"name": key})
-            await scene.pause(client.rng.uniform(*_PAUSE_S))
+    async def _client(self, context: WorkloadContext, name: str) -> None:
+        client = context.client(name)
+        while not context.stopping.is_set():
+            key = context.name("fork")
+            await context.submit_with_retries(client, "forks", key, {"name": key})
+            await context.pause(client.rng.uniform(*_PAUSE_S))

@@ -3,16 +3,16 @@
 from collections.abc import Mapping
 from typing import Final
 
-from chaos.declared import DeclaredProcess
-from chaos.runner.client import happened
-from chaos.workloads.workload import (
-    Scene,
-    declared_keyed,
-    declared_once,
-    head,
-    keyed,
-    once,
-    together,
+from chaos.history_header import DeclaredProcess
+from chaos.runner.client import succeeded
+from chaos.workloads.base import (
+    WorkloadContext,
+    declare_idempotent,
+    declare_once,
+    idempotent_step,
+    once_step,
+    process_header,
+    run_clients,
 )
 
 _LEGS: Final = tuple(f"slow{number}" for number in range(1, 9))
@@ -29,29 +29,29 @@ class Journeys:
 
     def processes(self) -> Mapping[str, str]:
         """Return the `journeys` process: eight slow idempotent steps, then a `once` step."""
-        legs = "".join(keyed(leg) for leg in _LEGS)
-        return {"journeys": head("journeys") + "steps:\n" + legs + once("arrive")}
+        legs = "".join(idempotent_step(leg) for leg in _LEGS)
+        return {"journeys": process_header("journeys") + "steps:\n" + legs + once_step("arrive")}
 
     def declared(self) -> Mapping[str, DeclaredProcess]:
         """Declare all steps."""
-        steps = (*declared_keyed(*_LEGS), *declared_once("arrive"))
+        steps = (*declare_idempotent(*_LEGS), *declare_once("arrive"))
         return {"journeys": DeclaredProcess(steps=steps)}
 
     def demands(self, minutes: float) -> Mapping[str, int]:
         """Require that some executions failed over to another node."""
         return {"moved_executions": max(1, int(minutes))}
 
-    async def run(self, scene: Scene) -> None:
+    async def run(self, context: WorkloadContext) -> None:
         """Run all clients."""
         names = (f"journeys {number}" for number in range(_CLIENTS))
-        await together(scene, self._client, names)
+        await run_clients(context, self._client, names)
 
-    async def _client(self, scene: Scene, name: str) -> None:
-        client = scene.client(name)
-        while not scene.stopping.is_set():
-            key = scene.name("journey")
-            answered = await scene.insist(client, "journeys", key, {"name": key})
-            if happened(answered) and client.rng.random() < _CANCELLED:
-                await scene.pause(client.rng.uniform(*_CANCEL_AFTER_S))
+    async def _client(self, context: WorkloadContext, name: str) -> None:
+        client = context.client(name)
+        while not context.stopping.is_set():
+            key = context.name("journey")
+            answered = await context.submit_with_retries(client, "journeys", key, {"name": key})
+            if succeeded(answered) and client.rng.random() < _CANCELLED:
+                await context.pause(client.rng.uniform(*_CANCEL_AFTER_S))
                 await client.cancel(answered.execution)
-            await scene.pause(client.rng.uniform(*_PAUSE_S))
+            await context.pause(client.rng.uniform(*_PAUSE_S))

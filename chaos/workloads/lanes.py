@@ -4,8 +4,8 @@ import asyncio
 from collections.abc import Mapping
 from typing import Final
 
-from chaos.declared import DeclaredProcess
-from chaos.workloads.workload import IN_LANES, Scene, declared_once, head, once
+from chaos.history_header import DeclaredProcess
+from chaos.workloads.base import IN_LANES, WorkloadContext, declare_once, once_step, process_header
 
 _KEYS: Final = 3
 _PAUSE_S: Final = (0.2, 1.2)
@@ -18,27 +18,27 @@ class Lanes:
 
     def processes(self) -> Mapping[str, str]:
         """Return the `lanes` process, which runs one execution per key at a time."""
-        return {"lanes": head("lanes", options=IN_LANES) + "steps:\n" + once("note")}
+        return {"lanes": process_header("lanes", options=IN_LANES) + "steps:\n" + once_step("note")}
 
     def declared(self) -> Mapping[str, DeclaredProcess]:
         """Declare an ordered process with one effect."""
-        return {"lanes": DeclaredProcess(steps=declared_once("note"), ordered=True)}
+        return {"lanes": DeclaredProcess(steps=declare_once("note"), ordered=True)}
 
     def demands(self, minutes: float) -> Mapping[str, int]:
         """Require a minimum of executions that followed another with the same key."""
         return {"ordered_executions": int(20 * minutes)}
 
-    async def run(self, scene: Scene) -> None:
+    async def run(self, context: WorkloadContext) -> None:
         """Run all clients."""
         async with asyncio.TaskGroup() as group:
             for number in range(_KEYS + 1):
-                group.create_task(self._client(scene, number))
+                group.create_task(self._client(context, number))
 
-    async def _client(self, scene: Scene, number: int) -> None:
-        client = scene.client(f"lanes {number}")
-        while not scene.stopping.is_set():
+    async def _client(self, context: WorkloadContext, number: int) -> None:
+        client = context.client(f"lanes {number}")
+        while not context.stopping.is_set():
             lane = f"lane{number if number < _KEYS else client.rng.randrange(_KEYS)}"
-            key = scene.name("note")
+            key = context.name("note")
             value = {"name": key, "lane": lane}
-            await scene.insist(client, "lanes", key, value, order_key=lane)
-            await scene.pause(client.rng.uniform(*_PAUSE_S))
+            await context.submit_with_retries(client, "lanes", key, value, order_key=lane)
+            await context.pause(client.rng.uniform(*_PAUSE_S))

@@ -8,21 +8,21 @@ from typing import Any, Final
 
 import httpx2
 
-from chaos.declared import DeclaredProcess
-from chaos.outside import Held, Publish
-from chaos.runner.client import ENVIRONMENT, Client, happened
-from chaos.runner.recording import Recording
+from chaos.external_records import Held, Publish
+from chaos.history_header import DeclaredProcess
+from chaos.runner.client import ENVIRONMENT, Client, succeeded
+from chaos.runner.cluster_under_test import ClusterUnderTest
+from chaos.runner.history_recorder import HistoryRecorder
 from chaos.runner.servers import BROKER
-from chaos.runner.site import Site
-from chaos.workloads.workload import IN_LANES, Scene, exactly_once, head
-from molecule.cli.waiting import NotInTime, until
+from chaos.workloads.base import IN_LANES, WorkloadContext, exactly_once_step, process_header
+from molecule.cli.client.polling import PollTimeout, poll_until
 
 _PROCESS: Final = "messages"
 _LANES: Final = 4
 _PAUSE_S: Final = (0.1, 0.8)
 _AGAIN_S: Final = (0.05, 0.4)
-_ASKED, _TOLD, _GROUP = "asked", "told", "chaos"
-_PLACE: Final = f"{BROKER}/{_TOLD}"
+_INPUT_STREAM, _OUTPUT_STREAM, _GROUP = "asked", "told", "chaos"
+_PLACE: Final = f"{BROKER}/{_OUTPUT_STREAM}"
 _TAKEN_WITHIN_S: Final = 120.0
 
 
@@ -33,12 +33,12 @@ class Messages:
 
     def processes(self) -> Mapping[str, str]:
         """Return the `messages` process, which copies between streams, serialized per lane."""
-        trigger = (
-            f"{{type: redis, connection: {BROKER}, stream: {_ASKED}, group: {_GROUP}, dedup: name}}"
+        trigger = f"{{type: redis, connection: {BROKER}, stream: {_INPUT_STREAM}, group: {_GROUP}, dedup: name}}"
+        publish_step = exactly_once_step(
+            "tell", "redis.publish", connection=BROKER, stream=_OUTPUT_STREAM
         )
-        hand_on = exactly_once("tell", "redis.publish", connection=BROKER, stream=_TOLD)
-        first = head(_PROCESS, options=IN_LANES, trigger=trigger)
-        return {_PROCESS: first + "steps:\n" + hand_on}
+        first = process_header(_PROCESS, options=IN_LANES, trigger=trigger)
+        return {_PROCESS: first + "steps:\n" + publish_step}
 
     def declared(self) -> Mapping[str, DeclaredProcess]:
         """Declare that each message reaches the output stream exactly once, in order."""
@@ -49,36 +49,36 @@ class Messages:
         count = int(20 * minutes)
         return {"messages": count, "held": count}
 
-    async def run(self, scene: Scene) -> None:
+    async def run(self, context: WorkloadContext) -> None:
         """Run all producers, then wait until the trigger has consumed their messages."""
         async with asyncio.TaskGroup() as group:
             for number in range(_LANES):
-                group.create_task(self._sender(scene, f"lane{number}"))
+                group.create_task(self._sender(context, f"lane{number}"))
         try:
-            await until(
-                lambda: _all_taken(scene.site),
+            await poll_until(
+                lambda: _all_consumed(context.cluster),
                 what="the trigger to consume all messages",
                 within_s=_TAKEN_WITHIN_S,
                 pause_s=0.2,
             )
-        except NotInTime as error:
-            scene.trouble.append(str(error))
+        except PollTimeout as error:
+            context.trouble.append(str(error))
 
-    async def _sender(self, scene: Scene, lane: str) -> None:
-        client = scene.client(f"messages {lane}")
-        while not scene.stopping.is_set():
-            name = scene.name("message")
+    async def _sender(self, context: WorkloadContext, lane: str) -> None:
+        client = context.client(f"messages {lane}")
+        while not context.stopping.is_set():
+            name = context.name("message")
             # Retry until acknowledged: a message with an unknown outcome would leave the order
             # undefined.
-            while not await _sent(scene, client, name, lane) and not scene.stopping.is_set():
-                await scene.pause(client.rng.uniform(*_AGAIN_S))
-            await scene.pause(client.rng.uniform(*_PAUSE_S))
+            while not await _publish(context, client, name, lane) and not context.stopping.is_set():
+                await context.pause(client.rng.uniform(*_AGAIN_S))
+            await context.pause(client.rng.uniform(*_PAUSE_S))
 
-    async def read(self, site: Site, recording: Recording) -> None:
+    async def read(self, cluster: ClusterUnderTest, recorder: HistoryRecorder) -> None:
         """Record the entries of the output stream, in order."""
-        for _, fields in await site.servers[BROKER].ask("XRANGE", _TOLD, "-", "+"):
+        for _, fields in await cluster.servers[BROKER].ask("XRANGE", _OUTPUT_STREAM, "-", "+"):
             name = json.loads(fields[b"content"])["name"]
-            recording.add(Held, place=_PLACE, idempotency_key=key_of(name))
+            recorder.add(Held, place=_PLACE, idempotency_key=key_of(name))
 
 
 def key_of(name: str) -> str:
@@ -87,25 +87,25 @@ def key_of(name: str) -> str:
     return f"{ENVIRONMENT}/{_PROCESS}/dedup/{digest}"
 
 
-async def _sent(scene: Scene, client: Client, name: str, lane: str) -> bool:
-    broker, content = scene.site.servers[BROKER], json.dumps({"name": name, "lane": lane})
+async def _publish(context: WorkloadContext, client: Client, name: str, lane: str) -> bool:
+    broker, content = context.cluster.servers[BROKER], json.dumps({"name": name, "lane": lane})
 
     async def send() -> httpx2.Response:
         try:
-            await broker.ask("XADD", _ASKED, "*", "content", content)
+            await broker.ask("XADD", _INPUT_STREAM, "*", "content", content)
         except Exception as error:  # noqa: BLE001 - whatever its library raises: it may be there
             raise httpx2.ReadError(str(error)) from None
         return httpx2.Response(200, json={})
 
     ask = Publish(process=_PROCESS, idempotency_key=key_of(name), order_key=lane)
-    return happened(await scene.recording.ask(client.name, ask, send, lambda _: {}))
+    return succeeded(await context.recorder.record_request(client.name, ask, send, lambda _: {}))
 
 
-async def _all_taken(site: Site) -> bool | None:
+async def _all_consumed(cluster: ClusterUnderTest) -> bool | None:
     """Return True once the trigger's consumer group has acknowledged every message."""
-    groups: list[Any] = await site.servers[BROKER].ask("XINFO", "GROUPS", _ASKED)
-    told = [{_text(name): value for name, value in each.items()} for each in groups]
-    return True if told and not told[0]["lag"] and not told[0]["pending"] else None
+    groups: list[Any] = await cluster.servers[BROKER].ask("XINFO", "GROUPS", _INPUT_STREAM)
+    infos = [{_text(name): value for name, value in each.items()} for each in groups]
+    return True if infos and not infos[0]["lag"] and not infos[0]["pending"] else None
 
 
 def _text(name: str | bytes) -> str:

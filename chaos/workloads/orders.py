@@ -3,16 +3,16 @@
 from collections.abc import Mapping
 from typing import Final
 
-from chaos.declared import DeclaredProcess
-from chaos.runner.client import happened
-from chaos.workloads.workload import (
-    Scene,
-    declared_keyed,
-    declared_once,
-    head,
-    keyed,
-    once,
-    together,
+from chaos.history_header import DeclaredProcess
+from chaos.runner.client import succeeded
+from chaos.workloads.base import (
+    WorkloadContext,
+    declare_idempotent,
+    declare_once,
+    idempotent_step,
+    once_step,
+    process_header,
+    run_clients,
 )
 
 _CLIENTS: Final = 4
@@ -27,12 +27,19 @@ class Orders:
 
     def processes(self) -> Mapping[str, str]:
         """Return the `orders` process: an idempotent reservation, then a `once` charge."""
-        return {"orders": head("orders") + "steps:\n" + keyed("reserve") + once("charge")}
+        return {
+            "orders": process_header("orders")
+            + "steps:\n"
+            + idempotent_step("reserve")
+            + once_step("charge")
+        }
 
     def declared(self) -> Mapping[str, DeclaredProcess]:
         """Declare both steps."""
         return {
-            "orders": DeclaredProcess(steps=(*declared_keyed("reserve"), *declared_once("charge")))
+            "orders": DeclaredProcess(
+                steps=(*declare_idempotent("reserve"), *declare_once("charge"))
+            )
         }
 
     def demands(self, minutes: float) -> Mapping[str, int]:
@@ -40,16 +47,16 @@ class Orders:
         count = int(minutes * 60)
         return {"submissions": count, "completed": count, "effects": 2 * count}
 
-    async def run(self, scene: Scene) -> None:
+    async def run(self, context: WorkloadContext) -> None:
         """Run all clients."""
         names = (f"orders {number}" for number in range(_CLIENTS))
-        await together(scene, self._client, names)
+        await run_clients(context, self._client, names)
 
-    async def _client(self, scene: Scene, name: str) -> None:
-        client = scene.client(name)
-        while not scene.stopping.is_set():
-            key = scene.name("order")
-            answered = await scene.insist(client, "orders", key, {"name": key})
-            if happened(answered) and client.rng.random() < _REPEATS:
+    async def _client(self, context: WorkloadContext, name: str) -> None:
+        client = context.client(name)
+        while not context.stopping.is_set():
+            key = context.name("order")
+            answered = await context.submit_with_retries(client, "orders", key, {"name": key})
+            if succeeded(answered) and client.rng.random() < _REPEATS:
                 await client.submit("orders", key, {"name": key})
-            await scene.pause(client.rng.uniform(*_PAUSE_S))
+            await context.pause(client.rng.uniform(*_PAUSE_S))

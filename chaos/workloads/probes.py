@@ -8,9 +8,9 @@ import asyncio
 from collections.abc import Mapping
 from typing import Final
 
-from chaos.declared import DeclaredProcess
+from chaos.history_header import DeclaredProcess
 from chaos.runner.client import Client
-from chaos.workloads.workload import Scene, head
+from chaos.workloads.base import WorkloadContext, process_header
 
 _EVERY_S: Final = 0.2
 _TIMEOUT_S: Final = 1.0
@@ -23,7 +23,7 @@ class Probes:
 
     def processes(self) -> Mapping[str, str]:
         """Return the `probes` process, which only writes a log line."""
-        return {"probes": head("probes") + "steps:\n"}
+        return {"probes": process_header("probes") + "steps:\n"}
 
     def declared(self) -> Mapping[str, DeclaredProcess]:
         """Declare that the process does not call the target."""
@@ -33,12 +33,12 @@ class Probes:
         """Require that half of the probes are accepted."""
         return {"submissions": int(minutes * 60 / _EVERY_S / 2)}
 
-    async def run(self, scene: Scene) -> None:
+    async def run(self, context: WorkloadContext) -> None:
         """Send probes until the run stops."""
         async with asyncio.TaskGroup() as group:
-            while not scene.stopping.is_set():
-                group.create_task(self._probe(scene.client("probes"), scene.name("probe")))
-                await scene.pause(_EVERY_S)
+            while not context.stopping.is_set():
+                group.create_task(self._probe(context.client("probes"), context.name("probe")))
+                await context.pause(_EVERY_S)
 
     async def _probe(self, client: Client, key: str) -> None:
         await client.submit("probes", key, {"name": key}, timeout_s=_TIMEOUT_S)

@@ -5,9 +5,9 @@ import itertools
 from collections.abc import Mapping
 from typing import Final
 
-from chaos.declared import DeclaredProcess
-from chaos.runner.client import happened
-from chaos.workloads.workload import Scene, together
+from chaos.history_header import DeclaredProcess
+from chaos.runner.client import succeeded
+from chaos.workloads.base import WorkloadContext, run_clients
 
 _CLIENTS: Final = 3
 _NAMES: Final = 2
@@ -26,7 +26,7 @@ class Registers:
 
     def __init__(self) -> None:
         self._values = itertools.count(1)
-        self._asked = itertools.count()
+        self._operations = itertools.count()
         self._used: set[str] = set()
 
     def processes(self) -> Mapping[str, str]:
@@ -41,22 +41,22 @@ class Registers:
         """Require a minimum of register reads and writes."""
         return {"register_reads": int(30 * minutes), "register_writes": int(10 * minutes)}
 
-    async def run(self, scene: Scene) -> None:
+    async def run(self, context: WorkloadContext) -> None:
         """Run all clients, then read each register so that a lost last write is detected."""
         names = (f"registers {number}" for number in range(_CLIENTS))
-        await together(scene, self._client, names)
-        client = scene.client("registers at the end")
+        await run_clients(context, self._client, names)
+        client = context.client("registers at the end")
         for register in sorted(self._used):
             for _ in range(_LAST_TRIES):
-                if happened(await client.read(register)):
+                if succeeded(await client.read(register)):
                     break
                 await asyncio.sleep(_LAST_PAUSE_S)
 
-    async def _client(self, scene: Scene, name: str) -> None:
-        client = scene.client(name)
+    async def _client(self, context: WorkloadContext, name: str) -> None:
+        client = context.client(name)
         seen: dict[str, object] = {}
-        while not scene.stopping.is_set():
-            epoch = next(self._asked) // (_OPERATIONS_MAX * _NAMES)
+        while not context.stopping.is_set():
+            epoch = next(self._operations) // (_OPERATIONS_MAX * _NAMES)
             register = f"r{epoch}.{client.rng.randrange(_NAMES)}"
             self._used.add(register)
             choice = client.rng.random()
@@ -67,4 +67,4 @@ class Registers:
                 await client.write(register, next(self._values))
             else:
                 await client.swap(register, seen.get(register), next(self._values))
-            await scene.pause(client.rng.uniform(*_PAUSE_S))
+            await context.pause(client.rng.uniform(*_PAUSE_S))

@@ -3,13 +3,18 @@
 from collections.abc import Mapping
 from typing import Final
 
-from chaos.declared import DeclaredProcess
-from chaos.outside import Due
+from chaos.external_records import Due
+from chaos.history_header import DeclaredProcess
 from chaos.runner.client import ENVIRONMENT
-from chaos.runner.recording import Recording
-from chaos.runner.site import Site
-from chaos.workloads.workload import Scene, declared_keyed, head, keyed
-from molecule.cli.waiting import NotInTime, until
+from chaos.runner.cluster_under_test import ClusterUnderTest
+from chaos.runner.history_recorder import HistoryRecorder
+from chaos.workloads.base import (
+    WorkloadContext,
+    declare_idempotent,
+    idempotent_step,
+    process_header,
+)
+from molecule.cli.client.polling import PollTimeout, poll_until
 
 PROCESS = "ticks"
 _NAME = (
@@ -29,30 +34,37 @@ class Ticks:
     def processes(self) -> Mapping[str, str]:
         """Return the `ticks` process: one idempotent step per second, with catch-up."""
         trigger = "{type: schedule, every: 1s, missed: all}"
-        return {PROCESS: head(PROCESS, trigger=trigger) + "steps:\n" + _NAME + keyed("tick")}
+        return {
+            PROCESS: process_header(PROCESS, trigger=trigger)
+            + "steps:\n"
+            + _NAME
+            + idempotent_step("tick")
+        }
 
     def declared(self) -> Mapping[str, DeclaredProcess]:
         """Declare the step."""
-        return {PROCESS: DeclaredProcess(steps=declared_keyed("tick"))}
+        return {PROCESS: DeclaredProcess(steps=declare_idempotent("tick"))}
 
     def demands(self, minutes: float) -> Mapping[str, int]:
         """Require a minimum of due firings."""
         return {"firings": int(40 * minutes)}
 
-    async def run(self, scene: Scene) -> None:
+    async def run(self, context: WorkloadContext) -> None:
         """Wait until the run stops."""
-        await scene.stopping.wait()
+        await context.stopping.wait()
 
 
-def due(recording: Recording, *, on_ms: tuple[int, int], off_ms: tuple[int, int]) -> None:
+def record_due_times(
+    recorder: HistoryRecorder, *, on_ms: tuple[int, int], off_ms: tuple[int, int]
+) -> None:
     """Record the times at which the schedule had to fire, and those at which it could.
 
     `on_ms` and `off_ms` are the intervals, on this machine's clock, in which it was enabled and
     disabled.
     """
-    must = range(_next(on_ms[1] + _EDGE_MS), off_ms[0] - _EDGE_MS, _TICK_MS)
-    may = range(_next(on_ms[0] - _EDGE_MS), off_ms[1] + _EDGE_MS, _TICK_MS)
-    recording.add(
+    must = range(_next_tick(on_ms[1] + _EDGE_MS), off_ms[0] - _EDGE_MS, _TICK_MS)
+    may = range(_next_tick(on_ms[0] - _EDGE_MS), off_ms[1] + _EDGE_MS, _TICK_MS)
+    recorder.add(
         Due,
         schedule=f"{ENVIRONMENT}/{PROCESS}",
         nominal_at_ms=tuple(must),
@@ -60,26 +72,28 @@ def due(recording: Recording, *, on_ms: tuple[int, int], off_ms: tuple[int, int]
     )
 
 
-async def caught_up(site: Site, at_ms: int) -> bool:
+async def wait_until_caught_up(cluster: ClusterUnderTest, at_ms: int) -> bool:
     """Wait until the schedule has fired for `at_ms` or later; return False on timeout."""
 
-    async def look() -> bool | None:
-        for node in site.nodes:
-            newest = await site.get(node, "/api/v1/executions", process=PROCESS, limit="1")
+    async def poll() -> bool | None:
+        for node in cluster.nodes:
+            newest = await cluster.get(node, "/api/v1/executions", process=PROCESS, limit="1")
             if newest and newest["items"]:
-                shown = await site.get(node, f"/api/v1/executions/{newest['items'][0]['id']}")
-                if shown and int(shown["idempotency_key"].rpartition("/")[2]) >= at_ms:
+                execution = await cluster.get(
+                    node, f"/api/v1/executions/{newest['items'][0]['id']}"
+                )
+                if execution and int(execution["idempotency_key"].rpartition("/")[2]) >= at_ms:
                     return True
         return None
 
     try:
-        return await until(
-            look, what="the schedule to catch up", within_s=_CAUGHT_UP_WITHIN_S, pause_s=0.5
+        return await poll_until(
+            poll, what="the schedule to catch up", within_s=_CAUGHT_UP_WITHIN_S, pause_s=0.5
         )
-    except NotInTime:
+    except PollTimeout:
         return False
 
 
-def _next(at_ms: int) -> int:
+def _next_tick(at_ms: int) -> int:
     """Return the first scheduled time at or after `at_ms`."""
     return -(-at_ms // _TICK_MS) * _TICK_MS

@@ -3,10 +3,16 @@
 from collections.abc import Mapping
 from typing import Final
 
-from chaos.declared import DeclaredProcess
+from chaos.history_header import DeclaredProcess
 from chaos.records import Answered
-from chaos.runner.client import Client, happened
-from chaos.workloads.workload import Scene, declared_keyed, head, keyed, together
+from chaos.runner.client import Client, succeeded
+from chaos.workloads.base import (
+    WorkloadContext,
+    declare_idempotent,
+    idempotent_step,
+    process_header,
+    run_clients,
+)
 
 _KEYS: Final = 3
 _STEPS: Final = tuple(f"slow_turn{number}" for number in range(1, 6))
@@ -23,38 +29,40 @@ class Turns:
     def processes(self) -> Mapping[str, str]:
         """Return the `turns` process: a few slow steps, one execution per key at a time."""
         options = "{concurrency: {by: turn, limit: 1, on_park: block}}"
-        steps = "".join(keyed(step) for step in _STEPS)
-        return {"turns": head("turns", options=options) + "steps:\n" + steps}
+        steps = "".join(idempotent_step(step) for step in _STEPS)
+        return {"turns": process_header("turns", options=options) + "steps:\n" + steps}
 
     def declared(self) -> Mapping[str, DeclaredProcess]:
         """Declare an ordered process that runs all steps and returns its input."""
-        steps = declared_keyed(*_STEPS)
+        steps = declare_idempotent(*_STEPS)
         return {"turns": DeclaredProcess(steps=steps, ordered=True, gives_back=True)}
 
     def demands(self, minutes: float) -> Mapping[str, int]:
         """Require a minimum of ordered and of cancelled executions."""
         return {"ordered_executions": int(5 * minutes), "cancelled": int(2 * minutes)}
 
-    async def run(self, scene: Scene) -> None:
+    async def run(self, context: WorkloadContext) -> None:
         """Run one client per key."""
         names = (f"turn{number}" for number in range(_KEYS))
-        await together(scene, self._client, names)
+        await run_clients(context, self._client, names)
 
-    async def _client(self, scene: Scene, turn: str) -> None:
-        client = scene.client(turn)
-        while not scene.stopping.is_set():
-            first, second = scene.name("turn"), scene.name("turn")
-            told = await self._submit(scene, client, first, turn=turn)
-            await self._submit(scene, client, second, turn=turn)
-            if happened(told) and client.rng.random() < _CANCELLED:
-                await scene.pause(client.rng.uniform(*_CANCEL_AFTER_S))
-                await client.cancel(told.execution)
+    async def _client(self, context: WorkloadContext, turn: str) -> None:
+        client = context.client(turn)
+        while not context.stopping.is_set():
+            first, second = context.name("turn"), context.name("turn")
+            response = await self._submit(context, client, first, turn=turn)
+            await self._submit(context, client, second, turn=turn)
+            if succeeded(response) and client.rng.random() < _CANCELLED:
+                await context.pause(client.rng.uniform(*_CANCEL_AFTER_S))
+                await client.cancel(response.execution)
             # Resubmit the same key and wait for it, so that the client cannot outpace the cluster.
-            await self._submit(scene, client, second, turn=turn, wait="15s")
-            await scene.pause(client.rng.uniform(*_PAUSE_S))
+            await self._submit(context, client, second, turn=turn, wait="15s")
+            await context.pause(client.rng.uniform(*_PAUSE_S))
 
     async def _submit(
-        self, scene: Scene, client: Client, key: str, *, turn: str, wait: str = ""
+        self, context: WorkloadContext, client: Client, key: str, *, turn: str, wait: str = ""
     ) -> Answered:
         value = {"name": key, "turn": turn}
-        return await scene.insist(client, "turns", key, value, order_key=turn, wait=wait)
+        return await context.submit_with_retries(
+            client, "turns", key, value, order_key=turn, wait=wait
+        )

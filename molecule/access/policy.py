@@ -62,20 +62,20 @@ class Actor:
 ADMIN: Final = Actor(ActorKind.TOKEN, "admin")
 ANONYMOUS: Final = Actor(ActorKind.ANONYMOUS, "")
 
-_OPEN: Final = frozenset({Action.READ_HEALTH})
+_PUBLIC_ACTIONS: Final = frozenset({Action.READ_HEALTH})
 _SUBMITTERS: Final = frozenset({ActorKind.TRIGGER, ActorKind.EXECUTION})
 
 
 def check(actor: Actor, action: Action) -> None:
     """Raise `Denied` if `actor` may not perform `action`."""
-    refused = refusal(actor, action)
-    if refused is not None:
-        raise refused
+    error = denial(actor, action)
+    if error is not None:
+        raise error
 
 
-def refusal(actor: Actor, action: Action) -> Denied | None:
+def denial(actor: Actor, action: Action) -> Denied | None:
     """Return the error to report if `actor` may not perform `action`, otherwise None."""
-    if action in _OPEN or actor == ADMIN:
+    if action in _PUBLIC_ACTIONS or actor == ADMIN:
         return None
     if actor.kind in _SUBMITTERS and action is Action.SUBMIT:
         return None

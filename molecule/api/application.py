@@ -18,23 +18,44 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from molecule import __version__
-from molecule.api import (
+from molecule.api.http.api_context import ApiContext
+from molecule.api.http.fast_path import fast_path_routes
+from molecule.api.http.node_client import NodeClient
+from molecule.api.http.openapi import ProblemDocument, response_models
+from molecule.api.http.problems import (
+    handle_http_error,
+    handle_molecule_error,
+    handle_unexpected_error,
+    problem_from_error,
+    request_id,
+)
+from molecule.api.http.retry import RetryTiming
+from molecule.api.http.tracing import TracingMiddleware
+from molecule.api.ingress import handler
+from molecule.api.middleware.large_body_auth import LargeBodyAuthMiddleware
+from molecule.api.middleware.metrics import GatewayMetrics, MetricsMiddleware
+from molecule.api.middleware.request_handling import (
+    ConcurrencyLimitMiddleware,
+    HeadAsGetMiddleware,
+    RequestIdAndHeadersMiddleware,
+    UnhandledErrorMiddleware,
+)
+from molecule.api.routes import (
     alerts,
     approvals,
+    backups,
     certificates,
     checkup,
     cluster,
     connections,
     credentials,
-    deadletters,
-    deploying,
+    dead_letters,
+    deployments,
     dry_runs,
     executions,
-    generations,
-    listening,
-    members,
+    membership,
     nodes,
-    notice_routes,
+    notification_routes,
     operations,
     probes,
     processes,
@@ -45,16 +66,8 @@ from molecule.api import (
     triggers,
     upgrades,
 )
-from molecule.api.alert_shapes import AcknowledgeBody, SilenceBody, TestBody
-from molecule.api.documentation import ProblemDocument, answered
-from molecule.api.door import DoorClient
-from molecule.api.hold import Patience
-from molecule.api.knocking import Knocking
-from molecule.api.layers import Bounding, Heading, Naming, Shielding
-from molecule.api.metrics import Counting, GatewayMetrics
-from molecule.api.plain import submissions_of
-from molecule.api.problems import answer_http, answer_known, answer_unknown, problem_of, request_id
-from molecule.api.requests import (
+from molecule.api.schemas.alerts import AcknowledgeBody, SilenceBody, TestBody
+from molecule.api.schemas.requests import (
     AdmitBody,
     ApplyBody,
     BatchBody,
@@ -86,14 +99,12 @@ from molecule.api.requests import (
     TransferBody,
     UndrainBody,
 )
-from molecule.api.surface import Surface
-from molecule.api.tracing import Tracing
-from molecule.api.upgrade_shapes import FinalizeBody
+from molecule.api.schemas.upgrades import FinalizeBody
 from molecule.config import Limits
 from molecule.model.errors import InvalidInput, MoleculeError
-from molecule.telemetry.spans import Spans
+from molecule.telemetry.spans import SpanRecorder
 
-_DOORS: Final = (
+_METRIC_SECTIONS: Final = (
     *("executions", "processes", "apply", "deadletters", "connections", "tables", "approvals"),
     *("credentials", "queues", "nodes", "cluster", "retention", "certificates", "alerts"),
     *("routes", "checkup"),
@@ -138,7 +149,7 @@ _BODIES: Final = (
     credentials.CredentialBody,
     credentials.WrapBody,
     approvals.DecisionBody,
-    generations.LetGoBody,
+    backups.LetGoBody,
     ProblemDocument,
 )
 
@@ -146,13 +157,13 @@ _MODEL: Final = "#/components/schemas/{model}"
 
 
 def build(
-    door: DoorClient,
+    node_client: NodeClient,
     limits: Limits,
     *,
-    patience: Patience | None = None,
+    retry_timing: RetryTiming | None = None,
     expired: Callable[[], str] = str,
     take_certificate: Callable[[], object] = bool,
-    spans: Spans | None = None,
+    spans: SpanRecorder | None = None,
 ) -> FastAPI:
     """Build the REST application, which forwards requests to `node_client`.
 
@@ -160,8 +171,12 @@ def build(
     expired, otherwise "". `take_certificate` reloads the certificate from its files. If `spans` is
     None, tracing is disabled.
     """
-    surface = Surface(door=door, limits=limits, patience=patience or patient(limits))
-    metrics = GatewayMetrics(_DOORS, spans)
+    api = ApiContext(
+        node_client=node_client,
+        limits=limits,
+        retry_timing=retry_timing or real_retry_timing(limits),
+    )
+    metrics = GatewayMetrics(_METRIC_SECTIONS, spans)
     app = FastAPI(
         title="Molecule",
         version=__version__,
@@ -170,66 +185,96 @@ def build(
         redoc_url=None,
         redirect_slashes=False,
     )
-    of_executions = executions.router(surface)
-    app.include_router(of_executions, prefix="/api/v1")
-    of_work = (signals, approvals, processes, dry_runs, deploying, deadletters, connections, tables)
-    of_all = (nodes, members, cluster, retention, triggers, operations, upgrades, alerts)
-    for part in (*of_work, credentials, queues, notice_routes, *of_all, generations, checkup):
-        app.include_router(part.router(surface), prefix="/api/v1")
-    app.include_router(certificates.router(surface, take_certificate), prefix="/api/v1")
-    app.include_router(listening.router(surface))
-    app.include_router(probes.router(surface, metrics, expired))
-    app.add_exception_handler(MoleculeError, answer_known)
-    app.add_exception_handler(HTTPException, answer_http)
-    app.add_exception_handler(RequestValidationError, _answer_invalid)
+    executions_router = executions.router(api)
+    app.include_router(executions_router, prefix="/api/v1")
+    work_modules = (
+        signals,
+        approvals,
+        processes,
+        dry_runs,
+        deployments,
+        dead_letters,
+        connections,
+        tables,
+    )
+    cluster_modules = (
+        nodes,
+        membership,
+        cluster,
+        retention,
+        triggers,
+        operations,
+        upgrades,
+        alerts,
+    )
+    for module in (
+        *work_modules,
+        credentials,
+        queues,
+        notification_routes,
+        *cluster_modules,
+        backups,
+        checkup,
+    ):
+        app.include_router(module.router(api), prefix="/api/v1")
+    app.include_router(certificates.router(api, take_certificate), prefix="/api/v1")
+    app.include_router(handler.router(api))
+    app.include_router(probes.router(api, metrics, expired))
+    app.add_exception_handler(MoleculeError, handle_molecule_error)
+    app.add_exception_handler(HTTPException, handle_http_error)
+    app.add_exception_handler(RequestValidationError, _handle_validation_error)
     # The last middleware added is the outermost, so rejected requests also get an id and metrics.
-    app.add_middleware(Heading, but_below=listening.PREFIX)
-    app.add_middleware(Knocking, door=door, limits=limits)
-    app.add_middleware(Shielding)
-    app.add_middleware(Bounding, requests_max=limits.http_requests_max)
+    app.add_middleware(HeadAsGetMiddleware, exclude_prefix=handler.PREFIX)
+    app.add_middleware(LargeBodyAuthMiddleware, node_client=node_client, limits=limits)
+    app.add_middleware(UnhandledErrorMiddleware)
+    app.add_middleware(ConcurrencyLimitMiddleware, requests_max=limits.http_requests_max)
     if spans is not None:
-        app.add_middleware(Tracing, spans=spans)
-    app.add_middleware(Counting, metrics=metrics)
-    app.add_middleware(Naming)
-    app.router.routes[:0] = submissions_of(of_executions)
+        app.add_middleware(TracingMiddleware, spans=spans)
+    app.add_middleware(MetricsMiddleware, metrics=metrics)
+    app.add_middleware(RequestIdAndHeadersMiddleware)
+    app.router.routes[:0] = fast_path_routes(executions_router)
     # FastAPI's documented extension point
-    app.openapi = _document(app)  # type: ignore[method-assign]
+    app.openapi = _cached_openapi(app)  # type: ignore[method-assign]
     return app
 
 
-def patient(limits: Limits) -> Patience:
+def real_retry_timing(limits: Limits) -> RetryTiming:
     """Return retry timing that uses the event loop's real clock."""
-    return Patience(
+    return RetryTiming(
         now_s=lambda: asyncio.get_running_loop().time(),
         pause_s=asyncio.sleep,
         repeat_s=limits.door_repeat_ms / 1000,
     )
 
 
-async def _answer_invalid(request: Request, error: Exception) -> Response:
+async def _handle_validation_error(request: Request, error: Exception) -> Response:
     """Handle invalid path parameters. Bodies and query parameters are validated separately."""
     if not isinstance(error, RequestValidationError):
-        return await answer_unknown(request, error)
-    faults = [f"{'.'.join(map(str, fault['loc']))}: {fault['msg']}" for fault in error.errors()]
-    return problem_of(InvalidInput("; ".join(faults))).response(request=request_id(request))
+        return await handle_unexpected_error(request, error)
+    problems = [
+        f"{'.'.join(map(str, problem['loc']))}: {problem['msg']}" for problem in error.errors()
+    ]
+    return problem_from_error(InvalidInput("; ".join(problems))).response(
+        request=request_id(request)
+    )
 
 
-def _document(app: FastAPI) -> Callable[[], dict[str, Any]]:
+def _cached_openapi(app: FastAPI) -> Callable[[], dict[str, Any]]:
     def describe() -> dict[str, Any]:
         if app.openapi_schema is None:
-            app.openapi_schema = _described(app)
+            app.openapi_schema = _build_openapi(app)
         return app.openapi_schema
 
     return describe
 
 
-def _described(app: FastAPI) -> dict[str, Any]:
+def _build_openapi(app: FastAPI) -> dict[str, Any]:
     """Return FastAPI's OpenAPI document, extended with our models and the security scheme."""
     document = get_openapi(title=app.title, version=app.version, routes=app.routes)
     schemas = document.setdefault("components", {}).setdefault("schemas", {})
     modes: dict[JsonSchemaMode, Sequence[type[BaseModel]]] = {
         "validation": _BODIES,
-        "serialization": answered(),
+        "serialization": response_models(),
     }
     for mode, models in modes.items():
         for model in models:

@@ -25,7 +25,7 @@ class Kind(enum.StrEnum):
     PARTITION = "partition"
 
 
-ABOUT: Final = {
+DESCRIPTIONS: Final = {
     Kind.KILL: "kills a node and restarts it later",
     Kind.KILL_WORKER: "kills a worker; its supervisor starts a new one",
     Kind.FREEZE: "pauses a node and resumes it later",
@@ -33,7 +33,7 @@ ABOUT: Final = {
 }
 
 
-class Aim(enum.StrEnum):
+class VictimRole(enum.StrEnum):
     """The role of the nodes that a fault targets."""
 
     LEADER = "leader"

@@ -59,7 +59,7 @@ class Operation:
 
 
 @dataclass(frozen=True, slots=True)
-class Struck:
+class InjectedFault:
     """The records of one fault from injection to healing; missing records are None."""
 
     began: FaultBegan
@@ -81,13 +81,13 @@ class History:
         if not self.records or not isinstance(self.records[0], Header):
             raise BrokenHistory(1, "the header is missing")
         self.header = self.records[0]
-        _check(self.records)
+        _validate(self.records)
 
     @classmethod
     def read(cls, path: Path) -> "History":
         """Read a history file; raise `BrokenHistory` for the first invalid line."""
         with path.open(encoding="utf-8", errors="replace") as file:
-            return cls(_records(file))
+            return cls(_parse_records(file))
 
     def each(self, kind: type[_R]) -> tuple[_R, ...]:
         """Return all records of one type, in file order."""
@@ -95,10 +95,10 @@ class History:
 
     @cached_property
     def _by_kind(self) -> dict[type[Record], list[Record]]:
-        found: dict[type[Record], list[Record]] = defaultdict(list)
+        by_kind: dict[type[Record], list[Record]] = defaultdict(list)
         for record in self.records:
-            found[type(record)].append(record)
-        return found
+            by_kind[type(record)].append(record)
+        return by_kind
 
     @property
     def closed(self) -> Closed | None:
@@ -115,11 +115,11 @@ class History:
     @cached_property
     def acknowledged(self) -> dict[str, set[str]]:
         """The executions acknowledged to clients, by idempotency key."""
-        found: dict[str, set[str]] = defaultdict(set)
+        by_key: dict[str, set[str]] = defaultdict(set)
         for operation in self.operations:
             if operation.answered is not None and operation.outcome is Outcome.OK:
-                found[operation.invoked.idempotency_key].add(operation.answered.execution)
-        return dict(found)
+                by_key[operation.invoked.idempotency_key].add(operation.answered.execution)
+        return dict(by_key)
 
     @cached_property
     def accepted_at_us(self) -> list[int]:
@@ -131,13 +131,13 @@ class History:
         )
 
     @cached_property
-    def faults(self) -> tuple[Struck, ...]:
+    def faults(self) -> tuple[InjectedFault, ...]:
         """Every fault, in order of injection."""
         confirmed = {record.fault: record for record in self.each(FaultConfirmed)}
         unconfirmed = {record.fault: record for record in self.each(FaultUnconfirmed)}
         ended = {record.fault: record for record in self.each(FaultEnded)}
         return tuple(
-            Struck(
+            InjectedFault(
                 began,
                 confirmed.get(began.fault),
                 unconfirmed.get(began.fault),
@@ -151,7 +151,7 @@ class History:
         return next((began for began in self.each(PhaseBegan) if began.phase is phase), None)
 
 
-class Recording:
+class HistoryRecorder:
     """Writes a history, timestamping records with one clock and flushing each line."""
 
     def __init__(self, file: TextIO) -> None:
@@ -169,7 +169,7 @@ class Recording:
         """Timestamp a new record and append it to the history."""
         record = kind(at_us=self.now_us(), wall_ms=time.time_ns() // 1_000_000, **fields)
         self.records.append(record)
-        self._file.write(line_of(record))
+        self._file.write(to_line(record))
         self._file.flush()
         return record
 
@@ -186,12 +186,12 @@ class Recording:
         self.add(Closed, records=len(self.records), interrupted=interrupted)
 
 
-def line_of(record: Record) -> str:
+def to_line(record: Record) -> str:
     """Serialize a record as one line, including the newline."""
     return record.model_dump_json() + "\n"
 
 
-def _records(file: Iterable[str]) -> Iterable[Record]:
+def _parse_records(file: Iterable[str]) -> Iterable[Record]:
     for number, line in enumerate(file, start=1):
         if len(line) > LINE_CHARACTERS_MAX:
             raise BrokenHistory(number, f"longer than {LINE_CHARACTERS_MAX} characters")
@@ -202,12 +202,12 @@ def _records(file: Iterable[str]) -> Iterable[Record]:
             yield RECORD.validate_json(line)
         except ValidationError as error:
             first = error.errors(include_url=False, include_input=False)[0]
-            place = ".".join(str(part) for part in first["loc"])
-            raise BrokenHistory(number, f"{place}: {first['msg']}") from None
+            location = ".".join(str(part) for part in first["loc"])
+            raise BrokenHistory(number, f"{location}: {first['msg']}") from None
 
 
-def _check(records: tuple[Record, ...]) -> None:
-    asked: set[int] = set()
+def _validate(records: tuple[Record, ...]) -> None:
+    invoked: set[int] = set()
     answered: set[int] = set()
     began: set[int] = set()
     for line, record in enumerate(records, start=1):
@@ -215,11 +215,11 @@ def _check(records: tuple[Record, ...]) -> None:
             case Header() if line > 1:
                 raise BrokenHistory(line, "duplicate header")
             case Invoked(operation=operation):
-                if operation in asked:
+                if operation in invoked:
                     raise BrokenHistory(line, f"operation {operation} was already invoked")
-                asked.add(operation)
+                invoked.add(operation)
             case Answered(operation=operation):
-                if operation not in asked or operation in answered:
+                if operation not in invoked or operation in answered:
                     raise BrokenHistory(
                         line, f"operation {operation} is not waiting for a response"
                     )
@@ -231,9 +231,9 @@ def _check(records: tuple[Record, ...]) -> None:
                     raise BrokenHistory(line, f"fault {fault} has already started")
                 began.add(fault)
             case FaultConfirmed(fault=fault) | FaultUnconfirmed(fault=fault):
-                _check_known(line, fault, began)
+                _require_started(line, fault, began)
             case FaultEnded(fault=fault):
-                _check_known(line, fault, began)
+                _require_started(line, fault, began)
             case Closed(records=count):
                 if line != len(records) or count != line - 1:
                     raise BrokenHistory(
@@ -245,6 +245,6 @@ def _check(records: tuple[Record, ...]) -> None:
                 pass
 
 
-def _check_known(line: int, fault: int, began: set[int]) -> None:
+def _require_started(line: int, fault: int, began: set[int]) -> None:
     if fault not in began:
         raise BrokenHistory(line, f"fault {fault} has not started")

@@ -14,19 +14,19 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from molecule.cli import local_process
-from molecule.cli.local_process import ProcessMark
-from molecule.definition import durations
+from molecule.cli.local import process_sessions
+from molecule.cli.local.process_sessions import ProcessIdentity
+from molecule.definition.syntax import durations
 
 KINDS: Final = ("kill", "freeze", "partition")
 """The fault kinds that hooks can inject."""
 
 PLACEHOLDER: Final = "{node}"
-_SAID_CHARACTERS: Final = 300
-_GIVEN: Final = ("hooks", "seen_within", "hook_timeout")
+_OUTPUT_TAIL_CHARACTERS: Final = 300
+_KEYS: Final = ("hooks", "seen_within", "hook_timeout")
 
 
-class WrongHooks(Exception):
+class InvalidHooks(Exception):
     """The `chaos` section of the context is invalid; the message says why."""
 
 
@@ -53,21 +53,21 @@ class Hooks:
     """Timeout of each hook command."""
 
 
-def read(told: Any) -> Hooks:
+def parse(section: Any) -> Hooks:
     """Parse the `chaos` section of a context; raise `InvalidHooks` if it is invalid."""
-    if told is None:
+    if section is None:
         return Hooks()
-    if not isinstance(told, dict):
-        raise WrongHooks("`chaos` must be an object")
-    _only(told, _GIVEN, "chaos")
-    hooks = told.get("hooks", {})
+    if not isinstance(section, dict):
+        raise InvalidHooks("`chaos` must be an object")
+    _reject_unknown_keys(section, _KEYS, "chaos")
+    hooks = section.get("hooks", {})
     if not isinstance(hooks, dict):
-        raise WrongHooks("`chaos.hooks` must be an object whose keys are fault kinds")
-    _only(hooks, KINDS, "chaos.hooks")
+        raise InvalidHooks("`chaos.hooks` must be an object whose keys are fault kinds")
+    _reject_unknown_keys(hooks, KINDS, "chaos.hooks")
     return Hooks(
-        {kind: _hook(kind, hook) for kind, hook in hooks.items()},
-        seen_within_s=_seconds(told, "seen_within", Hooks().seen_within_s),
-        timeout_s=_seconds(told, "hook_timeout", Hooks().timeout_s),
+        {kind: _parse_hook(kind, hook) for kind, hook in hooks.items()},
+        seen_within_s=_parse_seconds(section, "seen_within", Hooks().seen_within_s),
+        timeout_s=_parse_seconds(section, "hook_timeout", Hooks().timeout_s),
     )
 
 
@@ -79,7 +79,7 @@ async def run(
     The command runs in `folder`, or in the current directory if that is None.
     """
     arguments = [argument.replace(PLACEHOLDER, node) for argument in command]
-    named = " ".join(arguments)
+    command_line = " ".join(arguments)
     try:
         process = await asyncio.create_subprocess_exec(
             *arguments,
@@ -91,22 +91,24 @@ async def run(
             start_new_session=True,
         )
     except (OSError, ValueError) as error:
-        raise HookFailed(f"{named}: {error}") from None
+        raise HookFailed(f"{command_line}: {error}") from None
     try:
         async with asyncio.timeout(timeout_s):
-            said, _ = await process.communicate()
+            output, _ = await process.communicate()
     except TimeoutError:
-        await _end(process)
-        raise HookFailed(f"{named}: timed out after {timeout_s:.0f} s") from None
+        await _kill(process)
+        raise HookFailed(f"{command_line}: timed out after {timeout_s:.0f} s") from None
     except asyncio.CancelledError:
-        await _end(process)
+        await _kill(process)
         raise
     if process.returncode:
-        tail = said.decode(errors="replace").strip()[-_SAID_CHARACTERS:]
-        raise HookFailed(f"{named}: exit code {process.returncode}{': ' if tail else ''}{tail}")
+        tail = output.decode(errors="replace").strip()[-_OUTPUT_TAIL_CHARACTERS:]
+        raise HookFailed(
+            f"{command_line}: exit code {process.returncode}{': ' if tail else ''}{tail}"
+        )
 
 
-async def _end(process: asyncio.subprocess.Process) -> None:
+async def _kill(process: asyncio.subprocess.Process) -> None:
     """Kill a hook and all of its children, even if the hook itself has already exited."""
     if process.returncode is None:
         with contextlib.suppress(ProcessLookupError):
@@ -114,40 +116,44 @@ async def _end(process: asyncio.subprocess.Process) -> None:
         await process.wait()
     else:
         # The PID may have been reused. A start time of 0 never matches the new process.
-        local_process.signal_all(ProcessMark(process.pid, 0), signal.SIGKILL)
+        process_sessions.signal_all(ProcessIdentity(process.pid, 0), signal.SIGKILL)
 
 
-def _hook(kind: str, told: Any) -> Hook:
-    place = f"chaos.hooks.{kind}"
-    if not isinstance(told, dict):
-        raise WrongHooks(f"`{place}` must be an object with `begin` and `end`")
-    _only(told, ("begin", "end"), place)
-    return Hook(_command(told, "begin", place), _command(told, "end", place))
+def _parse_hook(kind: str, section: Any) -> Hook:
+    location = f"chaos.hooks.{kind}"
+    if not isinstance(section, dict):
+        raise InvalidHooks(f"`{location}` must be an object with `begin` and `end`")
+    _reject_unknown_keys(section, ("begin", "end"), location)
+    return Hook(
+        _parse_command(section, "begin", location), _parse_command(section, "end", location)
+    )
 
 
-def _command(told: dict[str, Any], name: str, place: str) -> tuple[str, ...]:
-    given = told.get(name)
-    is_list = isinstance(given, list) and all(isinstance(each, str) for each in given)
-    if not is_list or not given or not given[0]:
-        raise WrongHooks(f"`{place}.{name}` must be a command as a list of arguments")
-    if not any(PLACEHOLDER in argument for argument in given[1:]):
-        raise WrongHooks(f"`{place}.{name}` must contain {PLACEHOLDER} in one of its arguments")
-    return tuple(given)
+def _parse_command(section: dict[str, Any], name: str, location: str) -> tuple[str, ...]:
+    value = section.get(name)
+    is_list = isinstance(value, list) and all(isinstance(each, str) for each in value)
+    if not is_list or not value or not value[0]:
+        raise InvalidHooks(f"`{location}.{name}` must be a command as a list of arguments")
+    if not any(PLACEHOLDER in argument for argument in value[1:]):
+        raise InvalidHooks(
+            f"`{location}.{name}` must contain {PLACEHOLDER} in one of its arguments"
+        )
+    return tuple(value)
 
 
-def _seconds(told: dict[str, Any], name: str, otherwise: float) -> float:
-    if name not in told:
-        return otherwise
-    given = told[name]
-    milliseconds = durations.milliseconds(given) if isinstance(given, str) else None
+def _parse_seconds(section: dict[str, Any], name: str, default: float) -> float:
+    if name not in section:
+        return default
+    value = section[name]
+    milliseconds = durations.milliseconds(value) if isinstance(value, str) else None
     if not milliseconds:
-        raise WrongHooks(f"`chaos.{name}` must be a duration like 30s")
+        raise InvalidHooks(f"`chaos.{name}` must be a duration like 30s")
     return milliseconds / 1000
 
 
-def _only(told: dict[str, Any], names: tuple[str, ...], place: str) -> None:
-    strange = sorted(set(told) - set(names))
-    if strange:
-        raise WrongHooks(
-            f"`{place}` has an unknown key `{strange[0]}`; valid keys: {', '.join(names)}"
+def _reject_unknown_keys(section: dict[str, Any], names: tuple[str, ...], location: str) -> None:
+    unknown = sorted(set(section) - set(names))
+    if unknown:
+        raise InvalidHooks(
+            f"`{location}` has an unknown key `{unknown[0]}`; valid keys: {', '.join(names)}"
         )

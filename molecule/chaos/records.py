@@ -9,12 +9,12 @@ from typing import Annotated, Final, Literal
 
 from pydantic import BaseModel, ConfigDict, Field, JsonValue, TypeAdapter
 
-from molecule.model.execution import ExecutionState
+from molecule.model.runtime.execution_states import ExecutionState
 
 FORMAT: Final = 1
 """Version of the history format. A reader rejects any other version."""
 
-SIDES: Final = ("completed", "failed", "cancelled", "active", "parked")
+CONSERVATION_TERMS: Final = ("completed", "failed", "cancelled", "active", "parked")
 """The counters that must add up to `accepted` (the cluster's conservation law)."""
 
 

@@ -12,14 +12,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from molecule.chaos import final, means
-from molecule.chaos.asking import Clients, Site, Work
+from molecule.chaos import fault_selection, final_reads
+from molecule.chaos.cluster_client import ClusterClient, Submission, WorkloadClients
+from molecule.chaos.fault_selection import InjectionMethods, Membership, PlannedFault
 from molecule.chaos.faults import Fault, Kind, NotConfirmed, NotHealed
-from molecule.chaos.foreign import Hooked
-from molecule.chaos.healing import Sheet, Unhealed
-from molecule.chaos.history import Recording
-from molecule.chaos.means import Means, Members, Strike
-from molecule.chaos.processes import Freeze, Kill, KillWorker
+from molecule.chaos.history import HistoryRecorder
+from molecule.chaos.hook_faults import HookFault
+from molecule.chaos.process_faults import Freeze, Kill, KillWorker
 from molecule.chaos.records import (
     Answered,
     FaultBegan,
@@ -32,30 +31,31 @@ from molecule.chaos.records import (
     PhaseBegan,
     Trouble,
 )
-from molecule.cli.local import LocalCluster
+from molecule.chaos.unhealed_faults import FaultFile, UnhealedFault
+from molecule.cli.local.local_cluster import LocalCluster
 
-_BASE_S: Final = 2.0
+_WARM_UP_S: Final = 2.0
 _CALM_S: Final = 3.0
 _BETWEEN_S: Final = (0.5, 2.0)
 _DOWN_S: Final = (0.5, 3.0)
 _FREEZES_S: Final = (1.0, 2.0, 5.0)
-_LOOK_S: Final = 0.2
+_POLL_S: Final = 0.2
 _READY_S: Final = 5.0
-_AT_WORK_WITHIN_S: Final = 30.0
+_FIRST_ACCEPTED_WITHIN_S: Final = 30.0
 """On an overloaded machine, the first response can take longer than the warm-up."""
 _RECOVERED_WITHIN_S: Final = 90.0
-_WHOLE_WITHIN_S: Final = 120.0
+_HEALTHY_WITHIN_S: Final = 120.0
 
 
 @dataclass(frozen=True, slots=True)
-class Order:
+class RunOptions:
     """The parameters of a run."""
 
     seed: int
     minutes: float
     kinds: tuple[Kind, ...]
-    work: Work
-    ended_within_s: float = final.ENDED_WITHIN_S
+    work: Submission
+    ended_within_s: float = final_reads.ENDED_WITHIN_S
 
 
 class Run:
@@ -63,122 +63,126 @@ class Run:
 
     def __init__(
         self,
-        order: Order,
+        options: RunOptions,
         *,
-        site: Site,
+        cluster: ClusterClient,
         local: LocalCluster | None,
-        means: Means,
-        recording: Recording,
-        sheet: Sheet,
-        say: Callable[[str], None],
+        means: InjectionMethods,
+        recorder: HistoryRecorder,
+        sheet: FaultFile,
+        report: Callable[[str], None],
     ) -> None:
-        self._order = order
-        self._site = site
+        self._options = options
+        self._cluster = cluster
         self._local = local
-        self._means = means
-        self._recording = recording
-        self._sheet = sheet
-        self._say = say
+        self._methods = means
+        self._recorder = recorder
+        self._fault_file = sheet
+        self._report = report
         # a reproducible plan, not a secret
-        self._rng = random.Random(order.seed)  # noqa: S311
+        self._rng = random.Random(options.seed)  # noqa: S311
 
-    async def play(self, nodes: tuple[str, ...]) -> None:
+    async def execute(self, nodes: tuple[str, ...]) -> None:
         """Run all phases. The caller has already written the header to the history."""
-        await self._leave_alone()
+        await self._exclude_unready()
         stopping = asyncio.Event()
-        clients = Clients(self._site, self._recording, self._order.work, stopping)
+        clients = WorkloadClients(self._cluster, self._recorder, self._options.work, stopping)
         async with asyncio.TaskGroup() as group:
-            group.create_task(clients.work_on())
+            group.create_task(clients.run())
             try:
-                await asyncio.sleep(_BASE_S)
-                self._recording.add(PhaseBegan, phase=Phase.FAULTS)
-                if await self._is_at_work():
-                    await self._strike_all()
-                self._recording.add(PhaseBegan, phase=Phase.CALM)
+                await asyncio.sleep(_WARM_UP_S)
+                self._recorder.add(PhaseBegan, phase=Phase.FAULTS)
+                if await self._wait_for_first_acceptance():
+                    await self._inject_all()
+                self._recorder.add(PhaseBegan, phase=Phase.CALM)
                 await asyncio.sleep(_CALM_S)
             finally:
                 stopping.set()
-        self._recording.add(PhaseBegan, phase=Phase.FINAL)
-        self._say("fault injection has finished; reading the final state")
-        await final.read_all(
-            self._site, self._recording, nodes, ended_within_s=self._order.ended_within_s
+        self._recorder.add(PhaseBegan, phase=Phase.FINAL)
+        self._report("fault injection has finished; reading the final state")
+        await final_reads.read_all(
+            self._cluster, self._recorder, nodes, ended_within_s=self._options.ended_within_s
         )
 
-    async def _leave_alone(self) -> None:
+    async def _exclude_unready(self) -> None:
         """Exclude addresses that are not ready before the first fault from requests and checks."""
-        site = self._site
-        ready = [url for url in site.urls if await final.takes_work(site, url, within_s=_READY_S)]
-        others = [url for url in site.urls if url not in ready]
+        cluster = self._cluster
+        ready = [
+            url
+            for url in cluster.urls
+            if await final_reads.becomes_ready(cluster, url, within_s=_READY_S)
+        ]
+        others = [url for url in cluster.urls if url not in ready]
         if ready and others:
-            self._say(f"excluded because not ready before the first fault: {', '.join(others)}")
-            self._site = Site(tuple(ready), site.http)
+            self._report(f"excluded because not ready before the first fault: {', '.join(others)}")
+            self._cluster = ClusterClient(tuple(ready), cluster.http)
 
-    async def _is_at_work(self) -> bool:
+    async def _wait_for_first_acceptance(self) -> bool:
         """Wait for the first accepted submission; without one, faults would prove nothing."""
-        end_s = time.monotonic() + _AT_WORK_WITHIN_S
+        end_s = time.monotonic() + _FIRST_ACCEPTED_WITHIN_S
         while True:
             is_last = time.monotonic() > end_s
-            answers = [record for record in self._recording.records if isinstance(record, Answered)]
+            answers = [record for record in self._recorder.records if isinstance(record, Answered)]
             if any(answer.outcome is Outcome.OK for answer in answers):
                 return True
             if is_last:
                 break
-            await asyncio.sleep(_LOOK_S)
+            await asyncio.sleep(_POLL_S)
         codes = ", ".join(sorted({answer.code for answer in answers})) or "no response"
-        self._trouble(
+        self._record_trouble(
             f"no submission was accepted during the warm-up ({codes}), so no fault was injected"
         )
         return False
 
-    async def _strike_all(self) -> None:
+    async def _inject_all(self) -> None:
         """Inject faults until the time is up and each kind has been injected at least once."""
-        end_s = time.monotonic() + self._order.minutes * 60
-        kinds = _turns(self._order.kinds, self._rng)
+        end_s = time.monotonic() + self._options.minutes * 60
+        kinds = _shuffled_kinds(self._options.kinds, self._rng)
         count = 0
-        while count < len(self._order.kinds) or time.monotonic() < end_s:
+        while count < len(self._options.kinds) or time.monotonic() < end_s:
             count += 1
-            strike = await self._aimed(next(kinds))
-            if strike is None:
+            planned = await self._plan(next(kinds))
+            if planned is None:
                 return
-            await self._one(strike)
-            if not await self._accepts_again():
+            await self._one(planned)
+            if not await self._wait_for_recovery():
                 return
             await asyncio.sleep(self._rng.uniform(*_BETWEEN_S))
 
-    async def _aimed(self, kind: Kind) -> Strike | None:
+    async def _plan(self, kind: Kind) -> PlannedFault | None:
         """Choose victims, waiting until the cluster can tolerate their loss."""
-        end_s = time.monotonic() + _WHOLE_WITHIN_S
+        end_s = time.monotonic() + _HEALTHY_WITHIN_S
         while time.monotonic() < end_s:
-            status = await self._site.status()
-            members = Members.told(status or {})
+            status = await self._cluster.status()
+            members = Membership.from_status(status or {})
             if members.leader:
-                strike = means.strike(self._means, members, kind, self._rng)
-                if strike is not None:
-                    return strike
-            await asyncio.sleep(_LOOK_S)
-        self._trouble(f"cannot inject another {kind} fault: the cluster cannot lose a node")
+                planned = fault_selection.plan_fault(self._methods, members, kind, self._rng)
+                if planned is not None:
+                    return planned
+            await asyncio.sleep(_POLL_S)
+        self._record_trouble(f"cannot inject another {kind} fault: the cluster cannot lose a node")
         return None
 
-    async def _one(self, strike: Strike) -> None:
-        number = self._recording.next_fault()
-        self._say(f"{number}: {strike.kind} {' '.join(strike.nodes)} ({strike.aim})")
-        fault, unhealed = self._made(number, strike)
-        self._sheet.begin(unhealed)
-        self._recording.add(
+    async def _one(self, planned: PlannedFault) -> None:
+        number = self._recorder.next_fault()
+        self._report(f"{number}: {planned.kind} {' '.join(planned.nodes)} ({planned.aim})")
+        fault, unhealed = self._build_fault(number, planned)
+        self._fault_file.add(unhealed)
+        self._recorder.add(
             FaultBegan,
             fault=number,
-            fault_kind=strike.kind.value,
-            aim=strike.aim.value,
-            nodes=strike.nodes,
-            means=strike.by,
+            fault_kind=planned.kind.value,
+            aim=planned.aim.value,
+            nodes=planned.nodes,
+            means=planned.method,
         )
         try:
             await fault.begin()
             evidence = await fault.confirm()
-            self._recording.add(FaultConfirmed, fault=number, evidence=evidence)
+            self._recorder.add(FaultConfirmed, fault=number, evidence=evidence)
         except NotConfirmed as reason:
-            self._say(f"   not confirmed: {reason}")
-            self._recording.add(FaultUnconfirmed, fault=number, why=str(reason))
+            self._report(f"   not confirmed: {reason}")
+            self._recorder.add(FaultUnconfirmed, fault=number, why=str(reason))
         finally:
             await self._heal(fault, number)
 
@@ -203,68 +207,72 @@ class Run:
         try:
             await fault.end()
         except NotHealed as error:
-            self._say(f"   not healed: {error}")
-            self._recording.add(FaultEnded, fault=number, healed=False, why=str(error))
+            self._report(f"   not healed: {error}")
+            self._recorder.add(FaultEnded, fault=number, healed=False, why=str(error))
         else:
-            self._sheet.healed(number)
-            self._recording.add(FaultEnded, fault=number)
+            self._fault_file.remove(number)
+            self._recorder.add(FaultEnded, fault=number)
 
-    def _made(self, number: int, strike: Strike) -> tuple[Fault, Unhealed]:
+    def _build_fault(self, number: int, planned: PlannedFault) -> tuple[Fault, UnhealedFault]:
         """Build the fault, and the record needed to heal it if this process is killed."""
         facts: dict[str, Any] = {
             "fault": number,
-            "kind": strike.kind.value,
-            "nodes": strike.nodes,
-            "by": strike.by,
+            "kind": planned.kind.value,
+            "nodes": planned.nodes,
+            "by": planned.method,
         }
-        if strike.by == means.HOOK:
-            given = self._means.hooks
-            hook = given.by_kind[strike.kind]
-            members = len(strike.nodes) > 1
-            fault = Hooked(self._site, given, hook, strike.nodes, takes_majority=members)
-            return fault, Unhealed(
-                **facts, end=hook.end, timeout_s=given.timeout_s, folder=str(Path.cwd())
+        if planned.method == fault_selection.HOOK:
+            hook_settings = self._methods.hooks
+            hook = hook_settings.by_kind[planned.kind]
+            takes_majority = len(planned.nodes) > 1
+            fault = HookFault(
+                self._cluster, hook_settings, hook, planned.nodes, takes_majority=takes_majority
             )
-        return self._of_processes(strike), Unhealed(**facts)
+            return fault, UnhealedFault(
+                **facts, end=hook.end, timeout_s=hook_settings.timeout_s, folder=str(Path.cwd())
+            )
+        return self._build_process_fault(planned), UnhealedFault(**facts)
 
-    def _of_processes(self, strike: Strike) -> Fault:
+    def _build_process_fault(self, planned: PlannedFault) -> Fault:
         if self._local is None:
             raise RuntimeError("process faults require a local cluster")
-        match strike.kind:
+        match planned.kind:
             case Kind.KILL:
-                return Kill(self._local, strike.nodes, round(self._rng.uniform(*_DOWN_S), 1))
+                return Kill(self._local, planned.nodes, round(self._rng.uniform(*_DOWN_S), 1))
             case Kind.KILL_WORKER:
-                return KillWorker(self._local, strike.nodes[0])
+                return KillWorker(self._local, planned.nodes[0])
             case Kind.FREEZE:
-                return Freeze(self._local, strike.nodes, self._rng.choice(_FREEZES_S))
+                return Freeze(self._local, planned.nodes, self._rng.choice(_FREEZES_S))
             case Kind.PARTITION:
                 raise RuntimeError("a partition cannot be injected by signalling processes")
 
-    async def _accepts_again(self) -> bool:
+    async def _wait_for_recovery(self) -> bool:
         """Wait until a submission that was sent after the fault is accepted."""
-        since_us = self._recording.now_us()
+        since_us = self._recorder.now_us()
         end_s = time.monotonic() + _RECOVERED_WITHIN_S
         while time.monotonic() < end_s:
-            if _accepted_since(self._recording, since_us):
+            if _accepted_since(self._recorder, since_us):
                 return True
-            await asyncio.sleep(_LOOK_S)
-        self._trouble(f"no submission was accepted for {_RECOVERED_WITHIN_S:.0f} s after a fault")
+            await asyncio.sleep(_POLL_S)
+        self._record_trouble(
+            f"no submission was accepted for {_RECOVERED_WITHIN_S:.0f} s after a fault"
+        )
         return False
 
-    def _trouble(self, what: str) -> None:
-        self._say(what)
-        self._recording.add(Trouble, what=what)
+    def _record_trouble(self, what: str) -> None:
+        self._report(what)
+        self._recorder.add(Trouble, what=what)
 
 
-def _turns(kinds: tuple[Kind, ...], rng: random.Random) -> Iterator[Kind]:
+def _shuffled_kinds(kinds: tuple[Kind, ...], rng: random.Random) -> Iterator[Kind]:
     """Yield the kinds endlessly, in a newly shuffled order on each pass."""
     while True:
         yield from rng.sample(kinds, len(kinds))
 
 
-def _accepted_since(recording: Recording, since_us: int) -> bool:
+def _accepted_since(recorder: HistoryRecorder, since_us: int) -> bool:
     sent: set[int] = set()
-    for record in recording.records[-2_000:]:
+    for record in recorder.records[-2_000:]:
         if isinstance(record, Invoked) and record.at_us >= since_us:
             sent.add(record.operation)
         elif (

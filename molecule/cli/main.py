@@ -16,20 +16,20 @@ from cyclopts import App, Group, Parameter
 from cyclopts.exceptions import CycloptsError, MissingArgumentError
 
 from molecule import __version__
-from molecule.cli import rival
-from molecule.cli.failures import ExitCode, Failure, from_error
+from molecule.cli import ansible_conflict
+from molecule.cli.client.failures import ExitCode, Failure, from_error
 from molecule.model.errors import MoleculeError
 
 _LOCAL: Final = Group.create_ordered("Local commands")
 _CLUSTER: Final = Group.create_ordered("Cluster commands")
 
-_FORMS: Final = ("--json", "--yaml")
+_FORMAT_FLAGS: Final = ("--json", "--yaml")
 """Flags that users often try instead of `-o json` or `-o yaml`."""
 # The help text here replaces a command's docstring in `--help`. Lists show its first paragraph.
 _COMMANDS: Final = (
     (
         "demo",
-        "molecule.cli.demo:demo",
+        "molecule.cli.chaos.demo_command:demo",
         (
             "Run a failover demo on a local cluster.\n\n"
             "The demo breaks nodes while executions are running, then checks that every "
@@ -39,7 +39,7 @@ _COMMANDS: Final = (
     ),
     (
         "up",
-        "molecule.cli.local_commands:up",
+        "molecule.cli.local.up_down:up",
         (
             "Start a local cluster in the background.\n\n"
             "The first run creates the cluster, including its certificates and the context "
@@ -50,13 +50,13 @@ _COMMANDS: Final = (
     ),
     (
         "down",
-        "molecule.cli.local_commands:down",
+        "molecule.cli.local.up_down:down",
         "Stop the local cluster and keep its data.",
         _LOCAL,
     ),
     (
         "serve",
-        "molecule.cli.serve:serve",
+        "molecule.cli.local.serve:serve",
         (
             "Run one node in the foreground.\n\n"
             "Use this on servers, under systemd or in a container. To try Molecule on one "
@@ -64,11 +64,16 @@ _COMMANDS: Final = (
         ),
         _LOCAL,
     ),
-    ("pod", "molecule.cli.pod:app", "Run the Helm chart's tasks inside a pod.", _LOCAL),
-    ("version", "molecule.cli.version:version", "Show the Molecule and Python versions.", _LOCAL),
+    ("pod", "molecule.cli.install.pod:app", "Run the Helm chart's tasks inside a pod.", _LOCAL),
+    (
+        "version",
+        "molecule.cli.commands.version:version",
+        "Show the Molecule and Python versions.",
+        _LOCAL,
+    ),
     (
         "apply",
-        "molecule.cli.apply:apply",
+        "molecule.cli.authoring.apply:apply",
         (
             "Deploy a folder of processes to an environment.\n\n"
             "Applying the same files again changes nothing. Use --plan to preview the "
@@ -78,7 +83,7 @@ _COMMANDS: Final = (
     ),
     (
         "export",
-        "molecule.cli.export:export",
+        "molecule.cli.authoring.export:export",
         (
             "Export an environment's processes to a folder.\n\n"
             "Running `molecule apply` on the exported files changes nothing."
@@ -87,19 +92,19 @@ _COMMANDS: Final = (
     ),
     (
         "process",
-        "molecule.cli.process:app",
+        "molecule.cli.commands.process:app",
         "Create, test, inspect, promote and pause processes.",
         _CLUSTER,
     ),
     (
         "execution",
-        "molecule.cli.execution_actions:app",
+        "molecule.cli.commands.execution_actions:app",
         "Submit, inspect, signal, cancel and retry executions.",
         _CLUSTER,
     ),
     (
         "why",
-        "molecule.cli.why:why",
+        "molecule.cli.diagnostics.why:why",
         (
             "Explain an execution's state or an error code.\n\n"
             "Each explanation of an execution cites the log index that it is based on."
@@ -108,50 +113,60 @@ _COMMANDS: Final = (
     ),
     (
         "approval",
-        "molecule.cli.approval:app",
+        "molecule.cli.commands.approval:app",
         "List, approve and reject pending approvals.",
         _CLUSTER,
     ),
     (
         "connection",
-        "molecule.cli.connection:app",
+        "molecule.cli.commands.connection:app",
         "Inspect, test, pause and rate-limit connections.",
         _CLUSTER,
     ),
-    ("route", "molecule.cli.route:app", "Inspect and test notification routes.", _CLUSTER),
+    ("route", "molecule.cli.commands.route:app", "Inspect and test notification routes.", _CLUSTER),
     (
         "credential",
-        "molecule.cli.credential:app",
+        "molecule.cli.commands.credential:app",
         "Manage the credentials that connections use.",
         _CLUSTER,
     ),
-    ("table", "molecule.cli.table:app", "Read and edit the rows of key tables.", _CLUSTER),
-    ("queue", "molecule.cli.queue:app", "Inspect, pause and purge queues.", _CLUSTER),
-    ("trigger", "molecule.cli.trigger:app", "Inspect, pause, fire and rewind triggers.", _CLUSTER),
-    ("bulk", "molecule.cli.bulk:app", "Monitor and stop bulk actions.", _CLUSTER),
+    ("table", "molecule.cli.commands.table:app", "Read and edit the rows of key tables.", _CLUSTER),
+    ("queue", "molecule.cli.commands.queue:app", "Inspect, pause and purge queues.", _CLUSTER),
+    (
+        "trigger",
+        "molecule.cli.commands.trigger:app",
+        "Inspect, pause, fire and rewind triggers.",
+        _CLUSTER,
+    ),
+    ("bulk", "molecule.cli.commands.bulk:app", "Monitor and stop bulk actions.", _CLUSTER),
     (
         "deadletter",
-        "molecule.cli.deadletter_actions:app",
+        "molecule.cli.commands.deadletter_actions:app",
         "Inspect, redrive and discard dead letters.",
         _CLUSTER,
     ),
     (
         "retention",
-        "molecule.cli.retention:app",
+        "molecule.cli.commands.retention:app",
         "Show storage use and purge old executions.",
         _CLUSTER,
     ),
-    ("node", "molecule.cli.node:app", "List, inspect and drain nodes.", _CLUSTER),
-    ("ca", "molecule.cli.ca:app", "Manage the certificate authority and certificates.", _CLUSTER),
+    ("node", "molecule.cli.commands.node:app", "List, inspect and drain nodes.", _CLUSTER),
+    (
+        "ca",
+        "molecule.cli.install.ca:app",
+        "Manage the certificate authority and certificates.",
+        _CLUSTER,
+    ),
     (
         "cluster",
-        "molecule.cli.cluster:app",
+        "molecule.cli.commands.cluster:app",
         "Manage cluster status, membership and backups.",
         _CLUSTER,
     ),
     (
         "doctor",
-        "molecule.cli.doctor:doctor",
+        "molecule.cli.diagnostics.doctor:doctor",
         (
             "Check cluster health and suggest fixes.\n\n"
             "Checks nodes, leadership, network links, clocks, certificates, disks, backups, "
@@ -161,21 +176,31 @@ _COMMANDS: Final = (
     ),
     (
         "top",
-        "molecule.cli.top:top",
+        "molecule.cli.diagnostics.top:top",
         ("Show a live dashboard of the cluster.\n\nPress Ctrl-C to exit."),
         _CLUSTER,
     ),
-    ("support", "molecule.cli.support:app", "Collect diagnostics for a bug report.", _CLUSTER),
+    (
+        "support",
+        "molecule.cli.diagnostics.support_bundle:app",
+        "Collect diagnostics for a bug report.",
+        _CLUSTER,
+    ),
     (
         "upgrade",
-        "molecule.cli.upgrade:app",
+        "molecule.cli.commands.upgrade:app",
         "Check, monitor and finalize a rolling upgrade.",
         _CLUSTER,
     ),
-    ("alert", "molecule.cli.alert:app", "List, acknowledge, silence and test alerts.", _CLUSTER),
+    (
+        "alert",
+        "molecule.cli.commands.alert:app",
+        "List, acknowledge, silence and test alerts.",
+        _CLUSTER,
+    ),
     (
         "chaos",
-        "molecule.cli.chaos:app",
+        "molecule.cli.chaos.commands:app",
         "Inject faults and check the cluster's guarantees.",
         _CLUSTER,
     ),
@@ -196,25 +221,25 @@ for _name, _place, _help, _group in _COMMANDS:
 
 def main(tokens: Sequence[str] | None = None) -> int:
     """Run one command and return its exit code, without raising or printing a traceback."""
-    _have_streams()
+    _ensure_streams()
     code = _run(sys.argv[1:] if tokens is None else list(tokens))
     # Flush now, because Python overrides the exit code if its own final flush fails.
     for stream in (sys.stdout, sys.stderr):
-        _write_out(stream)
+        _flush(stream)
     return code
 
 
-def _run(given: list[str]) -> int:
+def _run(tokens: list[str]) -> int:
     try:
-        rival.refuse()
-        result = app(given, exit_on_error=False, print_error=False)
+        ansible_conflict.check_not_installed()
+        result = app(tokens, exit_on_error=False, print_error=False)
         sys.stdout.flush()
     except Failure as failure:
-        return _tell(failure)
+        return _report_failure(failure)
     except CycloptsError as error:
-        return _tell(_usage(error, given))
+        return _report_failure(_usage_failure(error, tokens))
     except MoleculeError as error:
-        return _tell(from_error(error))
+        return _report_failure(from_error(error))
     except KeyboardInterrupt:
         print("stopped", file=sys.stderr)
         return ExitCode.INTERRUPTED
@@ -222,79 +247,79 @@ def _run(given: list[str]) -> int:
         # The reader closed the pipe, as `head` does.
         return ExitCode.DONE
     except OSError as error:
-        return _tell(_refused_by_system(error, given))
+        return _report_failure(_os_failure(error, tokens))
     except Exception as error:  # noqa: BLE001 - the boundary: a fault of ours becomes words
-        return _tell(_fault(error, given))
+        return _report_failure(_unexpected_failure(error, tokens))
     return int(result) if isinstance(result, int) else ExitCode.DONE
 
 
-def _have_streams() -> None:
+def _ensure_streams() -> None:
     """Replace closed standard streams with /dev/null, and escape unencodable characters."""
-    nowhere = Path(os.devnull)
-    sys.stdin = sys.stdin or nowhere.open(encoding="utf-8")
-    sys.stdout = sys.stdout or nowhere.open("w", encoding="utf-8")
-    sys.stderr = sys.stderr or nowhere.open("w", encoding="utf-8")
+    devnull = Path(os.devnull)
+    sys.stdin = sys.stdin or devnull.open(encoding="utf-8")
+    sys.stdout = sys.stdout or devnull.open("w", encoding="utf-8")
+    sys.stderr = sys.stderr or devnull.open("w", encoding="utf-8")
     if isinstance(sys.stdout, io.TextIOWrapper) and sys.stdout.errors == "strict":
         sys.stdout.reconfigure(errors="backslashreplace")
 
 
-def _write_out(stream: TextIO) -> None:
+def _flush(stream: TextIO) -> None:
     """Flush a stream, discarding the output if its pipe or terminal is closed."""
     try:
         stream.flush()
     except OSError:
-        nowhere = os.open(os.devnull, os.O_WRONLY)
-        os.dup2(nowhere, stream.fileno())
-        os.close(nowhere)
+        devnull = os.open(os.devnull, os.O_WRONLY)
+        os.dup2(devnull, stream.fileno())
+        os.close(devnull)
         stream.flush()
 
 
-def _tell(failure: Failure) -> int:
-    from molecule.cli import output
+def _report_failure(failure: Failure) -> int:
+    from molecule.cli.client import output
 
-    output.talk(failure.text())
+    output.print_status(failure.text())
     return int(failure.code)
 
 
-def _usage(error: CycloptsError, tokens: Sequence[str]) -> Failure:
+def _usage_failure(error: CycloptsError, tokens: Sequence[str]) -> Failure:
     chain = " ".join(error.command_chain or ())
     error.verbose = False
-    told = _missing(error, tokens) or " ".join(str(error).split())
-    form = next((token[2:] for token in tokens if token in _FORMS), "")
+    message = _missing_argument_message(error, tokens) or " ".join(str(error).split())
+    form = next((token[2:] for token in tokens if token in _FORMAT_FLAGS), "")
     if form:
         return Failure(
-            f"unknown option --{form}", then=f"use: -o {form}", code=ExitCode.WRONG_USAGE
+            f"unknown option --{form}", hint=f"use: -o {form}", code=ExitCode.WRONG_USAGE
         )
-    then = f"see: {' '.join(f'molecule {chain} --help'.split())}"
+    hint = f"see: {' '.join(f'molecule {chain} --help'.split())}"
     if isinstance(error, MissingArgumentError) and error.argument is not None:
-        followed = dict(pairwise(tokens))
-        option = next((name for name in error.argument.names if name in followed), "")
-        if followed.get(option, "").startswith("-"):
-            then = f"attach a value that starts with - using =, as in {option}='-value'\n{then}"
+        next_token = dict(pairwise(tokens))
+        option = next((name for name in error.argument.names if name in next_token), "")
+        if next_token.get(option, "").startswith("-"):
+            hint = f"attach a value that starts with - using =, as in {option}='-value'\n{hint}"
     return Failure(
-        told[:1].lower() + told[1:] if told else f"cannot parse {' '.join(tokens)}",
-        then=then,
+        message[:1].lower() + message[1:] if message else f"cannot parse {' '.join(tokens)}",
+        hint=hint,
         code=ExitCode.WRONG_USAGE,
     )
 
 
-def _refused_by_system(error: OSError, tokens: Sequence[str]) -> Failure:
+def _os_failure(error: OSError, tokens: Sequence[str]) -> Failure:
     """Convert an unhandled `OSError`, such as a denied file or a full disk, into a `Failure`."""
     why = error.strerror or str(error)
     if error.filename is not None:
-        then = "fix the problem or use another path, then retry the command"
-        return Failure(f"{_named(tokens)} failed", why=f"{error.filename}: {why}", then=then)
+        hint = "fix the problem or use another path, then retry the command"
+        return Failure(f"{_command_name(tokens)} failed", why=f"{error.filename}: {why}", hint=hint)
     if isinstance(error, FileNotFoundError):
-        return Failure("the current directory no longer exists", then="change to another directory")
+        return Failure("the current directory no longer exists", hint="change to another directory")
     return Failure(
-        f"{_named(tokens)} was interrupted by an operating system error",
+        f"{_command_name(tokens)} was interrupted by an operating system error",
         why=why,
-        then="check whether the command took effect before you retry it",
+        hint="check whether the command took effect before you retry it",
         code=ExitCode.OUTCOME_UNKNOWN,
     )
 
 
-def _missing(error: CycloptsError, tokens: Sequence[str]) -> str:
+def _missing_argument_message(error: CycloptsError, tokens: Sequence[str]) -> str:
     """Describe a missing argument by its name in the help, or return "" for other errors."""
     if not isinstance(error, MissingArgumentError) or error.argument is None:
         return ""
@@ -305,24 +330,24 @@ def _missing(error: CycloptsError, tokens: Sequence[str]) -> str:
     return f"molecule {' '.join(error.command_chain or ())} needs {shown}"
 
 
-def _named(tokens: Sequence[str]) -> str:
+def _command_name(tokens: Sequence[str]) -> str:
     return " ".join(["molecule", *tokens[:2]])
 
 
-def _fault(error: Exception, tokens: Sequence[str]) -> Failure:
+def _unexpected_failure(error: Exception, tokens: Sequence[str]) -> Failure:
     for token in tokens:
         # Bytes that are not UTF-8 arrive as lone surrogates, which cannot be sent.
-        if any("\ud800" <= letter <= "\udfff" for letter in token):
-            wrong = os.fsencode(token)
-            return Failure(f"{wrong!r} is not valid UTF-8", code=ExitCode.WRONG_USAGE)
+        if any("\ud800" <= character <= "\udfff" for character in token):
+            raw = os.fsencode(token)
+            return Failure(f"{raw!r} is not valid UTF-8", code=ExitCode.WRONG_USAGE)
     if os.environ.get("MOLECULE_DEBUG"):
         import traceback
 
         traceback.print_exception(error)
     return Failure(
-        f"{_named(tokens)} failed unexpectedly",
+        f"{_command_name(tokens)} failed unexpectedly",
         why=f"{type(error).__name__}: {error}",
-        then="rerun it with MOLECULE_DEBUG=1 and report the output as a bug",
+        hint="rerun it with MOLECULE_DEBUG=1 and report the output as a bug",
     )
 
 

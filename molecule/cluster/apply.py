@@ -12,20 +12,15 @@ from typing import Self
 
 from google.protobuf.message import DecodeError
 
-from molecule.cluster import (
-    chronicle,
-    claims,
-    commands,
-    dedup,
-    hashing,
-    passing,
-    restoring,
-    rows,
-    since,
-)
-from molecule.cluster.changes import Alarm, Changes, DirtyMarks, DirtyRows, EntryResult, Row
-from molecule.cluster.outcome import Outcome, Rejected
-from molecule.cluster.state import RULES_VERSION, ClusterState
+from molecule.cluster import commands
+from molecule.cluster.handlers import change_history
+from molecule.cluster.lifecycle import dedup_window
+from molecule.cluster.rules import cluster_clock, feature_gates, key_claims
+from molecule.cluster.snapshot import state_decoder, state_encoder
+from molecule.cluster.state import hashing
+from molecule.cluster.state.changes import Alarm, Changes, DirtyMarks, DirtyRows, EntryResult, Row
+from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
+from molecule.cluster.state.outcome import Outcome, Rejected
 from molecule.wire.v1 import commands_pb2 as wire
 
 
@@ -44,7 +39,9 @@ class StateMachine:
     @classmethod
     def restore(cls, rows: Iterable[Row], *, index: int, term: int, rolling_hash: bytes) -> Self:
         """Build a state machine from snapshot rows; raise `DamagedData` if they are invalid."""
-        return cls(restoring.state_from(rows, index=index), term=term, rolling_hash=rolling_hash)
+        return cls(
+            state_decoder.load_state(rows, index=index), term=term, rolling_hash=rolling_hash
+        )
 
     @property
     def index(self) -> int:
@@ -68,13 +65,13 @@ class StateMachine:
             for command in decoded.commands:
                 commands.check_known(command)
             state.index = index
-            passing.pass_to(state, decoded, changes)
-            dedup.forget(state, self._dirty, commands_now=len(decoded.commands))
-            claims.forget(state, self._dirty, commands_now=len(decoded.commands))
+            cluster_clock.advance(state, decoded, changes)
+            dedup_window.expire(state, self._dirty, commands_now=len(decoded.commands))
+            key_claims.expire(state, self._dirty, commands_now=len(decoded.commands))
             outcomes = tuple(self._apply(command, changes) for command in decoded.commands)
         state.index = index
         self.term = term
-        self.rolling_hash = hashing.roll(self.rolling_hash, entry, outcomes)
+        self.rolling_hash = hashing.next_rolling_hash(self.rolling_hash, entry, outcomes)
         self._dirty.mark("header", "")
         return EntryResult(index, outcomes, changes)
 
@@ -89,7 +86,7 @@ class StateMachine:
         """
         marks = self._dirty.marks
         for table, key in list(islice(marks, count)):
-            self._encoded[table, key] = rows.encode(self.state, table, key)
+            self._encoded[table, key] = state_encoder.encode(self.state, table, key)
             del marks[table, key]
 
     def take_dirty(self) -> DirtyRows:
@@ -105,11 +102,11 @@ class StateMachine:
 
     def rows(self) -> Iterator[Row]:
         """Yield every row of the state, which equals the snapshot when no row is dirty."""
-        return rows.every(self.state)
+        return state_encoder.all_rows(self.state)
 
     def state_hash(self) -> bytes:
         """Hash every row of the state; all replicas give the same hash at the same index."""
-        return hashing.of_rows(self.rows())
+        return hashing.hash_rows(self.rows())
 
     def _decode(self, entry: bytes) -> wire.Entry | None:
         try:
@@ -119,8 +116,8 @@ class StateMachine:
 
     def _apply(self, command: wire.Command, changes: Changes) -> Outcome:
         if self.state.rules_version < RULES_VERSION:
-            since.drop_newer(command, rules=self.state.rules_version)
-        line = chronicle.seen(self.state, command)
-        outcome = commands.carry_out(self.state, command, changes)
-        chronicle.add(self.state, line, outcome, changes)
+            feature_gates.clear_newer_fields(command, rules=self.state.rules_version)
+        history_entry = change_history.describe(self.state, command)
+        outcome = commands.apply_command(self.state, command, changes)
+        change_history.add(self.state, history_entry, outcome, changes)
         return outcome

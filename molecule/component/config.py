@@ -123,13 +123,13 @@ class Config:
         return self._values.get(name) is not None
 
     def _get(self, name: str, type_: type[_T]) -> _T:
-        found = self._maybe(name, type_)
+        value = self._maybe(name, type_)
         invariant(
-            found is not None, "a component read an omitted field as if it were required", name=name
+            value is not None, "a component read an omitted field as if it were required", name=name
         )
-        if found is None:  # Unreachable after the invariant; narrows the type.
+        if value is None:  # Unreachable after the invariant; narrows the type.
             raise InvalidConfig(name)
-        return found
+        return value
 
     def _maybe(self, name: str, type_: type[_T]) -> _T | None:
         value = self.anything(name)

@@ -12,11 +12,11 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Protocol, runtime_checkable
 
-from molecule.component.answer import Answer
+from molecule.component.http_answer import Answer
 from molecule.expression.names import Names
 from molecule.model.document import Document, DocumentRef
 from molecule.model.effect import Effect
-from molecule.model.ids import EffectKey
+from molecule.model.naming.ids import EffectKey
 
 
 @dataclass(frozen=True, slots=True)
@@ -248,7 +248,7 @@ class Connector(Protocol):
 
         This is called once, after `open`, on a dedicated client, and is cancelled if it takes too
         long. On failure, raise a `StepError` that explains the cause (see
-        `molecule.connectors.unreachable`). The message must never contain a secret.
+        `molecule.connectors.support.unreachable`). The message must never contain a secret.
         """
         ...
 

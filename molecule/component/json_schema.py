@@ -25,16 +25,16 @@ class Schema:
         self._schema = schema
         self._validator  # noqa: B018 - what is no schema is refused now
 
-    def faults(self, value: Any) -> list[str]:
+    def validation_errors(self, value: Any) -> list[str]:
         """Return the validation errors of `value` as `path: reason`; empty if it is valid."""
         try:
             return [
-                _shortened(f"{_place(error.instance_path)}: {error.message}")
+                _truncate(f"{_json_path(error.instance_path)}: {error.message}")
                 for error in islice(self._validator.iter_errors(value), REASONS_MAX)
             ]
         except ValueError as error:
             # The value contains bytes, which are not JSON and match no schema.
-            return [_shortened(f"$: {error}")]
+            return [_truncate(f"$: {error}")]
 
     @cached_property
     def _validator(self) -> Any:
@@ -43,16 +43,16 @@ class Schema:
         try:
             return validator_for(self._schema, offline=True, pattern_options=RegexOptions())
         except ValidationError as error:
-            told = " ".join(error.message.split())
-            raise InvalidConfig(_shortened(f"is not a valid JSON Schema: {told}")) from None
+            reason = " ".join(error.message.split())
+            raise InvalidConfig(_truncate(f"is not a valid JSON Schema: {reason}")) from None
         except ValueError as error:
-            told = " ".join(str(error).split())
-            raise InvalidConfig(_shortened(f"is not a valid JSON Schema: {told}")) from None
+            reason = " ".join(str(error).split())
+            raise InvalidConfig(_truncate(f"is not a valid JSON Schema: {reason}")) from None
 
 
-def _place(path: list[str | int]) -> str:
+def _json_path(path: list[str | int]) -> str:
     return "$" + "".join(f"[{part}]" if isinstance(part, int) else f".{part}" for part in path)
 
 
-def _shortened(text: str) -> str:
+def _truncate(text: str) -> str:
     return text if len(text) <= _REASON_LENGTH_MAX else f"{text[:_REASON_LENGTH_MAX]}..."

@@ -20,12 +20,12 @@ from typing import Any, Final, Literal, TypeVar
 from molecule.component.spec import ConnectorSpec, Spec
 from molecule.config import Limits
 from molecule.expression.engine import Engine
-from molecule.expression.engines import make
+from molecule.expression.engine_factory import create_engine
 from molecule.model.errors import InvalidConfig, UnknownComponent
 
 BUILT_IN: Final = ("molecule.steps", "molecule.connectors", "molecule.triggers")
 ENTRY_POINT_GROUP: Final = "molecule.components"
-_PARTS: Final = {
+_REQUIRED_MEMBERS: Final = {
     "step": (),
     "operation": ("effect", "default_output", "prepare", "perform"),
     "connector": ("open", "close", "test"),
@@ -57,37 +57,39 @@ class Component:
 
         Raises `InvalidConfig` if the configuration is invalid or a required member is missing.
         """
-        made = self.build(*given)
-        missing = [name for name in _PARTS[self.kind] if not hasattr(made, name)]
+        instance = self.build(*given)
+        missing = [name for name in _REQUIRED_MEMBERS[self.kind] if not hasattr(instance, name)]
         if missing:
-            lacks = f"class {self.build.__qualname__} is missing {', '.join(missing)}"
+            detail = f"class {self.build.__qualname__} is missing {', '.join(missing)}"
             raise InvalidConfig(
-                f"{self.type} does not implement the {self.kind} interface: {lacks}"
+                f"{self.type} does not implement the {self.kind} interface: {detail}"
             )
-        return made
+        return instance
 
 
 def step(type_: str, spec: Spec) -> Callable[[_Class], _Class]:
     """Declare a class as a step: a `Step`, a `ListStep` or a block that the engine controls."""
-    return _marking("step", type_, spec)
+    return _make_decorator("step", type_, spec)
 
 
 def connector(type_: str, spec: ConnectorSpec) -> Callable[[_Class], _Class]:
     """Declare a class as a `Connector`. Its operations are named `<type>.<operation>`."""
-    return _marking("connector", type_, spec)
+    return _make_decorator("connector", type_, spec)
 
 
 def operation(type_: str, spec: Spec) -> Callable[[_Class], _Class]:
     """Declare a class as an `Operation`, with a type such as `http.request`."""
-    return _marking("operation", type_, spec)
+    return _make_decorator("operation", type_, spec)
 
 
 def trigger(type_: str, spec: Spec) -> Callable[[_Class], _Class]:
     """Declare a class as a `Trigger`."""
-    return _marking("trigger", type_, spec)
+    return _make_decorator("trigger", type_, spec)
 
 
-def _marking(kind: Kind, type_: str, spec: Spec | ConnectorSpec) -> Callable[[_Class], _Class]:
+def _make_decorator(
+    kind: Kind, type_: str, spec: Spec | ConnectorSpec
+) -> Callable[[_Class], _Class]:
     def mark(cls: _Class) -> _Class:
         setattr(cls, _MARK, (*cls.__dict__.get(_MARK, ()), Component(kind, type_, spec, cls)))
         return cls
@@ -103,7 +105,7 @@ class Registry:
     """Steps and operations: every valid `type:` in a list of steps."""
     connectors: dict[str, Component] = field(default_factory=dict)
     triggers: dict[str, Component] = field(default_factory=dict)
-    expressions: Engine = field(default_factory=lambda: make("jlens", Limits()))
+    expressions: Engine = field(default_factory=lambda: create_engine("jlens", Limits()))
     """The expression engine that compiles the expressions in all component configurations."""
 
     def add(self, cls: type[Any]) -> None:
@@ -117,15 +119,15 @@ class Registry:
                 f"{cls.__qualname__} is not declared as a component; decorate it with @step, "
                 "@connector, @operation or @trigger"
             )
-        for found in declared:
-            place = self._of(found.kind)
-            known = place.get(found.type)
-            if known is not None and known.build is not cls:
+        for component in declared:
+            table = self._table_for(component.kind)
+            existing = table.get(component.type)
+            if existing is not None and existing.build is not cls:
                 raise InvalidConfig(
-                    f"two components have the type {found.type}; rename or uninstall one of them",
-                    type=found.type,
+                    f"two components have the type {component.type}; rename or uninstall one of them",
+                    type=component.type,
                 )
-            place[found.type] = found
+            table[component.type] = component
 
     def add_module(self, module: ModuleType) -> None:
         """Register every decorated class that `module` defines. Imported classes are ignored."""
@@ -136,32 +138,32 @@ class Registry:
 
     def step(self, type_: str) -> Component:
         """Return the step or operation of this type. Raises `UnknownComponent`."""
-        return _found(self.steps, type_, "step")
+        return _look_up(self.steps, type_, "step")
 
     def connector(self, type_: str) -> Component:
         """Return the connector of this type. Raises `UnknownComponent`."""
-        return _found(self.connectors, type_, "connector")
+        return _look_up(self.connectors, type_, "connector")
 
     def trigger(self, type_: str) -> Component:
         """Return the trigger of this type. Raises `UnknownComponent`."""
-        return _found(self.triggers, type_, "trigger")
+        return _look_up(self.triggers, type_, "trigger")
 
     def components(self) -> Iterable[Component]:
         """Yield all steps and operations, then connectors, then triggers, each sorted by type."""
-        for place in (self.steps, self.connectors, self.triggers):
-            yield from (place[type_] for type_ in sorted(place))
+        for table in (self.steps, self.connectors, self.triggers):
+            yield from (table[type_] for type_ in sorted(table))
 
-    def _of(self, kind: Kind) -> dict[str, Component]:
+    def _table_for(self, kind: Kind) -> dict[str, Component]:
         if kind == "connector":
             return self.connectors
         return self.triggers if kind == "trigger" else self.steps
 
 
-def _found(place: Mapping[str, Component], type_: str, what: str) -> Component:
+def _look_up(table: Mapping[str, Component], type_: str, kind: str) -> Component:
     try:
-        return place[type_]
+        return table[type_]
     except KeyError:
-        raise UnknownComponent(f"unknown {what} type {type_}", type=type_) from None
+        raise UnknownComponent(f"unknown {kind} type {type_}", type=type_) from None
 
 
 def discover(
@@ -176,33 +178,44 @@ def discover(
         registry.add_module(module)
     if extensions:
         for point in entry_points(group=ENTRY_POINT_GROUP):
-            loaded = _loaded(point)
+            loaded = _load_extension(point)
             registry.add_module(loaded) if isinstance(loaded, ModuleType) else registry.add(loaded)
     return registry
 
 
 def modules(packages: tuple[str, ...] = BUILT_IN) -> Iterator[ModuleType]:
-    """Import and yield every module of these packages."""
+    """Import and yield every module of these packages and their sub-packages.
+
+    In a sub-package, a module whose name starts with an underscore is skipped. Such a module may
+    import an optional library at its top.
+    """
     for package in packages:
         names = _names_built_in(package) if package in BUILT_IN else _names(package)
         yield from map(importlib.import_module, names)
 
 
 def _names(package: str) -> tuple[str, ...]:
-    path = importlib.import_module(package).__path__
-    return tuple(found.name for found in pkgutil.iter_modules(path, f"{package}."))
+    return tuple(_walk(package, skip_private=False))
+
+
+def _walk(package: str, *, skip_private: bool) -> Iterator[str]:
+    for module in pkgutil.iter_modules(importlib.import_module(package).__path__):
+        if skip_private and module.name.startswith("_"):
+            continue
+        name = f"{package}.{module.name}"
+        yield name
+        if module.ispkg:
+            yield from _walk(name, skip_private=True)
 
 
 _names_built_in: Final = cache(_names)
-"""Cached, because a process forked after an on-disk upgrade would list another version's
-modules.
-"""
+"""Cached, because a process forked after an upgrade would list the new version's modules."""
 
 
-def _loaded(point: EntryPoint) -> Any:
+def _load_extension(point: EntryPoint) -> Any:
     try:
         return point.load()
     except Exception as error:
-        what = f"cannot load the extension {point.name} ({point.value})"
+        problem = f"cannot load the extension {point.name} ({point.value})"
         hint = "fix or uninstall the extension"
-        raise InvalidConfig(f"{what}: {type(error).__name__}: {error}; {hint}") from error
+        raise InvalidConfig(f"{problem}: {type(error).__name__}: {error}; {hint}") from error

@@ -10,10 +10,10 @@ from collections.abc import Callable, Iterable
 from decimal import Decimal
 from typing import Any, Final
 
-from molecule.model import json_numbers
+from molecule.model.encoding import lossless_json
 
 _EXACT_MAX: Final = 2**53 - 1
-_PLAIN: Final = frozenset(
+_LOSSLESS_TYPES: Final = frozenset(
     {
         "boolean", "tinyint", "smallint", "integer", "bigint", "hugeint", "bignum",
         "utinyint", "usmallint", "uinteger", "ubigint", "uhugeint", "float", "double", "decimal",
@@ -25,42 +25,44 @@ _PLAIN: Final = frozenset(
 last digits.
 """
 
-Reader = Callable[[Any], Any]
+CellReader = Callable[[Any], Any]
 
 
-class Untellable(ValueError):
+class UnsupportedValue(ValueError):
     """A cell or column type cannot be represented in a document."""
 
 
-def readers(columns: Iterable[tuple[str, Any]]) -> list[Reader]:
+def cell_readers(columns: Iterable[tuple[str, Any]]) -> list[CellReader]:
     """Return a cell converter for each `(column name, DuckDB type)` pair."""
     return [_or_null(_reader(name, kind)) for name, kind in columns]
 
 
-def _or_null(read: Reader) -> Reader:
+def _or_null(read: CellReader) -> CellReader:
     return lambda cell: None if cell is None else read(cell)
 
 
-def _reader(name: str, kind: Any) -> Reader:
+def _reader(name: str, kind: Any) -> CellReader:
     if str(kind) == "JSON":
-        return lambda cell: _plain(name, json_numbers.loads(cell.encode(), str))
-    if kind.id in _PLAIN:
-        return lambda cell: _plain(name, cell)
+        return lambda cell: _to_document_value(name, lossless_json.loads(cell.encode(), str))
+    if kind.id in _LOSSLESS_TYPES:
+        return lambda cell: _to_document_value(name, cell)
     if kind.id in {"list", "array"}:
-        (item,) = readers([(name, kind.children[0][1])])
+        (item,) = cell_readers([(name, kind.children[0][1])])
         return lambda cell: [item(each) for each in cell]
     if kind.id == "struct":
-        parts = dict(zip((part for part, _ in kind.children), readers(kind.children), strict=True))
+        parts = dict(
+            zip((part for part, _ in kind.children), cell_readers(kind.children), strict=True)
+        )
         return lambda cell: {part: read(cell[part]) for part, read in parts.items()}
     if kind.id == "map" and str(kind.children[0][1]) == "VARCHAR":
-        _, item = readers(kind.children)
+        _, item = cell_readers(kind.children)
         return lambda cell: {key: item(each) for key, each in cell.items()}
-    raise Untellable(
+    raise UnsupportedValue(
         f"column {name} has type {kind}, which a document cannot represent; cast it to VARCHAR"
     )
 
 
-def _plain(name: str, cell: Any) -> Any:
+def _to_document_value(name: str, cell: Any) -> Any:
     match cell:
         case None | bool() | str():
             return cell
@@ -69,7 +71,9 @@ def _plain(name: str, cell: Any) -> Any:
         case float() if math.isfinite(cell):
             return cell
         case float():
-            raise Untellable(f"column {name} contains {cell}, which a document cannot represent")
+            raise UnsupportedValue(
+                f"column {name} contains {cell}, which a document cannot represent"
+            )
         case Decimal():
             return format(cell, "f")
         case bytes():
@@ -77,8 +81,8 @@ def _plain(name: str, cell: Any) -> Any:
         case dt.date() | dt.time():
             return cell.isoformat()
         case dict():
-            return {key: _plain(name, each) for key, each in cell.items()}
+            return {key: _to_document_value(name, each) for key, each in cell.items()}
         case list():
-            return [_plain(name, each) for each in cell]
+            return [_to_document_value(name, each) for each in cell]
         case _:
             return str(cell)

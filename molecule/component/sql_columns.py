@@ -12,7 +12,7 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.component.decimals import decimal_of
+from molecule.component.exact_numbers import decimal_of
 from molecule.expression.expression import data_error, told
 
 TYPES: Final = re.compile(
@@ -20,7 +20,7 @@ TYPES: Final = re.compile(
     r"|DECIMAL\([0-9]{1,2}(?:, ?(?P<places>[0-9]{1,2}))?\)"
 )
 """The column types that a process designer may declare."""
-_WHOLE: Final = ("INTEGER", "BIGINT", "HUGEINT")
+_INTEGER_TYPES: Final = ("INTEGER", "BIGINT", "HUGEINT")
 _EXACT_MAX: Final = 2**53 - 1
 _BIGINT_MAX: Final = 2**63 - 1
 
@@ -31,15 +31,15 @@ class Column:
 
     name: str
     kind: str
-    given: str
+    input_type: str
     convert: Callable[[Any], Any] | None = None
 
     def cells(self, rows: Iterable[Mapping[str, Any]]) -> list[Any]:
         """Return this column's values from `rows`, converted for the database."""
-        found = [row.get(self.name) for row in rows]
+        values = [row.get(self.name) for row in rows]
         if self.convert is None:
-            return found
-        return [None if value is None else self.convert(value) for value in found]
+            return values
+        return [None if value is None else self.convert(value) for value in values]
 
 
 def columns_of(rows: Iterable[Mapping[str, Any]], declared: Mapping[str, str]) -> list[Column]:
@@ -49,8 +49,8 @@ def columns_of(rows: Iterable[Mapping[str, Any]], declared: Mapping[str, str]) -
         for name, value in row.items():
             if name not in declared:
                 kinds.setdefault(name, set()).add(_kind(value))
-    found = [_declared(name, kind) for name, kind in declared.items()]
-    return found + [_inferred(name, seen - {""}) for name, seen in kinds.items()]
+    columns = [_declared_column(name, kind) for name, kind in declared.items()]
+    return columns + [_inferred_column(name, seen - {""}) for name, seen in kinds.items()]
 
 
 def table(
@@ -59,7 +59,7 @@ def table(
     """Return a table in the form that the SQL subprocess expects."""
     return {
         "name": name,
-        "columns": [[column.name, column.kind, column.given] for column in columns],
+        "columns": [[column.name, column.kind, column.input_type] for column in columns],
         "cells": [column.cells(rows) for column in columns],
     }
 
@@ -89,7 +89,7 @@ def _kind(value: Any) -> str:
             return "JSON"
 
 
-def _inferred(name: str, seen: set[str]) -> Column:
+def _inferred_column(name: str, seen: set[str]) -> Column:
     if seen and seen <= {"BIGINT", "BIGINT beyond fractions", "HUGEINT"}:
         kind = "HUGEINT" if "HUGEINT" in seen else "BIGINT"
     elif seen == {"BIGINT", "DOUBLE"}:
@@ -103,20 +103,20 @@ def _inferred(name: str, seen: set[str]) -> Column:
     return Column(name, kind, kind)
 
 
-def _declared(name: str, kind: str) -> Column:
-    found = TYPES.fullmatch(kind)
-    if kind in _WHOLE or kind.startswith("DECIMAL"):
-        places = int(found["places"] or 0) if found else 0
-        return Column(name, kind, "VARCHAR", _number(name, kind, places))
+def _declared_column(name: str, kind: str) -> Column:
+    match = TYPES.fullmatch(kind)
+    if kind in _INTEGER_TYPES or kind.startswith("DECIMAL"):
+        places = int(match["places"] or 0) if match else 0
+        return Column(name, kind, "VARCHAR", _number_converter(name, kind, places))
     return Column(name, kind, "VARCHAR", _json if kind == "JSON" else _text)
 
 
-def _number(name: str, kind: str, places: int) -> Callable[[Any], str]:
+def _number_converter(name: str, kind: str, places: int) -> Callable[[Any], str]:
     """Return a converter that rejects numbers which the database would silently round."""
 
     def convert(value: Any) -> str:
         number = decimal_of(value)
-        if number is None or not _has_places(number, places):
+        if number is None or not _fits_decimal_places(number, places):
             where = f"columns.{name}"
             raise data_error(f"{where}: {told(value)} is not a valid {kind}", field=where)
         return format(number, "f")
@@ -124,9 +124,9 @@ def _number(name: str, kind: str, places: int) -> Callable[[Any], str]:
     return convert
 
 
-def _has_places(number: Decimal, places: int) -> bool:
-    _, _, behind = format(number, "f").partition(".")
-    return len(behind.rstrip("0")) <= places
+def _fits_decimal_places(number: Decimal, places: int) -> bool:
+    _, _, fraction = format(number, "f").partition(".")
+    return len(fraction.rstrip("0")) <= places
 
 
 def _text(value: Any) -> str:

@@ -12,10 +12,10 @@ from dataclasses import dataclass, field
 from typing import Any, Protocol
 
 from molecule.component.contract import Table
-from molecule.component.queueing import Waiting
+from molecule.component.queue_clients import QueuedItem
 from molecule.model.document import Document
 from molecule.model.errors import MoleculeError
-from molecule.model.ids import DocumentId
+from molecule.model.naming.ids import DocumentId
 
 TRIGGER_PROPERTY = "trigger"
 """The document property that holds a trigger's metadata. Expressions see it as `$trigger`."""
@@ -183,7 +183,7 @@ class TriggerContext(Protocol):
         """Acknowledge the group's completion, so that the cluster may delete the group."""
         ...
 
-    def waiting(self, queue: str) -> Awaitable[Sequence[Waiting]]:
+    def waiting(self, queue: str) -> Awaitable[Sequence[QueuedItem]]:
         """Return the next items of a queue, in order. They stay queued until they are submitted."""
         ...
 

@@ -56,7 +56,7 @@ class Data:
             raise InvalidConfig("credential is missing: set it to env:NAME or file:PATH")
         previous = settings.optional_text("previous")
         self._references = (newest,) if previous is None else (newest, previous)
-        self._written = settings.text("written")
+        self._encoding = settings.text("written")
         self._credential = credential
         self._texts: tuple[str, ...] = ()
 
@@ -76,45 +76,45 @@ class Data:
         """Check that the keys can be decoded in their declared encoding."""
         for reference, text in self._pairs():
             if not text.startswith(_PEM):
-                self._bytes(reference, text)
-            elif _loaded(text) is None:
-                raise _refused(f"the key {reference} is not a valid PEM key")
+                self._decode(reference, text)
+            elif _load_pem(text) is None:
+                raise _bad_key_error(f"the key {reference} is not a valid PEM key")
         return "the key can be read" if len(self._texts) == 1 else "both keys can be read"
 
     def secrets(self) -> Sequence[bytes]:
         """Return the keys as bytes; raise `StepError` if one is not correctly encoded."""
-        return [self._bytes(*pair) for pair in self._pairs()]
+        return [self._decode(*pair) for pair in self._pairs()]
 
     def signing_key(self) -> Ed25519PrivateKey:
         """Return the current key; raise `StepError` unless it is a private Ed25519 PEM key."""
         reference, text = self._pairs()[0]
-        found = _loaded(text)
-        if not isinstance(found, Ed25519PrivateKey):
-            raise _refused(f"the key {reference} is not a private Ed25519 key in PEM format")
-        return found
+        key = _load_pem(text)
+        if not isinstance(key, Ed25519PrivateKey):
+            raise _bad_key_error(f"the key {reference} is not a private Ed25519 key in PEM format")
+        return key
 
     def checking_keys(self) -> Sequence[Ed25519PublicKey]:
         """Return the public key of each key; raise `StepError` unless all are Ed25519."""
         keys = []
         for reference, text in self._pairs():
-            found = _loaded(text)
-            if isinstance(found, Ed25519PrivateKey):
-                found = found.public_key()
-            if not isinstance(found, Ed25519PublicKey):
-                raise _refused(f"the key {reference} is not an Ed25519 key in PEM format")
-            keys.append(found)
+            key = _load_pem(text)
+            if isinstance(key, Ed25519PrivateKey):
+                key = key.public_key()
+            if not isinstance(key, Ed25519PublicKey):
+                raise _bad_key_error(f"the key {reference} is not an Ed25519 key in PEM format")
+            keys.append(key)
         return keys
 
     def _pairs(self) -> list[tuple[str, str]]:
         if not self._texts:
-            raise _refused("the connection is not open")
+            raise _bad_key_error("the connection is not open")
         return list(zip(self._references, self._texts, strict=True))
 
-    def _bytes(self, reference: str, text: str) -> bytes:
+    def _decode(self, reference: str, text: str) -> bytes:
         if text.startswith(_PEM):
-            raise _refused(f"the key {reference} is in PEM format, which only Ed25519 uses")
+            raise _bad_key_error(f"the key {reference} is in PEM format, which only Ed25519 uses")
         try:
-            match self._written:
+            match self._encoding:
                 case "hex":
                     return binascii.a2b_hex(text.strip())
                 case "base64":
@@ -123,14 +123,14 @@ class Data:
                     return text.encode()
         except ValueError:
             # The library's message may contain part of the key.
-            raise _refused(f"the key {reference} is not valid {self._written}") from None
+            raise _bad_key_error(f"the key {reference} is not valid {self._encoding}") from None
 
 
-def _refused(message: str) -> StepError:
+def _bad_key_error(message: str) -> StepError:
     return StepError(message, error_class=ErrorClass.PERMANENT, error_code="bad_key")
 
 
-def _loaded(text: str) -> object:
+def _load_pem(text: str) -> object:
     """Load a private or public PEM key of any type; return None if it is invalid."""
     content = text.strip().encode()
     try:

@@ -16,17 +16,17 @@ from molecule.component.registry import Registry
 from molecule.component.spec import ConnectorSpec, FieldKind
 from molecule.config import Limits
 from molecule.definition import package as packages
-from molecule.definition.built import Connection, ReadRepository
-from molecule.definition.definition import ProcessDefinition
-from molecule.definition.findings import Findings
-from molecule.definition.yaml_guard import Node, load
+from molecule.definition.process.model import ProcessDefinition
+from molecule.definition.resources.build_results import Connection, ParsedRepository
+from molecule.definition.syntax.findings import Findings
+from molecule.definition.syntax.safe_yaml import YamlNode, load
 from molecule.model.effect import Effect
 from molecule.model.errors import Finding, InvalidProcess
-from molecule.model.ids import ProcessName
+from molecule.model.naming.ids import ProcessName
 
 _VALUE: Final = re.compile(r"\$environment\.values\.(?:`([^`]+)`|([A-Za-z_]\w*))")
-_FOR_PEOPLE: Final = frozenset({"description", "label", "owner"})
-_DESIGNED: Final = frozenset({"steps", "type"})
+_DOCUMENTATION_FIELDS: Final = frozenset({"description", "label", "owner"})
+_DEFINITION_KEYS: Final = frozenset({"steps", "type"})
 """Keys that identify a map as a process or a step, as opposed to user data."""
 
 
@@ -80,92 +80,101 @@ class Fit:
 
 
 def of_repository(
-    read: ReadRepository, files: Mapping[str, bytes], process: ProcessName, limits: Limits
+    read: ParsedRepository, files: Mapping[str, bytes], process: ProcessName, limits: Limits
 ) -> Description:
     """Describe the version that `process`, which must be defined in `read`, would build to."""
-    held = {path: files[path].decode("utf-8-sig") for path in sorted(read.files[process])}
-    return _described(read.definitions[process], held, limits)
+    sources = {path: files[path].decode("utf-8-sig") for path in sorted(read.files[process])}
+    return _describe(read.definitions[process], sources, limits)
 
 
 def of_package(package: bytes, registry: Registry, limits: Limits) -> Description:
     """Describe a stored version. If this release cannot parse it, only its files are listed."""
     content = packages.contents(package)
-    name, held = ProcessName(content["process"]), dict(sorted(content["files"].items()))
-    read = packages.read(_encoded(held), registry, limits)
+    name, sources = ProcessName(content["process"]), dict(sorted(content["files"].items()))
+    read = packages.read(_encode_files(sources), registry, limits)
     definition = read.definitions.get(name)
-    return _described(definition, held, limits) if definition else Description(name, held)
+    return _describe(definition, sources, limits) if definition else Description(name, sources)
 
 
 def in_environment(package: bytes, settings: bytes, registry: Registry, limits: Limits) -> Fit:
     """Report which of an environment's settings the version uses and which are missing."""
     try:
         opened = packages.open_package(package, settings, registry, limits)
-    except InvalidProcess as refused:
-        return Fit(findings=refused.findings)
-    held = packages.contents(package)["files"]
-    known = opened.environment.values
+    except InvalidProcess as error:
+        return Fit(findings=error.findings)
+    sources = packages.contents(package)["files"]
+    defined_values = opened.environment.values
     connections = opened.connections.values()
-    needed = (name for one in connections for name in one.credentials)
+    needed = (name for connection in connections for name in connection.credentials)
     return Fit(
-        tuple(Target(one.name, one.connector.type, _address(one)) for one in connections),
+        tuple(
+            Target(connection.name, connection.connector.type, _address(connection))
+            for connection in connections
+        ),
         tuple(dict.fromkeys(needed)),
-        tuple(name for name in _values(dict(_roots(held, limits))) if name not in known),
+        tuple(
+            name
+            for name in _environment_values(dict(_roots(sources, limits)))
+            if name not in defined_values
+        ),
     )
 
 
-def _described(
-    definition: ProcessDefinition, held: Mapping[str, str], limits: Limits
+def _describe(
+    definition: ProcessDefinition, sources: Mapping[str, str], limits: Limits
 ) -> Description:
-    roots = dict(_roots(held, limits))
-    written = {
+    roots = dict(_roots(sources, limits))
+    nodes_by_position = {
         (path, node.line, node.column): node
         for path, root in roots.items()
-        for node in _all(root)
+        for node in _walk_nodes(root)
         if node.kind == "map"
     }
     effects = []
     for step in definition.all_steps():
         if step.effect is Effect.PURE:
             continue
-        node = written[step.place.file, step.place.line, step.place.column]
+        node = nodes_by_position[step.place.file, step.place.line, step.place.column]
         text = orjson.dumps(node.plain(), option=orjson.OPT_SORT_KEYS)
         digest = hashlib.sha256(text).hexdigest()
         effects.append(
             EffectStep(step.path, step.type, step.effect.value, step.connection or "", digest)
         )
     trigger = definition.trigger.type
-    return Description(definition.name, held, tuple(effects), _values(roots), trigger)
+    return Description(
+        definition.name, sources, tuple(effects), _environment_values(roots), trigger
+    )
 
 
-def _values(roots: Mapping[str, Node]) -> tuple[str, ...]:
+def _environment_values(roots: Mapping[str, YamlNode]) -> tuple[str, ...]:
     """Return the environment values that expressions name. Computed names are not detected."""
-    found = (
+    names = (
         quoted or name
         for root in roots.values()
-        for node in _all(root)
+        for node in _walk_nodes(root)
         for quoted, name in _VALUE.findall(node.text)
     )
-    return tuple(sorted(set(found)))
+    return tuple(sorted(set(names)))
 
 
-def _roots(held: Mapping[str, str], limits: Limits) -> Iterator[tuple[str, Node]]:
-    for path, text in held.items():
+def _roots(sources: Mapping[str, str], limits: Limits) -> Iterator[tuple[str, YamlNode]]:
+    for path, text in sources.items():
         if path.startswith("processes/"):
-            root = load(text.encode(), Findings(path, bound=1), limits)
+            root = load(text.encode(), Findings(path, limit=1), limits)
             if root is not None:
                 yield path, root
 
 
-def _all(root: Node) -> Iterator[Node]:
-    waiting = [root]
-    while waiting:
-        node = waiting.pop()
+def _walk_nodes(root: YamlNode) -> Iterator[YamlNode]:
+    stack = [root]
+    while stack:
+        node = stack.pop()
         yield node
-        waiting += node.elements
+        stack += node.elements
         # User data may have fields with these names too, so skip them only in definitions.
-        is_designed = bool(node.items.keys() & _DESIGNED)
-        left_out = _FOR_PEOPLE if is_designed else frozenset()
-        waiting += [item for key, item in node.items.items() if key not in left_out]
+        is_definition = bool(node.items.keys() & _DEFINITION_KEYS)
+        left_out = _DOCUMENTATION_FIELDS if is_definition else frozenset()
+        stack += [item for key, item in node.items.items() if key not in left_out]
 
 
 def _address(connection: Connection) -> str:
@@ -173,13 +182,13 @@ def _address(connection: Connection) -> str:
     spec = connection.connector.spec
     if not isinstance(spec, ConnectorSpec):
         return ""
-    told = (
+    addresses = (
         connection.config.text(name)
         for name in spec.addresses
         if spec.fields[name].kind is not FieldKind.CREDENTIAL and connection.config.has(name)
     )
-    return next(told, "")
+    return next(addresses, "")
 
 
-def _encoded(held: Mapping[str, str]) -> dict[str, bytes]:
-    return {path: text.encode() for path, text in held.items()}
+def _encode_files(sources: Mapping[str, str]) -> dict[str, bytes]:
+    return {path: text.encode() for path, text in sources.items()}

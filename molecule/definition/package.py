@@ -17,37 +17,38 @@ import orjson
 from molecule.component.contract import Table
 from molecule.component.registry import Registry
 from molecule.config import Limits
-from molecule.definition import environment_settings as settings_of
-from molecule.definition import guards, rates, routed, volatile
-from molecule.definition.built import (
-    Built,
+from molecule.definition.process import guard_steps, rate_limit_checks, volatile_checks
+from molecule.definition.process.model import ProcessDefinition, TriggerNode
+from molecule.definition.process.parser import parse_process
+from molecule.definition.process.subprocess_calls import CALLED_TRIGGER, ProcessIndex
+from molecule.definition.resources import environment_codec as settings_of
+from molecule.definition.resources import route_checks
+from molecule.definition.resources.build_results import (
+    BuildResult,
     BuiltOptions,
     BuiltVersion,
     Connection,
     Environment,
-    ProcessDoor,
-    ReadRepository,
+    ParsedRepository,
+    ProcessStamper,
     RunnableProcess,
 )
-from molecule.definition.calls import TRIGGER, Processes
-from molecule.definition.definition import ProcessDefinition, TriggerNode
-from molecule.definition.findings import Findings
-from molecule.definition.functions import files_of, read_functions
-from molecule.definition.parse import parse_process
-from molecule.definition.repository import (
+from molecule.definition.resources.connection_files import (
     ConnectionFile,
     as_node,
-    connect,
+    preserve_literal_strings,
     read_connection,
     read_environment,
-    with_texts,
+    resolve_connection,
 )
-from molecule.definition.tables import read_table
-from molecule.definition.yaml_guard import Node
-from molecule.expression.function import Function
+from molecule.definition.resources.lookup_tables import read_table
+from molecule.definition.resources.user_functions import files_of, read_functions
+from molecule.definition.syntax.findings import Findings
+from molecule.definition.syntax.safe_yaml import YamlNode
+from molecule.expression.custom_function import Function
 from molecule.model.errors import DamagedData, Finding, InvalidProcess
-from molecule.model.gate import GatePolicy
-from molecule.model.ids import VersionId
+from molecule.model.naming.ids import VersionId
+from molecule.model.settings.gate_policy import GatePolicy
 
 _FORMAT: Final = 1
 _LIMITS: Final = Limits()
@@ -55,41 +56,43 @@ _LIMITS: Final = Limits()
 
 def build(
     files: Mapping[str, bytes], environment: str, registry: Registry, limits: Limits = _LIMITS
-) -> Built:
+) -> BuildResult:
     """Build every process in `processes/` for an environment, reporting all errors at once.
 
     `files` maps `/`-separated paths, relative to the repository root, to their contents.
     """
-    building = _Building(files, environment, registry, limits)
-    settings = building.environment()
-    building.shared_files()
-    versions = building.versions(settings)
-    settings = with_texts(settings, building.placed, building.connection_files)
-    found = tuple(building.findings[: limits.findings_max])
-    return Built(
-        () if found else versions,
-        b"" if found else settings_of.encode(settings, building.route_files(settings)),
-        found,
-        tuple(building.warnings[: limits.findings_max]),
+    builder = _Builder(files, environment, registry, limits)
+    settings = builder.environment()
+    builder.load_shared_files()
+    versions = builder.versions(settings)
+    settings = preserve_literal_strings(
+        settings, builder.connection_nodes, builder.connection_files
+    )
+    findings = tuple(builder.findings[: limits.findings_max])
+    return BuildResult(
+        () if findings else versions,
+        b"" if findings else settings_of.encode(settings, builder.route_files(settings)),
+        findings,
+        tuple(builder.warnings[: limits.findings_max]),
     )
 
 
 def read(
     files: Mapping[str, bytes], registry: Registry, limits: Limits = _LIMITS
-) -> ReadRepository:
+) -> ParsedRepository:
     """Parse every process in `processes/` without an environment.
 
     `files` has the same form as for `build`.
     """
-    building = _Building(files, "", registry, limits)
-    building.shared_files()
-    definitions = building.definitions()
-    return ReadRepository(
+    builder = _Builder(files, "", registry, limits)
+    builder.load_shared_files()
+    definitions = builder.definitions()
+    return ParsedRepository(
         {definition.name: definition for definition in definitions},
-        {definition.name: building.used(definition) for definition in definitions},
-        building.tables,
-        tuple(building.findings[: limits.findings_max]),
-        tuple(building.warnings[: limits.findings_max]),
+        {definition.name: builder.files_used(definition) for definition in definitions},
+        builder.tables,
+        tuple(builder.findings[: limits.findings_max]),
+        tuple(builder.warnings[: limits.findings_max]),
     )
 
 
@@ -99,26 +102,26 @@ def open_package(
     """Open a version for execution. Raises `InvalidProcess` if it does not fit the environment."""
     content = contents(package)
     environment = settings_of.decode(environment_settings)
-    building = _Building(
+    builder = _Builder(
         {path: text.encode() for path, text in content["files"].items()},
         environment.name,
         registry,
         limits,
         is_built=True,
     )
-    building.shared_files()
-    definition = building.process(content["file"])
-    connections = building.connect(definition.connections, environment) if definition else {}
-    if definition is None or building.findings:
-        raise InvalidProcess(tuple(building.findings))
+    builder.load_shared_files()
+    definition = builder.process(content["file"])
+    connections = builder.connect(definition.connections, environment) if definition else {}
+    if definition is None or builder.findings:
+        raise InvalidProcess(tuple(builder.findings))
     version = version_of(package)
     return RunnableProcess(
         definition,
         version,
         environment,
         connections,
-        {name: building.tables[name] for name in definition.tables},
-        ProcessDoor(
+        {name: builder.tables[name] for name in definition.tables},
+        ProcessStamper(
             definition.options,
             environment,
             definition.name,
@@ -135,7 +138,7 @@ def version_of(package: bytes) -> VersionId:
 
 
 @dataclass(slots=True)
-class _Building:
+class _Builder:
     """Parses a set of repository files in stages and collects their findings. Single use."""
 
     files: Mapping[str, bytes]
@@ -157,21 +160,21 @@ class _Building:
     """The file of each function, by name."""
     called_functions: dict[str, set[str]] = field(default_factory=dict)
     """The functions that each process's expressions call, by process file."""
-    called: Processes = field(init=False)
-    placed: dict[str, Node] = field(default_factory=dict)
+    process_index: ProcessIndex = field(init=False)
+    connection_nodes: dict[str, YamlNode] = field(default_factory=dict)
     """The YAML node of each connection in the environment file, for error positions. Set only when
     building.
     """
 
     def __post_init__(self) -> None:
-        self.called = Processes(self.files, self.limits)
+        self.process_index = ProcessIndex(self.files, self.limits)
 
     def environment(self) -> Environment:
         file = f"environments/{self.environment_name}.yaml"
-        collected = self._collector(file)
-        found = Environment(self.environment_name)
+        collected = self._new_findings(file)
+        environment = Environment(self.environment_name)
         if file in self.files:
-            found, self.placed = read_environment(
+            environment, self.connection_nodes = read_environment(
                 self.files[file],
                 collected,
                 stem=self.environment_name,
@@ -181,16 +184,16 @@ class _Building:
         else:
             collected.add((1, 1), "", "the environment file does not exist", f"create {file}")
         self.findings.extend(collected.in_order())
-        return found
+        return environment
 
-    def shared_files(self) -> None:
+    def load_shared_files(self) -> None:
         """Load the connections, tables and functions that processes share.
 
         An invalid table or function still counts as defined, so its error is reported only once.
         """
         for stem, file in self._by_name("connections", ".yaml"):
-            collected = self._collector(file)
-            found = read_connection(
+            collected = self._new_findings(file)
+            connection_file = read_connection(
                 self.files[file],
                 collected,
                 stem=stem,
@@ -198,88 +201,88 @@ class _Building:
                 registry=self.registry,
                 limits=self.limits,
             )
-            if found is not None:
-                self.connection_files[stem] = found
-                self.named_connections[stem] = found.connector.type
+            if connection_file is not None:
+                self.connection_files[stem] = connection_file
+                self.named_connections[stem] = connection_file.connector.type
             self.findings.extend(collected.in_order())
         for stem, file in self._by_name("tables", ".csv"):
-            collected = self._collector(file)
+            collected = self._new_findings(file)
             table = read_table(stem, self.files[file], collected)
             if table is not None:
                 self.tables[stem] = table
             self.named_tables[stem] = file
             self.findings.extend(collected.in_order())
         self.named_functions = dict(self._by_name("functions", ".jsonata"))
-        self.functions, faults = read_functions(
+        self.functions, errors = read_functions(
             {name: self.files[file] for name, file in self.named_functions.items()},
             self.registry.expressions,
-            {name: self._collector(file) for name, file in self.named_functions.items()},
+            {name: self._new_findings(file) for name, file in self.named_functions.items()},
             keep_names=self.is_built,
         )
-        self.findings.extend(faults)
+        self.findings.extend(errors)
 
     def versions(self, environment: Environment) -> tuple[BuiltVersion, ...]:
-        found: dict[str, BuiltVersion] = {}
+        versions: dict[str, BuiltVersion] = {}
         names: set[str] = set()
-        checked = set(self._routed(environment))
+        checked = set(self._route_connections(environment))
         self.connect(checked, environment)
         triggers: list[TriggerNode] = []
-        for file in self._below("processes", ".yaml"):
+        for file in self._files_under("processes", ".yaml"):
             definition = self.process(file)
             if definition is None:
                 continue
             if definition.name in names:
-                place = Finding(
+                duplicate = Finding(
                     file,
                     1,
                     1,
                     "process",
                     f"the process {definition.name} is also defined in another file",
                 )
-                self.findings.append(place)
+                self.findings.append(duplicate)
                 continue
             names.add(definition.name)
             triggers.append(definition.trigger)
             fresh = [name for name in definition.connections if name not in checked]
             self.connect(fresh, environment)
             checked.update(fresh)
-            routed.check_names(definition, environment, self.findings)
+            route_checks.check_route_references(definition, environment, self.findings)
             # A called process is part of its callers and has no version of its own.
-            if definition.trigger.type != TRIGGER:
-                found[definition.name] = self._version(file, definition, environment)
-        if not found and not self.findings:
+            if definition.trigger.type != CALLED_TRIGGER:
+                versions[definition.name] = self._build_version(file, definition, environment)
+        if not versions and not self.findings:
             what = "there are only called processes" if names else "there are no process files"
             self.findings.append(
                 Finding("processes", 1, 1, "", f"nothing to deploy: {what} in this folder")
             )
-        self._check_hearings(triggers, found)
+        self._check_subscriptions(triggers, versions)
         for name in environment.triggers:
-            if name not in found and not self.findings:
+            if name not in versions and not self.findings:
                 what = f"unknown process {name}"
                 file = f"environments/{self.environment_name}.yaml"
                 self.findings.append(Finding(file, 1, 1, f"triggers.{name}", what))
-        return tuple(found[name] for name in sorted(found))
+        return tuple(versions[name] for name in sorted(versions))
 
-    def _check_hearings(
-        self, triggers: Iterable[TriggerNode], found: Mapping[str, BuiltVersion]
+    def _check_subscriptions(
+        self, triggers: Iterable[TriggerNode], versions: Mapping[str, BuiltVersion]
     ) -> None:
         """Warn about triggers that subscribe to a process that this repository does not deploy."""
-        for one in triggers:
-            if one.hearing is not None and one.hearing.process not in found:
+        for trigger in triggers:
+            if trigger.hearing is not None and trigger.hearing.process not in versions:
                 what = (
-                    f"this repository has no process {one.hearing.process} that runs its own "
+                    f"this repository has no process {trigger.hearing.process} that runs its own "
                     "executions, so the trigger fires only if it is deployed from elsewhere"
                 )
-                at = one.place
+                at = trigger.place
                 self.warnings.append(Finding(at.file, at.line, at.column, "trigger.process", what))
 
     def definitions(self) -> list[ProcessDefinition]:
         """Return all valid processes, including called ones."""
-        found = [self.process(file) for file in self._below("processes", ".yaml")]
-        return [definition for definition in found if definition is not None]
+        parsed = [self.process(file) for file in self._files_under("processes", ".yaml")]
+        return [definition for definition in parsed if definition is not None]
 
     def process(self, file: str) -> ProcessDefinition | None:
-        engine = self.registry.expressions.also(self.functions.values())
+        engine = self.registry.expressions.with_functions(self.functions.values())
         self.called_functions[file] = engine.called
         parsed = parse_process(
             self.files[file],
@@ -288,7 +291,7 @@ class _Building:
             self.limits,
             connections=self.named_connections,
             tables=self.named_tables,
-            processes=self.called,
+            processes=self.process_index,
         )
         self.findings.extend(parsed.findings)
         self.warnings.extend(parsed.warnings)
@@ -296,34 +299,34 @@ class _Building:
 
     def connect(self, names: Iterable[str], environment: Environment) -> dict[str, Connection]:
         """Return the named connections, combined with their settings from the environment."""
-        collected = self._collector(f"environments/{environment.name}.yaml")
-        found: dict[str, Connection] = {}
+        collected = self._new_findings(f"environments/{environment.name}.yaml")
+        connections: dict[str, Connection] = {}
         for name in names:
-            if (written := self.connection_files.get(name)) is None:
+            if (connection_file := self.connection_files.get(name)) is None:
                 continue
-            made = connect(
-                written,
-                self.placed.get(name) or as_node(environment.connections.get(name, {})),
+            connection = resolve_connection(
+                connection_file,
+                self.connection_nodes.get(name) or as_node(environment.connections.get(name, {})),
                 collected,
                 registry=self.registry,
                 limits=self.limits,
             )
-            if made is not None:
-                found[name] = made
+            if connection is not None:
+                connections[name] = connection
         self.findings.extend(collected.in_order())
         self.warnings.extend(collected.warnings_in_order())
-        return found
+        return connections
 
     def route_files(self, environment: Environment) -> dict[str, str]:
         """Return the files of the connections that notification routes use."""
-        names = self._routed(environment)
-        found = (self.connection_files[name].file for name in names)
-        return {file: self.files[file].decode("utf-8-sig") for file in found}
+        names = self._route_connections(environment)
+        paths = (self.connection_files[name].file for name in names)
+        return {file: self.files[file].decode("utf-8-sig") for file in paths}
 
-    def _routed(self, environment: Environment) -> tuple[str, ...]:
-        return routed.check_connections(environment, self.connection_files, self.findings)
+    def _route_connections(self, environment: Environment) -> tuple[str, ...]:
+        return route_checks.check_connections(environment, self.connection_files, self.findings)
 
-    def used(self, definition: ProcessDefinition) -> tuple[str, ...]:
+    def files_used(self, definition: ProcessDefinition) -> tuple[str, ...]:
         """Return the files that a version of this process contains."""
         files = self.connection_files
         return (
@@ -333,7 +336,7 @@ class _Building:
             *files_of(self.called_functions[definition.file], self.named_functions),
         )
 
-    def _version(
+    def _build_version(
         self, file: str, definition: ProcessDefinition, environment: Environment
     ) -> BuiltVersion:
         package = orjson.dumps(
@@ -344,32 +347,32 @@ class _Building:
                 "files": {
                     # Invalid UTF-8 has already been reported, so this package is discarded.
                     path: self.files[path].decode("utf-8-sig", "replace")
-                    for path in self.used(definition)
+                    for path in self.files_used(definition)
                 },
             },
             option=orjson.OPT_SORT_KEYS,
         )
         if len(package) > self.limits.package_bytes_max:
-            bound = self.limits.package_bytes_max
+            limit = self.limits.package_bytes_max
             self.findings.append(
                 Finding(
                     file,
                     1,
                     1,
                     "",
-                    f"the process and the files it uses exceed the limit of {bound} bytes "
+                    f"the process and the files it uses exceed the limit of {limit} bytes "
                     "(package_bytes_max)",
                 )
             )
         trigger = definition.trigger
         switched_on = environment.triggers.get(definition.name, False)
-        volatile.check_gates(definition, self._gates(definition), self.findings)
-        rates.check(definition, self._gates(definition), self.findings)
-        guards.check(definition, self._gates(definition), self.findings)
+        volatile_checks.check_gates(definition, self._gates(definition), self.findings)
+        rate_limit_checks.check(definition, self._gates(definition), self.findings)
+        guard_steps.check(definition, self._gates(definition), self.findings)
         return BuiltVersion(
             definition.name,
             version_of(package),
-            BuiltOptions.of(definition, self._gates(definition)),
+            BuiltOptions.from_definition(definition, self._gates(definition)),
             package,
             trigger_on=switched_on and (trigger.consumes or trigger.listening is not None),
             components=definition.types_used(),
@@ -377,13 +380,15 @@ class _Building:
 
     def _gates(self, definition: ProcessDefinition) -> tuple[GatePolicy, ...]:
         files = self.connection_files
-        own = tuple(files[name].gate for name in definition.connections if name in files)
-        return own + guards.gates(definition)
+        connection_gates = tuple(
+            files[name].gate for name in definition.connections if name in files
+        )
+        return connection_gates + guard_steps.guard_gates(definition)
 
     def _by_name(self, folder: str, suffix: str) -> list[tuple[str, str]]:
         """Return `(name, file)` for all files under a folder, reporting duplicate names."""
         files: dict[str, str] = {}
-        for file in self._below(folder, suffix):
+        for file in self._files_under(folder, suffix):
             name = PurePosixPath(file).stem
             if name in files:
                 what = f"the name {name} is already used by {files[name]}"
@@ -391,13 +396,13 @@ class _Building:
             files.setdefault(name, file)
         return list(files.items())
 
-    def _below(self, folder: str, suffix: str) -> list[str]:
+    def _files_under(self, folder: str, suffix: str) -> list[str]:
         return sorted(
             path for path in self.files if path.startswith(f"{folder}/") and path.endswith(suffix)
         )
 
-    def _collector(self, file: str) -> Findings:
-        return Findings(file, bound=self.limits.findings_max)
+    def _new_findings(self, file: str) -> Findings:
+        return Findings(file, limit=self.limits.findings_max)
 
 
 def contents(package: bytes) -> dict[str, Any]:

@@ -15,7 +15,7 @@ from typing import Final
 SIGNALS: Final = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 
-class Interrupts:
+class InterruptHandler:
     """Cancels one run on the first termination signal and ignores later ones."""
 
     def __init__(self, on_first: Callable[[], None]) -> None:
@@ -29,16 +29,16 @@ class Interrupts:
         loop = asyncio.get_running_loop()
         task = asyncio.current_task()
         # Respect ignored signals, such as SIGHUP under `nohup`.
-        heard = [each for each in SIGNALS if signal.getsignal(each) is not signal.SIG_IGN]
-        for number in heard:
-            loop.add_signal_handler(number, self._heard, number, task)
+        handled = [each for each in SIGNALS if signal.getsignal(each) is not signal.SIG_IGN]
+        for number in handled:
+            loop.add_signal_handler(number, self._on_signal, number, task)
         try:
             yield
         finally:
-            for number in heard:
+            for number in handled:
                 loop.remove_signal_handler(number)
 
-    def _heard(self, number: signal.Signals, task: "asyncio.Task[object] | None") -> None:
+    def _on_signal(self, number: signal.Signals, task: "asyncio.Task[object] | None") -> None:
         if self.first is None and task is not None:
             self.first = number
             task.cancel()

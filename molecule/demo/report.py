@@ -8,12 +8,12 @@ from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 from typing import Any
 
-from molecule.demo.counts import Counts
-from molecule.demo.faults import PLAN, FaultKind, FaultRecord
+from molecule.demo.fault_plan import PLAN, FaultKind, FaultRecord
+from molecule.demo.reconciliation import Counts
 
 
 @dataclass(frozen=True, slots=True)
-class Ended:
+class ExecutionTotals:
     """The cluster's counts of the flight executions by outcome, excluding probes."""
 
     executions: int
@@ -48,7 +48,9 @@ class Report:
         return json.dumps(fields, indent=2) + "\n"
 
 
-def build(*, flights: int, ended: Ended, counts: Counts, faults: Sequence[FaultRecord]) -> Report:
+def build(
+    *, flights: int, ended: ExecutionTotals, counts: Counts, faults: Sequence[FaultRecord]
+) -> Report:
     """Combine the cluster's counts with those taken from the external systems."""
     kinds = [fault.kind for fault in faults]
     without_end = max(0, flights - ended.completed - ended.failed)
@@ -71,43 +73,43 @@ def build(*, flights: int, ended: Ended, counts: Counts, faults: Sequence[FaultR
     )
 
 
-def objections(report: Report, *, flights: int, unexpected: int) -> list[str]:
+def failure_reasons(report: Report, *, flights: int, unexpected: int) -> list[str]:
     """Return the reasons why a run failed, or an empty list if it passed."""
-    found = []
+    reasons = []
     if report.executions != flights:
-        found.append(f"{flights} flights produced {report.executions} executions")
+        reasons.append(f"{flights} flights produced {report.executions} executions")
     if report.lost:
-        found.append(f"{report.lost} lost")
+        reasons.append(f"{report.lost} lost")
     if report.failed:
-        found.append(f"{report.failed} failed")
+        reasons.append(f"{report.failed} failed")
     if report.in_doubt:
-        found.append(f"{report.in_doubt} left in doubt")
+        reasons.append(f"{report.in_doubt} left in doubt")
     if report.duplicates_target:
-        found.append(f"{report.duplicates_target} duplicate effects at the target system")
+        reasons.append(f"{report.duplicates_target} duplicate effects at the target system")
     if report.duplicates_table:
-        found.append(f"{report.duplicates_table} duplicate rows in the table")
+        reasons.append(f"{report.duplicates_table} duplicate rows in the table")
     if unexpected:
-        found.append(f"{unexpected} unexpected rows or calls")
+        reasons.append(f"{unexpected} unexpected rows or calls")
     if report.rows_found != report.rows_expected:
-        found.append(f"{report.rows_found} rows instead of {report.rows_expected}")
+        reasons.append(f"{report.rows_found} rows instead of {report.rows_expected}")
     done = [fault.kind for fault in report.faults]
-    found += [
+    reasons += [
         f"the fault {fault.kind} was never injected" for fault in PLAN if fault.kind not in done
     ]
-    found += [
+    reasons += [
         f"{fault.node} was not replaced"
         for fault in report.faults
         if fault.kind is FaultKind.DISK_LOSS and not fault.replaced_by
     ]
-    found += [
+    reasons += [
         f"the fault {fault.kind} caused no failover" for fault in report.faults if fault.moved == 0
     ]
-    return found
+    return reasons
 
 
-def sentences(report: Report, *, seconds: float) -> list[str]:
+def summary_lines(report: Report, *, seconds: float) -> list[str]:
     """Format the report as lines of text."""
-    told = [
+    lines = [
         f"{report.completed:,} of {report.executions:,} executions completed in {seconds:.0f} s",
         f"{report.rows_found:,} of {report.rows_expected:,} late flights in the table",
         (
@@ -116,7 +118,7 @@ def sentences(report: Report, *, seconds: float) -> list[str]:
         ),
         f"{report.resolved_by_verify} in-doubt calls resolved by querying the airline",
     ]
-    told += [
+    lines += [
         (
             f"{fault.kind} of {fault.node}: {fault.in_flight} in flight, {fault.moved} moved; "
             f"accepting again after {fault.ms_to_next_accept} ms, running again after "
@@ -124,7 +126,7 @@ def sentences(report: Report, *, seconds: float) -> list[str]:
         )
         for fault in report.faults
     ]
-    told += [
+    lines += [
         (
             f"{fault.replaced_by} replaced {fault.node} as a voter {fault.ms_to_replaced} ms "
             "after its data was deleted"
@@ -132,4 +134,4 @@ def sentences(report: Report, *, seconds: float) -> list[str]:
         for fault in report.faults
         if fault.replaced_by
     ]
-    return told
+    return lines

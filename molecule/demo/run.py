@@ -16,17 +16,18 @@ from typing import Any, Final
 
 import httpx2
 
-from molecule.cli import local_files, local_process
-from molecule.cli.local import LocalCluster, LocalError, down, up
-from molecule.cli.local_process import ProcessMark
-from molecule.cli.waiting import until
-from molecule.demo import faults, outside, report
-from molecule.demo.breaking import PROBE, Breaker
-from molecule.demo.faults import PLAN, ClusterView, Due, FaultRecord
+from molecule.cli.client.polling import poll_until
+from molecule.cli.local import cluster_folder as local_cluster_folder
+from molecule.cli.local import process_sessions
+from molecule.cli.local.local_cluster import LocalCluster, LocalClusterError, down, up
+from molecule.cli.local.process_sessions import ProcessIdentity
+from molecule.demo import external_systems, fault_plan, report
+from molecule.demo.external_systems import ENVIRONMENT, FLIGHTS_FILE, ExternalSystems
+from molecule.demo.fault_injector import PROBE, FaultInjector
+from molecule.demo.fault_plan import PLAN, ClusterView, DueFault, FaultRecord
+from molecule.demo.live_view import LiveView
 from molecule.demo.observer import Observer
-from molecule.demo.outside import ENVIRONMENT, FLIGHTS_FILE, Outside
-from molecule.demo.report import Ended, Report
-from molecule.demo.view import View
+from molecule.demo.report import ExecutionTotals, Report
 
 NODES: Final = 3
 START_WITHIN_S: Final = 30.0
@@ -35,72 +36,74 @@ END_WITHIN_S: Final = 240.0
 
 
 @dataclass(frozen=True, slots=True)
-class WorkOver:
+class WorkFinished:
     """Indicates that all executions finished before the next fault became due."""
 
 
 class Demo:
     """A single run of the demo. Instances are not reusable."""
 
-    def __init__(self, folder: Path, view: View) -> None:
+    def __init__(self, folder: Path, view: LiveView) -> None:
         self._folder = folder.resolve()
         self._view = view
-        self._outside = Outside(self._folder, dict(os.environ))
+        self._external = ExternalSystems(self._folder, dict(os.environ))
         self._records: list[FaultRecord] = []
-        self._work = len(outside.flights())
-        self._began = 0.0
+        self._work = len(external_systems.flights())
+        self._started_at = 0.0
 
     async def run(self) -> tuple[Report, list[str], float]:
         """Run the demo and return the report, any failure reasons, and the duration in seconds."""
         cluster_folder = self._folder / "cluster"
-        await self._end_earlier(cluster_folder)
-        outside.clear(self._folder)
-        self._outside.prepare()
-        desk = self._outside.start_desk()
+        await self._stop_earlier_run(cluster_folder)
+        external_systems.clear(self._folder)
+        self._external.prepare()
+        airline_service = self._external.start_airline_service()
         try:
-            await self._desk_answers(desk)
-            cluster = await up(cluster_folder, nodes=NODES, say=self._view.say)
+            await self._wait_for_airline_service(airline_service)
+            cluster = await up(cluster_folder, nodes=NODES, report=self._view.add_message)
             async with Observer(cluster) as observer:
-                ended = await self._work_through(cluster, observer)
-            seconds = asyncio.get_running_loop().time() - self._began
+                ended = await self._run_workload(cluster, observer)
+            seconds = asyncio.get_running_loop().time() - self._started_at
         finally:
             try:
                 if (cluster_folder / "context.json").exists():
-                    await down(cluster_folder, say=self._view.say)
+                    await down(cluster_folder, report=self._view.add_message)
             finally:
-                await local_process.stop(desk, grace_s=10.0)
-        counted = self._outside.count()
-        told = report.build(flights=self._work, ended=ended, counts=counted, faults=self._records)
-        against = report.objections(told, flights=self._work, unexpected=counted.unexpected)
-        return told, against, seconds
+                await process_sessions.stop(airline_service, grace_s=10.0)
+        counted = self._external.count()
+        result = report.build(flights=self._work, ended=ended, counts=counted, faults=self._records)
+        failures = report.failure_reasons(result, flights=self._work, unexpected=counted.unexpected)
+        return result, failures, seconds
 
-    async def _end_earlier(self, cluster_folder: Path) -> None:
+    async def _stop_earlier_run(self, cluster_folder: Path) -> None:
         """Stop nodes left by a killed run, which would otherwise also consume this run's input."""
-        if not local_files.exists(cluster_folder):
+        if not local_cluster_folder.exists(cluster_folder):
             return
         earlier = LocalCluster.at(cluster_folder)
-        if any(earlier.mark(node) for node in earlier.place.nodes):
-            self._view.say("stopping nodes left by an earlier run")
-            await down(cluster_folder, say=self._view.say)
+        if any(earlier.running_supervisor(node) for node in earlier.files.nodes):
+            self._view.add_message("stopping nodes left by an earlier run")
+            await down(cluster_folder, report=self._view.add_message)
 
-    async def _work_through(self, cluster: LocalCluster, observer: Observer) -> Ended:
+    async def _run_workload(self, cluster: LocalCluster, observer: Observer) -> ExecutionTotals:
         await self._apply(cluster)
-        self._outside.deliver()
-        self._began = asyncio.get_running_loop().time()
-        self._view.say(f"{FLIGHTS_FILE} arrived: {self._work:,} flights")
-        breaker = Breaker(cluster, observer)
+        self._external.deliver()
+        self._started_at = asyncio.get_running_loop().time()
+        self._view.add_message(f"{FLIGHTS_FILE} arrived: {self._work:,} flights")
+        injector = FaultInjector(cluster, observer)
         for _ in PLAN:
-            due: Due | WorkOver = await until(
-                lambda: self._due(observer, breaker),
+            due: DueFault | WorkFinished = await poll_until(
+                lambda: self._next_fault(observer, injector),
                 what=f"fault {len(self._records) + 1} to become due",
                 within_s=END_WITHIN_S,
             )
-            if isinstance(due, WorkOver):
+            if isinstance(due, WorkFinished):
                 break
-            self._view.say(f"{due.kind} of {due.victim.id} with {due.victim.in_flight} in flight")
-            record = await self._watched(observer, breaker.carry_out(due))
+            self._view.add_message(
+                f"{due.kind} of {due.victim.id} with {due.victim.in_flight} in flight"
+            )
+            record = await self._inject_with_live_view(observer, injector.inject(due))
             self._records.append(record)
-            self._view.say(
+            self._view.add_message(
                 f"{record.moved} moved, accepting after {record.ms_to_next_accept} ms, "
                 f"running after {record.ms_to_running} ms, "
                 + (
@@ -109,90 +112,100 @@ class Demo:
                     else f"{record.node} is back"
                 )
             )
-        return await until(
-            lambda: self._ended(observer, breaker),
+        return await poll_until(
+            lambda: self._final_totals(observer, injector),
             what="all executions to finish",
             within_s=END_WITHIN_S,
         )
 
-    async def _due(self, observer: Observer, breaker: Breaker) -> Due | WorkOver | None:
+    async def _next_fault(
+        self, observer: Observer, injector: FaultInjector
+    ) -> DueFault | WorkFinished | None:
         """Return the next fault if it is due, or `WorkFinished` if it is too late for any."""
-        view = await self._look(observer)
+        view = await self._refresh_view(observer)
         if view is None:
             return None
-        if view.ended >= self._work + breaker.probes:
-            return WorkOver()
-        return faults.due(PLAN, len(self._records), view, work=self._work)
+        if view.ended >= self._work + injector.probes:
+            return WorkFinished()
+        return fault_plan.next_due_fault(PLAN, len(self._records), view, work=self._work)
 
-    async def _watched(
-        self, observer: Observer, breaking: Coroutine[Any, Any, FaultRecord]
+    async def _inject_with_live_view(
+        self, observer: Observer, injection: Coroutine[Any, Any, FaultRecord]
     ) -> FaultRecord:
         """Await a fault injection while keeping the live view updated."""
         async with asyncio.TaskGroup() as group:
-            working = group.create_task(breaking)
+            working = group.create_task(injection)
 
             async def finished() -> bool | None:
-                await self._look(observer)
+                await self._refresh_view(observer)
                 return True if working.done() else None
 
             watching = group.create_task(
-                until(finished, what="recovery from the fault", within_s=END_WITHIN_S, pause_s=0.3)
+                poll_until(
+                    finished, what="recovery from the fault", within_s=END_WITHIN_S, pause_s=0.3
+                )
             )
             record = await working
             watching.cancel()
         return record
 
-    async def _look(self, observer: Observer) -> ClusterView | None:
-        view = await observer.look()
-        seconds = asyncio.get_running_loop().time() - self._began
+    async def _refresh_view(self, observer: Observer) -> ClusterView | None:
+        view = await observer.poll()
+        seconds = asyncio.get_running_loop().time() - self._started_at
         self._view.show(work=self._work, seconds=seconds, cluster=view)
         return view
 
-    async def _ended(self, observer: Observer, breaker: Breaker) -> Ended | None:
+    async def _final_totals(
+        self, observer: Observer, injector: FaultInjector
+    ) -> ExecutionTotals | None:
         """Return the totals once all executions have finished and the input file is archived."""
-        await self._look(observer)
+        await self._refresh_view(observer)
         status = await observer.status()
         if status is None:
             return None
-        law, states = status["conservation"], status["counts"]
-        if law["active"] or law["accepted"] < self._work + breaker.probes:
+        totals, states = status["conservation"], status["counts"]
+        if totals["active"] or totals["accepted"] < self._work + injector.probes:
             return None
         # Parked executions need an operator and keep the file in the inbox, so end the run as
         # failed.
-        if not law["parked"] and not self._outside.is_put_away():
+        if not totals["parked"] and not self._external.is_input_archived():
             return None
-        return Ended(
-            executions=law["accepted"] - breaker.probes,
-            completed=law["completed"] - breaker.probes,
-            failed=law["failed"] + law["cancelled"],
+        return ExecutionTotals(
+            executions=totals["accepted"] - injector.probes,
+            completed=totals["completed"] - injector.probes,
+            failed=totals["failed"] + totals["cancelled"],
             in_doubt=states.get("IN_DOUBT", 0),
         )
 
     async def _apply(self, cluster: LocalCluster) -> None:
-        files = self._outside.repository()
+        files = self._external.repository()
         async with cluster.client(timeout_s=APPLY_WITHIN_S) as client:
             answer = await client.post(
-                f"{cluster.place.nodes[0].url}/api/v1/apply",
+                f"{cluster.files.nodes[0].url}/api/v1/apply",
                 params={"environment": ENVIRONMENT},
                 json={"files": files},
             )
         if not answer.is_success:
             message = f"the deployment was rejected: {answer.text}"
-            raise LocalError(message)
-        self._view.say(f"applied {', '.join(sorted(path for path in files if PROBE not in path))}")
+            raise LocalClusterError(message)
+        self._view.add_message(
+            f"applied {', '.join(sorted(path for path in files if PROBE not in path))}"
+        )
 
-    async def _desk_answers(self, desk: ProcessMark) -> None:
+    async def _wait_for_airline_service(self, airline_service: ProcessIdentity) -> None:
         async with httpx2.AsyncClient(trust_env=False) as client:
 
-            async def look() -> bool | None:
-                if not local_process.is_running(desk):
+            async def check() -> bool | None:
+                if not process_sessions.is_running(airline_service):
                     message = (
                         f"the mock airline service exited; see {self._folder / 'airline-desk.log'}"
                     )
-                    raise LocalError(message)
+                    raise LocalClusterError(message)
                 try:
-                    return (await client.get(self._outside.desk_url)).is_success or None
+                    return (await client.get(self._external.airline_url)).is_success or None
                 except httpx2.TransportError:
                     return None
 
-            await until(look, what="the mock airline service to start", within_s=START_WITHIN_S)
+            await poll_until(
+                check, what="the mock airline service to start", within_s=START_WITHIN_S
+            )

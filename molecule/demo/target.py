@@ -17,7 +17,7 @@ from typing import Any, Final
 from aiohttp import web
 
 ANSWER_DELAY_S: Final = 0.020
-_LOOK_S: Final = 1.0
+_PARENT_POLL_S: Final = 1.0
 _KEY_HEADER: Final = "Idempotency-Key"
 
 
@@ -26,18 +26,18 @@ class Ledger:
 
     def __init__(self, file: Path) -> None:
         self._descriptor = os.open(file, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
-        self._told: set[tuple[str, str]] = set()
+        self._notified: set[tuple[str, str]] = set()
 
-    def told(self, key: str, flight: str, at: str) -> None:
+    def record_notification(self, key: str, flight: str, at: str) -> None:
         """Record a notification about a late flight."""
-        self._told.add((flight, at))
+        self._notified.add((flight, at))
         self._append({"kind": "told", "key": key, "flight": flight, "at": at})
 
-    def asked(self, flight: str, at: str) -> bool:
+    def record_query(self, flight: str, at: str) -> bool:
         """Record a query, and return whether a notification for this flight was received."""
-        known = (flight, at) in self._told
-        self._append({"kind": "asked", "flight": flight, "at": at, "known": known})
-        return known
+        was_notified = (flight, at) in self._notified
+        self._append({"kind": "asked", "flight": flight, "at": at, "known": was_notified})
+        return was_notified
 
     def _append(self, line: dict[str, Any]) -> None:
         os.write(self._descriptor, json.dumps(line).encode() + b"\n")
@@ -49,38 +49,38 @@ def application(ledger: Ledger, *, delay_s: float = ANSWER_DELAY_S) -> web.Appli
     `POST /late` records a flight. `GET /late/FLIGHT/AT` returns 200 if it was recorded, else 404.
     """
 
-    async def tell(request: web.Request) -> web.Response:
+    async def notify(request: web.Request) -> web.Response:
         late = await request.json()
-        ledger.told(request.headers.get(_KEY_HEADER, ""), late["flight"], late["at"])
+        ledger.record_notification(request.headers.get(_KEY_HEADER, ""), late["flight"], late["at"])
         await asyncio.sleep(delay_s)
         return web.json_response({"noted": True}, status=201)
 
-    async def ask(request: web.Request) -> web.Response:
-        known = ledger.asked(request.match_info["flight"], request.match_info["at"])
+    async def query(request: web.Request) -> web.Response:
+        was_notified = ledger.record_query(request.match_info["flight"], request.match_info["at"])
         await asyncio.sleep(delay_s)
-        return web.json_response({"known": known}, status=200 if known else 404)
+        return web.json_response({"known": was_notified}, status=200 if was_notified else 404)
 
     async def alive(_request: web.Request) -> web.Response:
         return web.json_response({"alive": True})
 
     app = web.Application()
     app.add_routes(
-        [web.post("/late", tell), web.get("/late/{flight}/{at}", ask), web.get("/", alive)]
+        [web.post("/late", notify), web.get("/late/{flight}/{at}", query), web.get("/", alive)]
     )
     return app
 
 
-async def _end_with_parent(_app: web.Application) -> AsyncIterator[None]:
+async def _exit_with_parent(_app: web.Application) -> AsyncIterator[None]:
     """Exit when the parent does, because a killed demo run cannot stop this process."""
     async with asyncio.TaskGroup() as group:
-        watching = group.create_task(_end_without(os.getppid()))
+        watching = group.create_task(_watch_parent(os.getppid()))
         yield
         watching.cancel()
 
 
-async def _end_without(parent: int) -> None:
+async def _watch_parent(parent: int) -> None:
     while os.getppid() == parent:  # noqa: ASYNC110 - nothing tells that a parent is gone
-        await asyncio.sleep(_LOOK_S)
+        await asyncio.sleep(_PARENT_POLL_S)
     os.kill(os.getpid(), signal.SIGTERM)
 
 
@@ -89,10 +89,10 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--port", type=int, required=True)
     parser.add_argument("--file", type=Path, required=True)
-    asked = parser.parse_args()
-    app = application(Ledger(asked.file))
-    app.cleanup_ctx.append(_end_with_parent)
-    web.run_app(app, host="127.0.0.1", port=asked.port, print=None, access_log=None)
+    arguments = parser.parse_args()
+    app = application(Ledger(arguments.file))
+    app.cleanup_ctx.append(_exit_with_parent)
+    web.run_app(app, host="127.0.0.1", port=arguments.port, print=None, access_log=None)
 
 
 if __name__ == "__main__":

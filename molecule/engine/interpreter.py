@@ -11,26 +11,16 @@ Invariant: no event makes the interpreter repeat a step whose checkpoint is comm
 from collections import deque
 from typing import assert_never
 
-from molecule.component.dispatching import Started as Began
-from molecule.component.spreading import PART
+from molecule.component.child_execution import PART
+from molecule.component.dispatch_client import ExecutionStarted as Began
 from molecule.config import Limits
-from molecule.definition.built import RunnableProcess
-from molecule.engine import (
-    alike,
-    beginning,
-    blocks,
-    effects,
-    pauses,
-    positions,
-    sequences,
-    spreading,
-    streams,
-    undoing,
-    unwinding,
-    words,
-)
-from molecule.engine.documents import DocumentList
-from molecule.engine.events import (
+from molecule.definition.resources.build_results import RunnableProcess
+from molecule.engine.checkpoints import commits, positions
+from molecule.engine.checkpoints.commits import Committer
+from molecule.engine.control import blocks, failure_propagation, sequences, start_at_step, streaming
+from molecule.engine.flow import compensation
+from molecule.engine.operations import child_executions, effects, shared_effect_keys, waits
+from molecule.engine.protocol.events import (
     Committed,
     Event,
     PartsRead,
@@ -43,9 +33,12 @@ from molecule.engine.events import (
     StepRan,
     TimerFired,
 )
-from molecule.engine.failures import Failure
-from molecule.engine.frames import (
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.instructions import Instruction, StartTimer
+from molecule.engine.state.document_lists import DocumentList
+from molecule.engine.state.frames import (
     Branches,
+    Compensation,
     Effects,
     Foreach,
     Local,
@@ -54,19 +47,16 @@ from molecule.engine.frames import (
     Repeat,
     Sequence,
     Try,
-    Undoing,
-    within,
+    walk,
 )
-from molecule.engine.instructions import Instruction, StartTimer
-from molecule.engine.run import ExecutionFacts, Run
-from molecule.engine.streamed import Streamed
-from molecule.engine.words import Speaker
+from molecule.engine.state.run_state import ExecutionFacts, Run
+from molecule.engine.state.stream_frame import Streamed
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import invariant
-from molecule.model.execution import ExecutionState
-from molecule.model.ids import DocumentId
+from molecule.model.naming.ids import DocumentId
+from molecule.model.runtime.execution_states import ExecutionState
 
-_PASSED_MS = 1
+_DEADLINE_PASSED_MS = 1
 """The `deadline_in_ms` value which means that the deadline has passed, so nothing starts."""
 _NO_INPUT = DocumentId("0")
 """The ancestor of `when_empty` placeholder documents if the execution has no input."""
@@ -80,12 +70,12 @@ class Interpreter:
 
     def __init__(self, process: RunnableProcess, facts: ExecutionFacts, limits: Limits) -> None:
         self._run = Run(process, facts, limits)
-        self._speaker = Speaker()
+        self._committer = Committer()
 
     @property
     def is_finished(self) -> bool:
         """Whether `Finish` has been returned."""
-        return self._speaker.is_finished
+        return self._committer.is_finished
 
     def handle(self, event: Event) -> list[Instruction]:
         """Apply an event and return the instructions that follow from it."""
@@ -105,26 +95,26 @@ class Interpreter:
                 | RequestHeld()
                 | RequestDelayed()
             ):
-                self._answer(event)
+                self._on_call_result(event)
             case Committed():
-                self._speaker.committed(run, event.number)
+                self._committer.committed(run, event.number)
             case TimerFired():
-                self._wake(event)
+                self._on_timer(event)
             case _:
                 assert_never(event)
         self._advance()
-        if run.later and not run.is_busy and not run.paused:
-            self._resume_strands()
+        if run.deferred_roots and not run.is_busy and not run.paused:
+            self._resume_detached()
         while run.undoable and not run.is_busy:
-            state, failure, _ = words.verdict(run)
+            state, failure, _ = commits.attempt_outcome(run)
             if state not in (ExecutionState.FAILED, ExecutionState.CANCELLED) or failure is None:
                 break
-            if not undoing.begin_rest(run, failure):
+            if not compensation.start_for_execution(run, failure):
                 break
             self._advance()
-        self._speaker.settle(run)
-        given, run.instructions = run.instructions, []
-        return given
+        self._committer.flush(run)
+        instructions, run.instructions = run.instructions, []
+        return instructions
 
     def pause(self) -> list[Instruction]:
         """Return a commit that saves all progress, so that the attempt can end early.
@@ -137,19 +127,21 @@ class Interpreter:
         if self.is_finished:
             return []
         run.wants_commit = True
-        self._speaker.settle(run)
-        given, run.instructions = run.instructions, []
-        return given
+        self._committer.flush(run)
+        instructions, run.instructions = run.instructions, []
+        return instructions
 
     def _start(self, event: Started) -> None:
         run = self._run
-        run.began_ms, run.may_repeat = event.at_ms, event.may_repeat
+        run.started_ms, run.may_repeat = event.at_ms, event.may_repeat
         is_part = run.facts.part_of is not None
-        run.inputs = spreading.enter(run, event.documents) if is_part else event.documents
+        run.inputs = (
+            child_executions.unpack_input(run, event.documents) if is_part else event.documents
+        )
         run.sequence = event.sequence
         for signal in event.signals:
             run.signals.setdefault(signal.awaited, deque()).append(signal)
-        run.open = {known.effect_key: known for known in event.open_intents}
+        run.open = {intent.effect_key: intent for intent in event.open_intents}
         if event.deadline_in_ms:
             run.deadline_timer = run.number()
             run.instructions.append(StartTimer(run.deadline_timer, event.deadline_in_ms))
@@ -158,30 +150,30 @@ class Interpreter:
         else:
             _check_ids(run)
             first = None if run.inputs else _NO_INPUT
-            given, error = DocumentList(run.inputs), run.above.error
-            run.roots = [Sequence(run.steps, given, error=error, first=first)]
+            inputs, error = DocumentList(run.inputs), run.parent_context.error
+            run.roots = [Sequence(run.steps, inputs, error=error, first=first)]
             if run.facts.begins_at:
-                beginning.begin(run, event.documents)
-        run.later = run.roots[1:]
+                start_at_step.start(run, event.documents)
+        run.deferred_roots = run.roots[1:]
         if event.is_cancelled:
             run.is_cancelled = True
             run.close(Failure(ErrorClass.PERMANENT, "cancelled", "the execution was cancelled"))
-        if event.deadline_in_ms == _PASSED_MS:
+        if event.deadline_in_ms == _DEADLINE_PASSED_MS:
             _time_out(run)
-        for sequence in list(within(run.roots[0])) if run.roots else ():
+        for sequence in list(walk(run.roots[0])) if run.roots else ():
             _resume(run, sequence)
 
-    def _resume_strands(self) -> None:
+    def _resume_detached(self) -> None:
         # A scope that is still running could fail and take a detached document with it, so detached
         # branches wait until nothing else is running.
         run = self._run
-        strands, run.later = run.later, []
-        for root in strands:
-            for sequence in list(within(root)):
+        detached_roots, run.deferred_roots = run.deferred_roots, []
+        for root in detached_roots:
+            for sequence in list(walk(root)):
                 _resume(run, sequence)
         self._advance()
 
-    def _answer(
+    def _on_call_result(
         self,
         event: StepRan
         | PartsRead
@@ -195,28 +187,28 @@ class Interpreter:
         frame = run.calls.pop(event.call, None)
         invariant(frame is not None, "received a result for an unknown call", call=event.call)
         if not isinstance(event, RequestHeld | RequestDelayed):
-            run.worked(event.duration_us)
+            run.add_work_time(event.duration_us)
         match event, frame:
             case StepRan(), Local():
-                sequences.ran(run, frame, event)
+                sequences.on_step_ran(run, frame, event)
             case PartsRead(), Streamed():
-                streams.read(run, frame, event)
+                streaming.on_batch_read(run, frame, event)
             case RequestsPrepared(), Effects():
-                effects.prepared(run, frame, event)
+                effects.on_prepared(run, frame, event)
             case RequestPerformed(reply=Began() as reply), Effects() if frame.node.spec is PART:
-                spreading.begun(run, frame, reply)
+                child_executions.on_child_started(run, frame, reply)
             case RequestPerformed(), Effects():
-                effects.performed(run, frame, event)
+                effects.on_performed(run, frame, event)
             case RequestFailed(), Effects():
-                effects.request_failed(run, frame, event)
+                effects.on_request_failed(run, frame, event)
             case RequestHeld(), Effects():
-                effects.request_held(run, frame, event)
+                effects.on_request_held(run, frame, event)
             case RequestDelayed(), Effects():
-                effects.request_delayed(run, frame)
+                effects.on_request_delayed(run, frame)
             case _:
                 invariant(False, "the result type does not match its call", call=event.call)
 
-    def _wake(self, event: TimerFired) -> None:
+    def _on_timer(self, event: TimerFired) -> None:
         run = self._run
         if event.timer == run.deadline_timer:
             _time_out(run)
@@ -230,20 +222,20 @@ class Interpreter:
             case Effects():
                 effects.send(run, frame)
             case Paused():
-                pauses.resume(run, frame)
+                waits.resume(run, frame)
 
     def _advance(self) -> None:
-        self._go_on()
-        for frame in alike.released(self._run):
+        self._run_ready()
+        for frame in shared_effect_keys.release_queued(self._run):
             effects.proceed(self._run, frame)
-            self._go_on()
+            self._run_ready()
 
-    def _go_on(self) -> None:
+    def _run_ready(self) -> None:
         run = self._run
-        while run.ready or run.raised or (run.drains and unwinding.settle(run)):
+        while run.ready or run.raised or (run.drains and failure_propagation.resume_drained(run)):
             while run.raised:
                 sequence, failure = run.raised.popleft()
-                unwinding.unwind(run, sequence, failure)
+                failure_propagation.unwind(run, sequence, failure)
             if run.ready:
                 sequences.advance(run, run.ready.popleft())
 
@@ -254,11 +246,11 @@ def _resume(run: Run, sequence: Sequence) -> None:
             effects.resume(run, sequence.inner)
         case Paused():
             if sequence.inner.is_part or not (run.is_closing or sequence.dropped):
-                pauses.resume(run, sequence.inner)
+                waits.resume(run, sequence.inner)
         case Streamed():
             if sequence.inner.inner is None and not run.is_closing and not sequence.dropped:
-                streams.go_on(run, sequence.inner)
-        case Undoing():
+                streaming.read_next(run, sequence.inner)
+        case Compensation():
             pass  # its only child is resumed separately
         case Paths() | Foreach() | Try() | Repeat() | Branches():
             if not run.is_closing and not sequence.dropped:

@@ -13,11 +13,11 @@ from typing import TYPE_CHECKING, Any, Final, Protocol
 from molecule.config import Limits
 
 if TYPE_CHECKING:
-    from molecule.expression.function import Function
+    from molecule.expression.custom_function import Function
 
 
 @dataclass(frozen=True, slots=True)
-class Bounds:
+class EvaluationLimits:
     """The resource limits for one evaluation, taken from `config.Limits`."""
 
     time_ms: int
@@ -28,7 +28,7 @@ class Bounds:
     source_length: int
 
     @classmethod
-    def of(cls, limits: Limits) -> "Bounds":
+    def from_limits(cls, limits: Limits) -> "EvaluationLimits":
         """Return the expression limits from the node's limits."""
         return cls(
             limits.expression_ms_max,
@@ -40,14 +40,14 @@ class Bounds:
         )
 
 
-WorkedS = Callable[[], float]
+CpuClock = Callable[[], float]
 """A function that returns the CPU time of the calling thread, in seconds."""
 
-_TOOK_TOO_LONG: Final = frozenset({"D1012", "U1006"})
+_TIMEOUT_CODES: Final = frozenset({"D1012", "U1006"})
 """The JSONata error codes for exceeding the time limit and the step limit."""
 
 
-class Fault(Exception):
+class ExpressionError(Exception):
     """An error in compiling or evaluating an expression. `position` is a 0-based offset."""
 
     def __init__(
@@ -56,7 +56,7 @@ class Fault(Exception):
         super().__init__(message)
         self.message, self.code, self.position, self.limit = message, code, position, limit
         self.hint = hint
-        self.took_too_long = code in _TOOK_TOO_LONG
+        self.took_too_long = code in _TIMEOUT_CODES
 
 
 class Program(Protocol):
@@ -113,10 +113,10 @@ class Engine(Protocol):
         """Compile `source`. Raises `ExpressionError` for invalid syntax or an unknown variable."""
         ...
 
-    def knows(self, name: str) -> bool:
+    def is_defined(self, name: str) -> bool:
         """Return True if `$name` is already a function or a built-in variable."""
         ...
 
-    def also(self, functions: "Iterable[Function]") -> "Engine":
+    def with_functions(self, functions: "Iterable[Function]") -> "Engine":
         """Return a new engine with these additional functions and no recorded usage."""
         ...

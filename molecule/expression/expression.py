@@ -11,14 +11,14 @@ from typing import Any, Final, NoReturn
 
 import orjson
 
-from molecule.expression.engine import Engine, Fault, Program
+from molecule.expression.engine import Engine, ExpressionError, Program
 from molecule.expression.json_text import to_text
 from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 
-_SHOWN_LENGTH: Final = 120
+_PREVIEW_LENGTH: Final = 120
 
 
 class _Nothing:
@@ -58,7 +58,7 @@ class Expression:
         """Evaluate against a plain value, such as a table row. Raises `StepError`."""
         try:
             text = _run(self.program, value, properties, names)
-        except Fault as fault:
+        except ExpressionError as fault:
             refuse(fault, field=self.field, source=self.source)
         return NOTHING if text is None else orjson.loads(text)
 
@@ -68,7 +68,7 @@ class Expression:
         if value is True or value is False:
             return bool(value)
         raise data_error(
-            f"{self.field}: {_shown(self.source)} must return true or false, but returned "
+            f"{self.field}: {_preview(self.source)} must return true or false, but returned "
             f"{told(value)}",
             field=self.field,
         )
@@ -86,7 +86,7 @@ class Expression:
         if isinstance(value, int):
             return str(value)
         raise data_error(
-            f"{self.field}: {_shown(self.source)} must return a non-empty string, but "
+            f"{self.field}: {_preview(self.source)} must return a non-empty string, but "
             f"returned {told(value)}",
             field=self.field,
         )
@@ -113,11 +113,11 @@ class Expressions:
 
     def of(self, value: Any, properties: Mapping[str, Any], names: Names) -> dict[str, Any]:
         """Return the results like `values`, but for a plain value instead of a document."""
-        found = self._together(value, properties, names)
-        if found is None:
+        results = self._together(value, properties, names)
+        if results is None:
             each = {name: item.of(value, properties, names) for name, item in self.items.items()}
-            found = {name: item for name, item in each.items() if item is not NOTHING}
-        return _with_lists(self.items, found) if self.has_lists else found
+            results = {name: item for name, item in each.items() if item is not NOTHING}
+        return _with_lists(self.items, results) if self.has_lists else results
 
     def _together(
         self, value: Any, properties: Mapping[str, Any], names: Names
@@ -129,10 +129,10 @@ class Expressions:
             return None
         try:
             text = _run(self.together, value, properties, names)
-        except Fault:
+        except ExpressionError:
             return None
-        found = orjson.loads(text or "null")
-        return found if isinstance(found, dict) else None
+        results = orjson.loads(text or "null")
+        return results if isinstance(results, dict) else None
 
 
 @dataclass(frozen=True, slots=True)
@@ -162,7 +162,7 @@ def together(items: Mapping[str, Expression], engine: Engine) -> Expressions:
     parts = (f"{orjson.dumps(name).decode()}: ({item.source}\n)" for name, item in items.items())
     try:
         return Expressions(items, engine.compile("{" + ", ".join(parts) + "}"))
-    except Fault:  # Too long or too deep when combined, so evaluate them one by one.
+    except ExpressionError:  # Too long or too deep when combined, so evaluate them one by one.
         return Expressions(items, None)
 
 
@@ -185,11 +185,11 @@ def data_error(message: str, *, field: str = "") -> StepError:
     return StepError(message, error_class=ErrorClass.DATA, field=field)
 
 
-def refuse(fault: Fault, *, field: str, source: str) -> NoReturn:
+def refuse(fault: ExpressionError, *, field: str, source: str) -> NoReturn:
     """Raise an expression engine's error as a `StepError` of class data or limit."""
     where = f"{field}: " if field else ""
     raise StepError(
-        f"{where}{fault.message} in {_shown(source)}",
+        f"{where}{fault.message} in {_preview(source)}",
         error_class=ErrorClass.LIMIT if fault.limit else ErrorClass.DATA,
         error_code=TIMEOUT if fault.took_too_long else "",
         field=field,
@@ -204,35 +204,35 @@ def told(value: Any) -> str:
     if value is NOTHING:
         return "nothing"
     text = orjson.dumps(value, default=str).decode()
-    return text if len(text) <= _SHOWN_LENGTH else f"{text[:_SHOWN_LENGTH]}..."
+    return text if len(text) <= _PREVIEW_LENGTH else f"{text[:_PREVIEW_LENGTH]}..."
 
 
 def _run(program: Program, value: Any, properties: Mapping[str, Any], names: Names) -> str | None:
-    bound: dict[str, Any] = {}
+    bindings: dict[str, Any] = {}
     if program.names:
-        bound = names.bound(program.names, properties)
+        bindings = names.bound(program.names, properties)
         for name, fields in program.fields.items():
             # Pass only the fields that are read, so that `$parent.number` does not serialize the
             # whole parent for each of its parts.
-            whole = bound.get(name)
-            if isinstance(whole, dict):
-                bound[name] = {field: whole[field] for field in fields if field in whole}
+            variable = bindings.get(name)
+            if isinstance(variable, dict):
+                bindings[name] = {field: variable[field] for field in fields if field in variable}
         # A round trip through JSON gives variables the same checks as the document.
-        bound = orjson.loads(to_text(bound))
-    return program.run(to_text(value), bound, now_ms=names.now_ms, seed=names.seed)
+        bindings = orjson.loads(to_text(bindings))
+    return program.run(to_text(value), bindings, now_ms=names.now_ms, seed=names.seed)
 
 
-def _with_lists(items: Mapping[str, Expression], found: dict[str, Any]) -> dict[str, Any]:
-    whole: dict[str, Any] = {}
+def _with_lists(items: Mapping[str, Expression], results: dict[str, Any]) -> dict[str, Any]:
+    result: dict[str, Any] = {}
     for name in items:
         if name.endswith("[]"):
-            value = found.get(name, [])
-            whole[name[:-2]] = value if isinstance(value, list) else [value]
-        elif name in found:
-            whole[name] = found[name]
-    return whole
+            value = results.get(name, [])
+            result[name[:-2]] = value if isinstance(value, list) else [value]
+        elif name in results:
+            result[name] = results[name]
+    return result
 
 
-def _shown(source: str) -> str:
+def _preview(source: str) -> str:
     flat = " ".join(source.split())
-    return flat if len(flat) <= _SHOWN_LENGTH else f"{flat[:_SHOWN_LENGTH]}..."
+    return flat if len(flat) <= _PREVIEW_LENGTH else f"{flat[:_PREVIEW_LENGTH]}..."

@@ -9,12 +9,12 @@ from typing import Any, Final
 
 import jlens
 
-from molecule.expression.engine import Bounds, Fault, Program, WorkedS
+from molecule.expression.engine import CpuClock, EvaluationLimits, ExpressionError, Program
 
-_TIME: Final = "D1012"
-_LIMIT_CODES: Final = frozenset({"D1011", _TIME, "U1001", "U1006"})
+_TIMEOUT_CODE: Final = "D1012"
+_LIMIT_CODES: Final = frozenset({"D1011", _TIMEOUT_CODE, "U1001", "U1006"})
 """The error codes for the stack, time, size and step limits."""
-_TRIES_MAX: Final = 3
+_ATTEMPTS_MAX: Final = 3
 _ERROR: Final = re.compile(r"\$error\b")
 """`$error` is also a JSONata function, so jlens does not report it as a variable."""
 
@@ -22,14 +22,14 @@ _ERROR: Final = re.compile(r"\$error\b")
 class JlensEngine:
     """The default JSONata compiler."""
 
-    def __init__(self, bounds: Bounds, worked_s: WorkedS | None = None) -> None:
+    def __init__(self, bounds: EvaluationLimits, worked_s: CpuClock | None = None) -> None:
         self._bounds = bounds
         self._worked_s = worked_s
 
     def compile(self, source: str, functions: Mapping[str, Callable[..., Any]]) -> Program:
         """Compile `source`. Raises `ExpressionError` if it is invalid or exceeds a limit."""
         if len(source) > self._bounds.source_length:
-            raise Fault(
+            raise ExpressionError(
                 f"the expression is longer than the limit of {self._bounds.source_length} "
                 "characters",
                 code="expression_length_max",
@@ -40,13 +40,13 @@ class JlensEngine:
             expression = jlens.Expression(source)
             reads = expression.reads()
         except jlens.JlensError as error:
-            raise _fault(error) from None
+            raise _convert_error(error) from None
         except ValueError as error:
-            raise Fault(str(error), code="S0500", position=None, limit=False) from None
+            raise ExpressionError(str(error), code="S0500", position=None, limit=False) from None
         # jlens reports that every binding may be read only when code is built at run time.
         if reads.get("everyBinding"):
             at = source.find("$eval")
-            raise Fault(
+            raise ExpressionError(
                 "$eval is not allowed, because all expressions must be known when the "
                 "process is built",
                 code="eval",
@@ -76,9 +76,9 @@ class _JlensProgram:
         source: str,
         names: tuple[str, ...],
         fields: Mapping[str, frozenset[str]],
-        bounds: Bounds,
+        bounds: EvaluationLimits,
         *,
-        worked_s: WorkedS | None,
+        worked_s: CpuClock | None,
     ) -> None:
         self._worked_s = worked_s
         self._time_s = bounds.time_ms / 1000
@@ -99,29 +99,35 @@ class _JlensProgram:
         self, document: str | None, names: Mapping[str, Any], *, now_ms: int, seed: int
     ) -> str | None:
         """Evaluate, retrying after a timeout if the thread got less than half the CPU time."""
-        tries = 1
+        attempts = 1
         while True:
-            began_s = self._worked_s() if self._worked_s is not None else 0.0
+            started_s = self._worked_s() if self._worked_s is not None else 0.0
             try:
                 result: str | None = self._evaluate(
                     document, dict(names) or None, now=now_ms, seed=seed, **self._limits
                 )
             except jlens.JlensError as error:
-                if tries < _TRIES_MAX and str(error.code) == _TIME and self._was_held_up(began_s):
-                    tries += 1
+                if (
+                    attempts < _ATTEMPTS_MAX
+                    and str(error.code) == _TIMEOUT_CODE
+                    and self._was_starved(started_s)
+                ):
+                    attempts += 1
                     continue
-                raise _fault(error) from None
+                raise _convert_error(error) from None
             except (ValueError, TypeError) as error:
-                raise Fault(str(error), code="input", position=None, limit=False) from None
+                raise ExpressionError(
+                    str(error), code="input", position=None, limit=False
+                ) from None
             return result
 
-    def _was_held_up(self, began_s: float) -> bool:
+    def _was_starved(self, started_s: float) -> bool:
         """Return True if the thread was suspended or starved of CPU during the evaluation."""
-        return self._worked_s is not None and self._worked_s() - began_s < self._time_s / 2
+        return self._worked_s is not None and self._worked_s() - started_s < self._time_s / 2
 
 
-def _fault(error: jlens.JlensError) -> Fault:
+def _convert_error(error: jlens.JlensError) -> ExpressionError:
     code = str(error.code)
     # `start` is the start of the offending token; `position` is where the engine stopped.
     position = error.position if error.start is None else error.start
-    return Fault(str(error), code=code, position=position, limit=code in _LIMIT_CODES)
+    return ExpressionError(str(error), code=code, position=position, limit=code in _LIMIT_CODES)

@@ -10,7 +10,7 @@ from typing import Any
 
 import orjson
 
-from molecule.expression.engine import Fault
+from molecule.expression.engine import ExpressionError
 from molecule.model.document import Stored
 
 
@@ -18,22 +18,24 @@ def to_text(value: Any) -> str:
     """Serialize a value. Raises `ExpressionError` (code `input`) if JSONata cannot represent it."""
     try:
         option = orjson.OPT_STRICT_INTEGER | orjson.OPT_SORT_KEYS
-        return orjson.dumps(value, default=_other, option=option).decode()
+        return orjson.dumps(value, default=_serialize_non_json, option=option).decode()
     except orjson.JSONEncodeError as error:
-        what = str(error)
-        if "53-bit" in what:
-            what = "an integer beyond 2^53 would lose digits in an expression; store it as a string"
+        message = str(error)
+        if "53-bit" in message:
+            message = (
+                "an integer beyond 2^53 would lose digits in an expression; store it as a string"
+            )
         elif error.__cause__ is not None:
-            what = str(error.__cause__)
-        raise Fault(what, code="input", position=None, limit=False) from None
+            message = str(error.__cause__)
+        raise ExpressionError(message, code="input", position=None, limit=False) from None
 
 
 def to_exact_text(value: Any) -> str:
     """Serialize a value for a consumer that supports 64-bit integers. Raises `TypeError`."""
-    return orjson.dumps(value, default=_other, option=orjson.OPT_SORT_KEYS).decode()
+    return orjson.dumps(value, default=_serialize_non_json, option=orjson.OPT_SORT_KEYS).decode()
 
 
-def _other(value: Any) -> str:
+def _serialize_non_json(value: Any) -> str:
     if isinstance(value, bytes):
         return base64.b64encode(value).decode()
     if isinstance(value, Stored):

@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from jsonata import functions, jexception, jsonata, utils
 
-from molecule.expression.engine import Bounds, Fault, Program
+from molecule.expression.engine import EvaluationLimits, ExpressionError, Program
 from molecule.expression.names import BOUND
 
 _LIMIT_CODES: Final = frozenset({"D1011", "D1012", "D2014"})
@@ -38,13 +38,13 @@ functions.Functions.Encoder = _Encoder
 class JsonataPythonEngine:
     """The pure-Python JSONata compiler, also used as the reference in differential tests."""
 
-    def __init__(self, bounds: Bounds) -> None:
+    def __init__(self, bounds: EvaluationLimits) -> None:
         self._bounds = bounds
 
     def compile(self, source: str, functions: Mapping[str, Callable[..., Any]]) -> Program:
         """Compile `source`. Raises `ExpressionError` if it is invalid or exceeds a limit."""
         if len(source) > self._bounds.source_length:
-            raise Fault(
+            raise ExpressionError(
                 f"the expression is longer than the limit of {self._bounds.source_length} "
                 "characters",
                 code="expression_length_max",
@@ -54,14 +54,14 @@ class JsonataPythonEngine:
         try:
             parsed = jsonata.Jsonata(source)
         except jexception.JException as error:
-            raise _fault(error) from None
+            raise _convert_error(error) from None
         except RecursionError:
-            raise Fault(
+            raise ExpressionError(
                 "the expression is nested too deeply", code="U1001", position=None, limit=True
             ) from None
         used, own = _variables(parsed.ast)
         if "eval" in used:
-            raise Fault(
+            raise ExpressionError(
                 "$eval is not allowed, because all expressions must be known when the "
                 "process is built",
                 code="eval",
@@ -84,7 +84,7 @@ class _PythonProgram:
         self,
         source: str,
         names: tuple[str, ...],
-        bounds: Bounds,
+        bounds: EvaluationLimits,
         functions: Mapping[str, Callable[..., Any]],
     ) -> None:
         self.source = source
@@ -104,16 +104,22 @@ class _PythonProgram:
             program = jsonata.Jsonata(self.source)
             program.set_output_convert_nulls(False)
             frame = program.create_frame(program.environment)
-            for name, bound in {**names, **self._functions, **_fixed(now_ms, seed)}.items():
+            for name, bound in {
+                **names,
+                **self._functions,
+                **_deterministic_builtins(now_ms, seed),
+            }.items():
                 frame.bind(name, bound)
             frame.set_runtime_bounds(self._bounds.time_ms, self._bounds.depth * _DEPTH_PER_CALL)
             result = program.evaluate(value, frame)
         except jexception.JException as error:
-            raise _fault(error) from None
+            raise _convert_error(error) from None
         except RecursionError:
-            raise Fault("Stack overflow", code="D1011", position=None, limit=True) from None
+            raise ExpressionError(
+                "Stack overflow", code="D1011", position=None, limit=True
+            ) from None
         except (ArithmeticError, TypeError, ValueError, AttributeError, KeyError) as error:
-            raise Fault(str(error), code="D3000", position=None, limit=False) from None
+            raise ExpressionError(str(error), code="D3000", position=None, limit=False) from None
         return self._text(result)
 
     def _text(self, result: Any) -> str | None:
@@ -121,9 +127,9 @@ class _PythonProgram:
             return None
         if isinstance(result, jsonata.parser.Parser.Symbol):
             return None  # a lambda
-        text = json.dumps(result, default=_plain, ensure_ascii=False, separators=(",", ":"))
+        text = json.dumps(result, default=_json_default, ensure_ascii=False, separators=(",", ":"))
         if len(text) > self._bounds.result_bytes:
-            raise Fault(
+            raise ExpressionError(
                 f"The result would exceed the size limit of {self._bounds.result_bytes} bytes",
                 code="U1001",
                 position=None,
@@ -132,58 +138,60 @@ class _PythonProgram:
         return text
 
 
-def _plain(value: Any) -> Any:
+def _json_default(value: Any) -> Any:
     return None if value is utils.Utils.NULL_VALUE else str(value)
 
 
-def _call(function: Callable[..., Any], *given: Any) -> Any:
-    found = function(*(_given(value) for value in given))
-    return None if found is None else _taken(found)
+def _call(function: Callable[..., Any], *arguments: Any) -> Any:
+    result = function(*(_to_python(value) for value in arguments))
+    return None if result is None else _from_python(result)
 
 
-def _given(value: Any) -> Any:
+def _to_python(value: Any) -> Any:
     """Convert a library value to an argument for a Python function."""
     if value is utils.Utils.NULL_VALUE:
         return None
     if isinstance(value, dict):
-        return {name: _given(item) for name, item in value.items()}
+        return {name: _to_python(item) for name, item in value.items()}
     if isinstance(value, list):
-        return [_given(item) for item in value]
+        return [_to_python(item) for item in value]
     if isinstance(value, float) and value.is_integer() and abs(value) <= _EXACT_MAX:
         return int(value)
     is_function = isinstance(
         value, jsonata.Jsonata.JFunctionCallable | jsonata.parser.Parser.Symbol
     )
-    return _given if is_function else value
+    return _to_python if is_function else value
 
 
-def _taken(value: Any) -> Any:
+def _from_python(value: Any) -> Any:
     """Convert a Python function's result to a library value."""
     if value is None:
         return utils.Utils.NULL_VALUE
     if isinstance(value, dict):
-        return {name: _taken(item) for name, item in value.items()}
-    return [_taken(item) for item in value] if isinstance(value, list) else value
+        return {name: _from_python(item) for name, item in value.items()}
+    return [_from_python(item) for item in value] if isinstance(value, list) else value
 
 
-def _fixed(now_ms: int, seed: int) -> dict[str, Any]:
+def _deterministic_builtins(now_ms: int, seed: int) -> dict[str, Any]:
     def now(picture: Any = None, timezone: Any = None) -> Any:
         return functions.Functions.datetime_from_millis(now_ms, picture, timezone)
 
     def refused(*_: Any) -> Any:
         raise jexception.JException("T1006", -1)
 
-    found: dict[str, Callable[..., Any]] = {
+    overrides: dict[str, Callable[..., Any]] = {
         "now": now,
         "millis": lambda: now_ms,
-        "random": _numbers(seed),
+        "random": _seeded_random(seed),
         "shuffle": refused,
         "eval": refused,
     }
-    return {name: jsonata.Jsonata.JLambda(made) for name, made in found.items()}
+    return {
+        name: jsonata.Jsonata.JLambda(implementation) for name, implementation in overrides.items()
+    }
 
 
-def _numbers(seed: int) -> Callable[[], float]:
+def _seeded_random(seed: int) -> Callable[[], float]:
     """Return a deterministic generator of numbers in [0, 1) for `seed` (SplitMix64)."""
     state = seed & _MASK
 
@@ -222,7 +230,7 @@ def _variables(ast: Any) -> tuple[set[str], set[str]]:
     return used, own
 
 
-def _fault(error: jexception.JException) -> Fault:
+def _convert_error(error: jexception.JException) -> ExpressionError:
     code = str(error.error)
     position = error.location if isinstance(error.location, int) and error.location >= 0 else None
-    return Fault(str(error), code=code, position=position, limit=code in _LIMIT_CODES)
+    return ExpressionError(str(error), code=code, position=position, limit=code in _LIMIT_CODES)

@@ -14,9 +14,9 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.expression import digits, tokens
-from molecule.expression.engine import Compiler, Fault, Program
-from molecule.expression.function import Function, takes
+from molecule.expression import precision_checks, tokens
+from molecule.expression.custom_function import Function, describe_arity
+from molecule.expression.engine import Compiler, ExpressionError, Program
 from molecule.expression.names import BOUND
 
 _BY_ARGUMENTS: Final = {
@@ -52,126 +52,147 @@ class Library:
     called: set[str] = field(default_factory=set)
     read: set[str] = field(default_factory=set)
 
-    def knows(self, name: str) -> bool:
+    def is_defined(self, name: str) -> bool:
         """Return True if `$name` is already a function or a built-in variable."""
         return name == "eval" or any(
             name in names for names in (self.functions, ARGUMENTS_MAX, BOUND)
         )
 
-    def also(self, functions: Iterable[Function]) -> "Library":
+    def with_functions(self, functions: Iterable[Function]) -> "Library":
         """Return a new engine with these additional functions and no recorded usage."""
-        return Library(self.compiler, {**self.functions, **{one.name: one for one in functions}})
+        return Library(
+            self.compiler, {**self.functions, **{function.name: function for function in functions}}
+        )
 
     def compile(self, source: str) -> Program:
         """Compile `source` and link the functions it calls. Raises `ExpressionError`."""
         plain = self.compiler.compile(source, {})
-        words = list(tokens.tokens(source))
-        self._check(words, plain.names)
-        used = self._used((*plain.names, *_replaced(words)))
+        source_tokens = list(tokens.tokenize(source))
+        self._check(source_tokens, plain.names)
+        used = self._resolve_functions((*plain.names, *_standard_functions_used(source_tokens)))
         self.called.update(used)
-        linked = _linked(self.compiler, source, used) if used else plain
+        linked = _link(self.compiler, source, used) if used else plain
         self.read.update(linked.names)
-        written = [words, *(tokens.tokens(one.source) for one in used.values())]
-        if not any(digits.may_get_lost(text) for text in written):
+        token_lists = [
+            source_tokens,
+            *(tokens.tokenize(function.source) for function in used.values()),
+        ]
+        if not any(precision_checks.may_lose_digits(text) for text in token_lists):
             return linked
-        return _Careful(linked, self.compiler, used)
+        return _PrecisionCheckedProgram(linked, self.compiler, used)
 
-    def _used(self, names: Iterable[str]) -> dict[str, Function]:
+    def _resolve_functions(self, names: Iterable[str]) -> dict[str, Function]:
         """Return the named functions and all functions that they call, transitively."""
-        found: dict[str, Function] = {}
+        resolved: dict[str, Function] = {}
         rest = [name for name in names if name in self.functions]
         while rest:
             name = rest.pop()
-            if name in found:
+            if name in resolved:
                 continue
-            one = found[name] = self.functions[name]
-            if one.source:
-                inner = self.compiler.compile(one.source, {}).names
-                also = _replaced(tokens.tokens(one.source))
-                rest.extend(called for called in (*inner, *also) if called in self.functions)
-        return dict(sorted(found.items()))
+            function = resolved[name] = self.functions[name]
+            if function.source:
+                inner = self.compiler.compile(function.source, {}).names
+                overridden = _standard_functions_used(tokens.tokenize(function.source))
+                rest.extend(called for called in (*inner, *overridden) if called in self.functions)
+        return dict(sorted(resolved.items()))
 
-    def _check(self, words: list[tokens.Token], names: tuple[str, ...]) -> None:
-        lost = tokens.rounded(words)
-        if lost is not None:
-            told = (
-                f"the integer {lost.text[:60]} is beyond 2^53 and would lose digits; write it "
+    def _check(self, source_tokens: list[tokens.Token], names: tuple[str, ...]) -> None:
+        inexact = tokens.first_inexact_integer(source_tokens)
+        if inexact is not None:
+            message = (
+                f"the integer {inexact.text[:60]} is beyond 2^53 and would lose digits; write it "
                 "as a string"
             )
-            raise Fault(told, code="digits", position=lost.position, limit=False)
+            raise ExpressionError(message, code="digits", position=inexact.position, limit=False)
         for name in names:
             if name not in BOUND and (name not in self.functions or name.startswith("_")):
-                raise self._unknown(name, words)
-        own = tokens.bound(words)
-        for call in tokens.calls(words):
-            if f"${call.name}" not in own:
+                raise self._unknown_name_error(name, source_tokens)
+        local_names = tokens.bound_variables(source_tokens)
+        for call in tokens.find_calls(source_tokens):
+            if f"${call.name}" not in local_names:
                 self._check_call(call)
 
     def _check_call(self, call: tokens.Call) -> None:
-        known = self.functions.get(call.name)
-        least, most = (known.least, known.most) if known else (0, ARGUMENTS_MAX.get(call.name))
+        function = self.functions.get(call.name)
+        least, most = (
+            (function.arguments_min, function.arguments_max)
+            if function
+            else (0, ARGUMENTS_MAX.get(call.name))
+        )
         if most is None:
             return
-        told = ""
-        if call.is_partial and known is not None:
-            told = (
+        message = ""
+        if call.is_partial and function is not None:
+            message = (
                 f"${call.name} does not support partial application with ?; wrap the call in "
                 "function($value) {...}"
             )
         elif not least <= call.arguments <= most:
-            wanted = takes(least, most) if known else f"{takes(0, most)} at most"
-            told = f"${call.name} {wanted}, but got {call.arguments}"
-        if told:
-            raise Fault(told, code="arguments", position=call.position, limit=False)
+            arity = (
+                describe_arity(least, most) if function else f"{describe_arity(0, most)} at most"
+            )
+            message = f"${call.name} {arity}, but got {call.arguments}"
+        if message:
+            raise ExpressionError(message, code="arguments", position=call.position, limit=False)
 
-    def _unknown(self, name: str, words: list[tokens.Token]) -> Fault:
-        known = [*BOUND, *ARGUMENTS_MAX, *(one for one in self.functions if one[0] != "_")]
-        near = difflib.get_close_matches(name, known, n=1)
-        bound = f"available variables: {', '.join(f'${one}' for one in BOUND)}"
-        return Fault(
+    def _unknown_name_error(self, name: str, source_tokens: list[tokens.Token]) -> ExpressionError:
+        candidates = [
+            *BOUND,
+            *ARGUMENTS_MAX,
+            *(candidate for candidate in self.functions if candidate[0] != "_"),
+        ]
+        near = difflib.get_close_matches(name, candidates, n=1)
+        available = f"available variables: {', '.join(f'${candidate}' for candidate in BOUND)}"
+        return ExpressionError(
             f"unknown variable or function ${name}",
             code="unknown_name",
-            position=next((word.position for word in words if word.text == f"${name}"), 0),
+            position=next(
+                (token.position for token in source_tokens if token.text == f"${name}"), 0
+            ),
             limit=False,
-            hint=f"did you mean ${near[0]}?" if near else bound,
+            hint=f"did you mean ${near[0]}?" if near else available,
         )
 
 
-def _replaced(words: Iterable[tokens.Token]) -> Iterable[str]:
+def _standard_functions_used(source_tokens: Iterable[tokens.Token]) -> Iterable[str]:
     """Return the standard JSONata functions among the tokens, since ours may override them."""
-    names = (word.text[1:] for word in words if word.kind == "name" and word.text[0] == "$")
+    names = (
+        token.text[1:] for token in source_tokens if token.kind == "name" and token.text[0] == "$"
+    )
     return [name for name in names if name in ARGUMENTS_MAX]
 
 
-def _linked(
-    compiler: Compiler, source: str, used: Mapping[str, Function], before: str = ""
-) -> "_Linked":
+def _link(
+    compiler: Compiler, source: str, used: Mapping[str, Function], prelude: str = ""
+) -> "_LinkedProgram":
     """Compile `source` with the definitions of the functions it calls prepended."""
-    text, places = f"({before}", []
-    for one in used.values():
-        if one.source:
-            text += f"${one.name} := "
-            places.append((len(text), one))
-            text += f"{one.source}\n;"
-    begin = len(text) + 1
+    text, offsets = f"({prelude}", []
+    for function in used.values():
+        if function.source:
+            text += f"${function.name} := "
+            offsets.append((len(text), function))
+            text += f"{function.source}\n;"
+    source_offset = len(text) + 1
     calls: dict[str, Callable[..., Any]] = {
-        one.name: one.called for one in (digits.KEPT, *used.values()) if one.call is not None
+        function.name: function.invoke
+        for function in (precision_checks.DIGITS_CHECK, *used.values())
+        if function.call is not None
     }
     program = compiler.compile(f"{text}\n{source}\n)", calls)
     # A function called before its definition is reported as a free variable, so filter those out.
     names = tuple(name for name in program.names if name in BOUND)
-    return _Linked(program, source, names, begin, tuple(places))
+    return _LinkedProgram(program, source, names, source_offset, tuple(offsets))
 
 
 @dataclass(frozen=True, slots=True)
-class _Linked:
+class _LinkedProgram:
     """A program with prepended functions. Error positions are mapped back to the user's source."""
 
     program: Program
     source: str
     names: tuple[str, ...]
-    begin: int
-    places: tuple[tuple[int, Function], ...]
+    source_offset: int
+    function_offsets: tuple[tuple[int, Function], ...]
 
     @property
     def fields(self) -> Mapping[str, frozenset[str]]:
@@ -182,27 +203,31 @@ class _Linked:
     ) -> str | None:
         try:
             return self.program.run(document, names, now_ms=now_ms, seed=seed)
-        except Fault as found:
-            raise self._placed(found) from None
+        except ExpressionError as error:
+            raise self._map_position(error) from None
 
-    def _placed(self, found: Fault) -> Fault:
+    def _map_position(self, error: ExpressionError) -> ExpressionError:
         # Restore the name of `$number`, which the precision check aliases as `$_number`.
-        position, message = found.position, found.message.replace('"_number"', '"number"')
-        if position is not None and position < self.begin:
-            inside = [(start, one) for start, one in self.places if start <= position]
+        position, message = error.position, error.message.replace('"_number"', '"number"')
+        if position is not None and position < self.source_offset:
+            inside = [
+                (start, function) for start, function in self.function_offsets if start <= position
+            ]
             if inside:
-                start, one = inside[-1]
-                line = one.source.count("\n", 0, position - start) + 1
-                message += f" in ${one.name}" + (f" ({one.file}:{line})" if one.file else "")
+                start, function = inside[-1]
+                line = function.source.count("\n", 0, position - start) + 1
+                message += f" in ${function.name}" + (
+                    f" ({function.file}:{line})" if function.file else ""
+                )
             position = None
         elif position is not None:
-            position = min(position - self.begin, len(self.source))
-        return Fault(
-            message, code=found.code, position=position, limit=found.limit, hint=found.hint
+            position = min(position - self.source_offset, len(self.source))
+        return ExpressionError(
+            message, code=error.code, position=position, limit=error.limit, hint=error.hint
         )
 
 
-class _Careful:
+class _PrecisionCheckedProgram:
     """A numeric program that fails if parsing a string or returning a result would lose digits."""
 
     def __init__(self, plain: Program, compiler: Compiler, used: Mapping[str, Function]) -> None:
@@ -210,10 +235,12 @@ class _Careful:
         self.fields = plain.fields
         self._plain = plain
         self._exact: Program | None = None
-        if any("$number" in one for one in (plain.source, *_sources(used))):
-            self._exact = _linked(compiler, plain.source, used, digits.CAREFUL)
-            self.fields = _of_both(plain.fields, self._exact.fields)
-            if digits.has_long(plain.source):
+        if any("$number" in text for text in (plain.source, *_sources(used))):
+            self._exact = _link(
+                compiler, plain.source, used, precision_checks.CHECKED_NUMBER_PRELUDE
+            )
+            self.fields = _merge_fields(plain.fields, self._exact.fields)
+            if precision_checks.has_long_number(plain.source):
                 self._plain = self._exact
 
     def run(
@@ -221,21 +248,21 @@ class _Careful:
     ) -> str | None:
         program = self._plain
         if self._exact is not None and (
-            (document is not None and digits.has_long(document))
-            or (names and digits.has_long(orjson.dumps(names).decode()))
+            (document is not None and precision_checks.has_long_number(document))
+            or (names and precision_checks.has_long_number(orjson.dumps(names).decode()))
         ):
             program = self._exact
-        found = program.run(document, names, now_ms=now_ms, seed=seed)
-        if found is not None and digits.has_long(found):
-            digits.check_result(found)
-        return found
+        result = program.run(document, names, now_ms=now_ms, seed=seed)
+        if result is not None and precision_checks.has_long_number(result):
+            precision_checks.check_result(result)
+        return result
 
 
-def _of_both(
-    one: Mapping[str, frozenset[str]], other: Mapping[str, frozenset[str]]
+def _merge_fields(
+    left: Mapping[str, frozenset[str]], right: Mapping[str, frozenset[str]]
 ) -> Mapping[str, frozenset[str]]:
-    return {name: one[name] | other[name] for name in one.keys() & other.keys()}
+    return {name: left[name] | right[name] for name in left.keys() & right.keys()}
 
 
 def _sources(used: Mapping[str, Function]) -> Iterable[str]:
-    return (one.source for one in used.values())
+    return (function.source for function in used.values())

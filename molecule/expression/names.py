@@ -62,7 +62,7 @@ class Names:
 
         Raises `StepError` (data) if one of them is `NOT_KEPT`.
         """
-        found: dict[str, Any] = {}
+        bindings: dict[str, Any] = {}
         for name in wanted:
             value = properties if name == "properties" else getattr(self, name)
             if value is NOT_KEPT:
@@ -73,5 +73,5 @@ class Names:
                     error_code="not_kept",
                 )
             if value is not None:
-                found[name] = None if value is NULL else value
-        return found
+                bindings[name] = None if value is NULL else value
+        return bindings

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from decimal import Decimal
 from typing import Any
 
-from molecule.expression.engine import Engine, Fault
+from molecule.expression.engine import Engine, ExpressionError
 from molecule.expression.expression import NOTHING, Expression, compile_one, data_error, told
 from molecule.expression.names import Names
 from molecule.model.document import Document
@@ -19,7 +19,7 @@ Escape = Callable[[str], str]
 
 
 @dataclass(frozen=True, slots=True)
-class Text:
+class StringTemplate:
     """A string template, as a sequence of literal parts and expressions."""
 
     parts: tuple[str | Expression, ...]
@@ -28,17 +28,17 @@ class Text:
     def value(self, document: Document, names: Names) -> Any:
         """Return the interpolated string, or the raw value if the template is one expression."""
         if len(self.parts) == 1 and isinstance(self.parts[0], Expression):
-            return self._given(self.parts[0], document, names)
+            return self._evaluate(self.parts[0], document, names)
         return self.text(document, names)
 
     def text(self, document: Document, names: Names, escape: Escape = str) -> str:
         """Return the interpolated string. `escape` applies to values, never to literal parts."""
         return "".join(
-            part if isinstance(part, str) else escape(self._inside(part, document, names))
+            part if isinstance(part, str) else escape(self._interpolate(part, document, names))
             for part in self.parts
         )
 
-    def _given(self, part: Expression, document: Document, names: Names) -> Any:
+    def _evaluate(self, part: Expression, document: Document, names: Names) -> Any:
         value = part.value(document, names)
         if value is NOTHING:
             raise data_error(
@@ -47,10 +47,10 @@ class Text:
             )
         return value
 
-    def _inside(self, part: Expression, document: Document, names: Names) -> str:
-        value = self._given(part, document, names)
+    def _interpolate(self, part: Expression, document: Document, names: Names) -> str:
+        value = self._evaluate(part, document, names)
         if isinstance(value, str | int | float):
-            return _shown(value)
+            return _format_scalar(value)
         raise data_error(
             f"{self.field}: ${{{part.source}}} must return a string, number or boolean, "
             f"but returned {told(value)}",
@@ -69,14 +69,14 @@ class Template:
 
     def value(self, document: Document, names: Names) -> Any:
         """Return the literal with all its expressions interpolated."""
-        return self.shape if self.fixed else _filled(self.shape, document, names)
+        return self.shape if self.fixed else _render(self.shape, document, names)
 
     def text(self, document: Document, names: Names, escape: Escape = str) -> str:
         """Render as a string, escaping each value.
 
         A map, list or boolean literal is a data error.
         """
-        if isinstance(self.shape, Text):
+        if isinstance(self.shape, StringTemplate):
             return self.shape.text(document, names, escape)
         if isinstance(self.shape, str | int | float) and not isinstance(self.shape, bool):
             return str(self.shape)
@@ -91,11 +91,11 @@ class Template:
 
     def _text_of(self, name: str, value: Any) -> str:
         if isinstance(value, str | int | float):
-            return _shown(value)
+            return _format_scalar(value)
         raise data_error(f"{self.field}.{name}: must be a string or a number", field=self.field)
 
 
-def _shown(value: str | float) -> str:
+def _format_scalar(value: str | float) -> str:
     """Format a scalar like JSON, but without quotes or an exponent."""
     if isinstance(value, bool):
         return "true" if value else "false"
@@ -111,16 +111,20 @@ def compile_template(
 
     Raises `ExpressionError`, whose position is relative to the offending string.
     """
-    shape, fixed = _compiled(literal, engine, field, braces_max)
+    shape, fixed = _compile_literal(literal, engine, field, braces_max)
     return Template(shape, field, fixed)
 
 
-def compile_text(text: str, engine: Engine, *, field: str = "", braces_max: int = 100) -> Text:
+def compile_text(
+    text: str, engine: Engine, *, field: str = "", braces_max: int = 100
+) -> StringTemplate:
     """Compile a string template. Raises `ExpressionError` with the position in `text`."""
-    return Text(tuple(_joined(_parts(text, engine, field, braces_max))), field)
+    return StringTemplate(
+        tuple(_merge_literals(_parse_parts(text, engine, field, braces_max))), field
+    )
 
 
-def _compiled(literal: Any, engine: Engine, field: str, braces_max: int) -> tuple[Any, bool]:
+def _compile_literal(literal: Any, engine: Engine, field: str, braces_max: int) -> tuple[Any, bool]:
     if isinstance(literal, str):
         text = compile_text(literal, engine, field=field, braces_max=braces_max)
         if any(isinstance(part, Expression) for part in text.parts):
@@ -128,29 +132,32 @@ def _compiled(literal: Any, engine: Engine, field: str, braces_max: int) -> tupl
         return "".join(str(part) for part in text.parts), True
     if isinstance(literal, Mapping):
         inner = {
-            key: _compiled(item, engine, f"{field}.{key}" if field else str(key), braces_max)
+            key: _compile_literal(item, engine, f"{field}.{key}" if field else str(key), braces_max)
             for key, item in literal.items()
         }
         return {key: item for key, (item, _) in inner.items()}, all(f for _, f in inner.values())
     if isinstance(literal, list | tuple):
         items = [
-            _compiled(item, engine, f"{field}[{at}]", braces_max) for at, item in enumerate(literal)
+            _compile_literal(item, engine, f"{field}[{at}]", braces_max)
+            for at, item in enumerate(literal)
         ]
         return [item for item, _ in items], all(fixed for _, fixed in items)
     return literal, True
 
 
-def _filled(shape: Any, document: Document, names: Names) -> Any:
-    if isinstance(shape, Text):
+def _render(shape: Any, document: Document, names: Names) -> Any:
+    if isinstance(shape, StringTemplate):
         return shape.value(document, names)
     if isinstance(shape, dict):
-        return {key: _filled(item, document, names) for key, item in shape.items()}
+        return {key: _render(item, document, names) for key, item in shape.items()}
     if isinstance(shape, list):
-        return [_filled(item, document, names) for item in shape]
+        return [_render(item, document, names) for item in shape]
     return shape
 
 
-def _parts(text: str, engine: Engine, field: str, braces_max: int) -> Iterator[str | Expression]:
+def _parse_parts(
+    text: str, engine: Engine, field: str, braces_max: int
+) -> Iterator[str | Expression]:
     at = 0
     while True:
         begin = text.find("${", at)
@@ -162,11 +169,11 @@ def _parts(text: str, engine: Engine, field: str, braces_max: int) -> Iterator[s
             at = begin + 2
             continue
         yield text[at:begin]
-        expression, at = _expression(text, begin + 2, engine, field, braces_max)
+        expression, at = _parse_expression(text, begin + 2, engine, field, braces_max)
         yield expression
 
 
-def _expression(
+def _parse_expression(
     text: str, begin: int, engine: Engine, field: str, braces_max: int
 ) -> tuple[Expression, int]:
     """Return the expression that starts at `begin` and the offset after its closing brace.
@@ -174,31 +181,31 @@ def _expression(
     The expression is the shortest text up to a `}` that compiles. If a brace is inside a string or
     a block, the text up to that brace does not compile, so the search continues.
     """
-    end, first = begin - 1, None
+    end, first_error = begin - 1, None
     for _ in range(braces_max):
         end = text.find("}", end + 1)
         if end < 0:
             break
         try:
             return compile_one(text[begin:end], engine, field=field), end + 1
-        except Fault as fault:
-            first = first or fault
-    if first is None:
-        raise Fault(
+        except ExpressionError as error:
+            first_error = first_error or error
+    if first_error is None:
+        raise ExpressionError(
             "${ has no closing }; write $${ for a literal ${",
             code="template",
             position=begin - 2,
             limit=False,
         )
-    raise Fault(
-        first.message,
-        code=first.code,
-        position=begin + (first.position or 0),
-        limit=first.limit,
+    raise ExpressionError(
+        first_error.message,
+        code=first_error.code,
+        position=begin + (first_error.position or 0),
+        limit=first_error.limit,
     )
 
 
-def _joined(parts: Iterator[str | Expression]) -> Iterator[str | Expression]:
+def _merge_literals(parts: Iterator[str | Expression]) -> Iterator[str | Expression]:
     literal = ""
     for part in parts:
         if isinstance(part, str):

@@ -18,7 +18,7 @@ _TOKEN: Final = re.compile(
     r"|(?P<mark>~>|:=|.)",
     re.DOTALL,
 )
-_WHOLE_MAX: Final = 2**53 - 1
+_SAFE_INTEGER_MAX: Final = 2**53 - 1
 _FUNCTIONS: Final = frozenset({"function", "\u03bb"})
 _OPENING: Final = "([{"
 _CLOSING: Final = ")]}"
@@ -44,103 +44,109 @@ class Call:
     """True if an argument is the placeholder `?`."""
 
 
-def tokens(source: str) -> Iterator[Token]:
+def tokenize(source: str) -> Iterator[Token]:
     """Yield the tokens, skipping whitespace and comments. A regex has the kind `text`."""
-    at, before = 0, None
+    at, previous = 0, None
     while at < len(source):
-        found = _TOKEN.match(source, at)
-        if found is None:  # Unreachable: the last alternative matches anything.
+        match = _TOKEN.match(source, at)
+        if match is None:  # Unreachable: the last alternative matches anything.
             return
-        kind = str(found.lastgroup)
-        end = found.end()
-        if kind == "mark" and found[0] == "/" and _begins_pattern(before):
-            kind, end = "text", _pattern_end(source, at)
+        kind = str(match.lastgroup)
+        end = match.end()
+        if kind == "mark" and match[0] == "/" and _starts_regex(previous):
+            kind, end = "text", _regex_end(source, at)
         if kind != "blank":
-            before = Token(kind, source[at:end], at)
-            yield before
+            previous = Token(kind, source[at:end], at)
+            yield previous
         at = end
 
 
-def calls(words: list[Token]) -> list[Call]:
+def find_calls(tokens: list[Token]) -> list[Call]:
     """Return every call of a named function."""
-    found: list[Call] = []
-    opened: list[_Opened] = []
-    for at, word in enumerate(words):
-        before = words[at - 1] if at else None
-        if opened and word.text not in _CLOSING:
+    result: list[Call] = []
+    opened: list[_OpenBracket] = []
+    for at, token in enumerate(tokens):
+        previous = tokens[at - 1] if at else None
+        if opened and token.text not in _CLOSING:
             opened[-1].is_empty = False
-        if word.kind != "mark":
+        if token.kind != "mark":
             continue
-        if word.text in _OPENING:
-            called = before if word.text == "(" and before and before.kind == "name" else None
-            chained = called is not None and at > 1 and words[at - 2].text == "~>"
-            opened.append(_Opened(called, int(chained)))
-        elif word.text in _CLOSING and opened:
+        if token.text in _OPENING:
+            called = (
+                previous if token.text == "(" and previous and previous.kind == "name" else None
+            )
+            chained = called is not None and at > 1 and tokens[at - 2].text == "~>"
+            opened.append(_OpenBracket(called, int(chained)))
+        elif token.text in _CLOSING and opened:
             done = opened.pop()
             if done.called is not None and done.called.text.startswith("$"):
-                found.append(done.call())
-        elif opened and word.text == ",":
+                result.append(done.call())
+        elif opened and token.text == ",":
             opened[-1].commas += 1
-        elif opened and word.text == "?" and before is not None and before.text in {"(", ","}:
+        elif opened and token.text == "?" and previous is not None and previous.text in {"(", ","}:
             opened[-1].is_partial = True
-    return found
+    return result
 
 
-def rounded(words: list[Token]) -> Token | None:
+def first_inexact_integer(tokens: list[Token]) -> Token | None:
     """Return the first integer literal that JSONata cannot represent exactly."""
-    for word in words:
-        if word.kind == "number" and word.text.isdigit() and int(word.text[:400]) > _WHOLE_MAX:
-            return word
+    for token in tokens:
+        if (
+            token.kind == "number"
+            and token.text.isdigit()
+            and int(token.text[:400]) > _SAFE_INTEGER_MAX
+        ):
+            return token
     return None
 
 
-def bound(words: list[Token]) -> frozenset[str]:
+def bound_variables(tokens: list[Token]) -> frozenset[str]:
     """Return the variables, including their `$`, that the expression binds itself."""
-    found: set[str] = set()
-    for at, word in enumerate(words):
-        if word.text == ":=" and at:
-            found.add(words[at - 1].text)
-        if word.text in _FUNCTIONS:
-            found.update(parameters(words[at:]) or ())
-    return frozenset(found)
+    result: set[str] = set()
+    for at, token in enumerate(tokens):
+        if token.text == ":=" and at:
+            result.add(tokens[at - 1].text)
+        if token.text in _FUNCTIONS:
+            result.update(parameters(tokens[at:]) or ())
+    return frozenset(result)
 
 
-def parameters(words: list[Token]) -> tuple[str, ...] | None:
+def parameters(tokens: list[Token]) -> tuple[str, ...] | None:
     """Return the parameters of the function that the tokens start with, or None."""
-    if len(words) < 3 or words[0].text not in _FUNCTIONS or words[1].text != "(":
+    if len(tokens) < 3 or tokens[0].text not in _FUNCTIONS or tokens[1].text != "(":
         return None
-    found: list[str] = []
-    for word in words[2:]:
-        if word.text == ")":
-            return tuple(found)
-        if word.text != ",":
-            found.append(word.text)
+    result: list[str] = []
+    for token in tokens[2:]:
+        if token.text == ")":
+            return tuple(result)
+        if token.text != ",":
+            result.append(token.text)
     return None
 
 
-def is_one_function(words: list[Token]) -> bool:
+def is_one_function(tokens: list[Token]) -> bool:
     """Return True if the tokens are exactly one `function($a) {...}`."""
-    named = parameters(words)
+    named = parameters(tokens)
     if named is None:
         return False
-    begin = next(at for at, word in enumerate(words) if word.text == ")") + 1
+    begin = next(at for at, token in enumerate(tokens) if token.text == ")") + 1
     depth = 0
-    for at, word in enumerate(words[begin:], start=begin):
-        if word.kind == "mark" and word.text in _OPENING:
+    for at, token in enumerate(tokens[begin:], start=begin):
+        if token.kind == "mark" and token.text in _OPENING:
             depth += 1
-        elif word.kind == "mark" and word.text in _CLOSING:
+        elif token.kind == "mark" and token.text in _CLOSING:
             depth -= 1
         if depth == 0:
-            return at > begin and at == len(words) - 1 and words[begin].text == "{"
+            return at > begin and at == len(tokens) - 1 and tokens[begin].text == "{"
     return False
 
 
 @dataclass(slots=True)
-class _Opened:
+class _OpenBracket:
     """An open bracket, with the arguments counted so far."""
 
     called: Token | None
-    given: int
+    chained_arguments: int
     commas: int = 0
     is_empty: bool = True
     is_partial: bool = False
@@ -149,17 +155,17 @@ class _Opened:
         name = self.called.text[1:] if self.called else ""
         position = self.called.position if self.called else 0
         written = 0 if self.is_empty else self.commas + 1
-        return Call(name, position, written + self.given, self.is_partial)
+        return Call(name, position, written + self.chained_arguments, self.is_partial)
 
 
-def _begins_pattern(before: Token | None) -> bool:
+def _starts_regex(previous: Token | None) -> bool:
     """Return True if a slash here starts a regex. After a value, it is a division."""
-    if before is None:
+    if previous is None:
         return True
-    return before.kind == "mark" and before.text not in {")", "]", "}", "%", "*"}
+    return previous.kind == "mark" and previous.text not in {")", "]", "}", "%", "*"}
 
 
-def _pattern_end(source: str, begin: int) -> int:
+def _regex_end(source: str, begin: int) -> int:
     depth, at = 0, begin + 1
     while at < len(source) and (source[at] != "/" or depth > 0):
         if source[at] == "\\":

@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any
 
-from molecule.model.ids import Digest, DocumentId
+from molecule.model.naming.ids import Digest, DocumentId
 
 
 @dataclass(frozen=True, slots=True)

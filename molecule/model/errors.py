@@ -429,9 +429,9 @@ class BrokenInvariant(BaseException):
 def invariant(holds: object, message: str, **facts: object) -> None:
     """Stop the process if `holds` is false. Unlike `assert`, this also runs under `python -O`."""
     if not holds:
-        _broken(message, facts)
+        _raise_broken_invariant(message, facts)
 
 
-def _broken(message: str, facts: Mapping[str, object]) -> NoReturn:
-    told = ", ".join(f"{name}={value!r}" for name, value in facts.items())
-    raise BrokenInvariant(f"{message} ({told})" if told else message)
+def _raise_broken_invariant(message: str, facts: Mapping[str, object]) -> NoReturn:
+    details = ", ".join(f"{name}={value!r}" for name, value in facts.items())
+    raise BrokenInvariant(f"{message} ({details})" if details else message)

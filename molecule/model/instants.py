@@ -19,12 +19,12 @@ def milliseconds(value: Any) -> int | None:
     if not isinstance(value, str):
         return None
     try:
-        found = datetime.fromisoformat(value)
+        parsed = datetime.fromisoformat(value)
     except ValueError:
         return None
-    if found.tzinfo is None:
+    if parsed.tzinfo is None:
         return None
-    since_ms = int(found.timestamp() * 1_000)
+    since_ms = int(parsed.timestamp() * 1_000)
     return since_ms if 0 <= since_ms <= MS_MAX else None
 
 

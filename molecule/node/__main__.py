@@ -1,6 +1,6 @@
 """The entry point of the node process. Only the supervisor (`molecule.serve`) starts it."""
 
-from molecule.telemetry import lean  # noqa: F401  # imported for its side effects
+from molecule.telemetry import startup_tuning  # noqa: F401  # imported for its side effects
 
 # isort: split
 import asyncio
@@ -16,12 +16,12 @@ import uvloop
 
 from molecule.config import NodeConfig
 from molecule.model.errors import BrokenInvariant, MoleculeError
-from molecule.node import endings, recovery
-from molecule.node.clock import wall_off_by
-from molecule.node.opening import Told, open_data
+from molecule.node import exit_policy, recovery_mode
+from molecule.node.clocks.cluster_clock import skewed_wall_clock
 from molecule.node.runtime import Runtime
+from molecule.node.wiring.startup import LaunchParameters, open_data
 from molecule.node.worker_runtime import WorkerRuntime
-from molecule.serve import EXIT_CONFIG, EXIT_RESTART, RECOVERY
+from molecule.supervisor.node_supervisor import EXIT_CONFIG, EXIT_RESTART, RECOVERY_VARIABLE
 from molecule.telemetry import logs
 
 _log = structlog.get_logger()
@@ -29,7 +29,7 @@ _log = structlog.get_logger()
 _PR_SET_PDEATHSIG = 1
 
 
-class _Ending:
+class _ExitRequest:
     """The exit code of this process. The first request to exit decides it."""
 
     def __init__(self) -> None:
@@ -41,7 +41,7 @@ class _Ending:
         _log.error("node_stops", reason=message)
         self._set(1)
 
-    def refused(self, message: str) -> None:
+    def needs_operator(self, message: str) -> None:
         """Exit because of an error that needs an operator, since a restart would not fix it."""
         print(f"molecule: this node cannot run: {message}", file=sys.stderr)  # noqa: T201
         self._set(EXIT_CONFIG)
@@ -51,7 +51,7 @@ class _Ending:
         _log.warning("node_restarts", reason=message)
         self._set(EXIT_RESTART)
 
-    def asked(self) -> None:
+    def terminate(self) -> None:
         """Exit normally, at the supervisor's request."""
         self._set(0)
 
@@ -68,33 +68,37 @@ def _die_with_parent(supervisor: int) -> None:
         sys.exit(1)
 
 
-async def _run(config: NodeConfig, told: Told) -> int:
-    ending = _Ending()
+async def _run(config: NodeConfig, launch: LaunchParameters) -> int:
+    exit_request = _ExitRequest()
     loop = asyncio.get_running_loop()
-    loop.add_signal_handler(signal.SIGTERM, ending.asked)
+    loop.add_signal_handler(signal.SIGTERM, exit_request.terminate)
     loop.add_signal_handler(signal.SIGINT, lambda: None)
     # Install the handler before locking the data directory. The lock reveals this process's id, and
     # an unhandled SIGUSR1 would kill it while it loads.
-    emptying = asyncio.Event()
-    loop.add_signal_handler(signal.SIGUSR1, emptying.set)
+    drain_requested = asyncio.Event()
+    loop.add_signal_handler(signal.SIGUSR1, drain_requested.set)
     if config.role == "worker":
-        return await _serve(_worker_node(config, told, ending), ending, emptying)
-    if is_recovery := bool(os.environ.get(RECOVERY)):
-        recovery.check(config)
+        return await _serve(
+            _worker_node(config, launch, exit_request), exit_request, drain_requested
+        )
+    if is_recovery := bool(os.environ.get(RECOVERY_VARIABLE)):
+        recovery_mode.check_data_exists(config)
     opened = await open_data(config)
     gc.freeze()
     try:
         if is_recovery:
-            return await _show(recovery.Recovery(config, told, opened), ending)
+            return await _run_recovery(
+                recovery_mode.RecoveryRuntime(config, launch, opened), exit_request
+            )
         runtime = Runtime(
             config,
-            told,
+            launch,
             opened,
-            on_fatal=ending.fatal,
-            on_refused=ending.refused,
-            on_restart=ending.restart,
+            on_fatal=exit_request.fatal,
+            on_refused=exit_request.needs_operator,
+            on_restart=exit_request.restart,
         )
-        return await _serve(runtime, ending, emptying)
+        return await _serve(runtime, exit_request, drain_requested)
     finally:
         try:
             await opened.close()
@@ -103,33 +107,43 @@ async def _run(config: NodeConfig, told: Told) -> int:
             _log.error("storage_not_closed", reason=error.message)
 
 
-def _worker_node(config: NodeConfig, told: Told, ending: _Ending) -> WorkerRuntime:
-    return WorkerRuntime(config, told, on_fatal=ending.fatal, on_refused=ending.refused)
+def _worker_node(
+    config: NodeConfig, launch: LaunchParameters, exit_request: _ExitRequest
+) -> WorkerRuntime:
+    return WorkerRuntime(
+        config, launch, on_fatal=exit_request.fatal, on_refused=exit_request.needs_operator
+    )
 
 
-async def _show(shown: recovery.Recovery, ending: _Ending) -> int:
+async def _run_recovery(
+    recovery_runtime: recovery_mode.RecoveryRuntime, exit_request: _ExitRequest
+) -> int:
     async with asyncio.TaskGroup() as group:
-        running = group.create_task(shown.run())
-        await ending.event.wait()
+        running = group.create_task(recovery_runtime.run())
+        await exit_request.event.wait()
         running.cancel()
-    return ending.code or 0
+    return exit_request.code or 0
 
 
-async def _serve(runtime: Runtime | WorkerRuntime, ending: _Ending, emptying: asyncio.Event) -> int:
+async def _serve(
+    runtime: Runtime | WorkerRuntime, exit_request: _ExitRequest, drain_requested: asyncio.Event
+) -> int:
     async with asyncio.TaskGroup() as group:
         running = group.create_task(runtime.run())
-        early = group.create_task(_empty_when_asked(runtime, emptying))
-        await ending.event.wait()
-        early.cancel()
-        if ending.code == 0:
+        early_drain = group.create_task(_drain_on_signal(runtime, drain_requested))
+        await exit_request.event.wait()
+        early_drain.cancel()
+        if exit_request.code == 0:
             await runtime.hand_over.run()
         running.cancel()
-    return ending.code or 0
+    return exit_request.code or 0
 
 
-async def _empty_when_asked(runtime: Runtime | WorkerRuntime, asked: asyncio.Event) -> None:
+async def _drain_on_signal(
+    runtime: Runtime | WorkerRuntime, drain_requested: asyncio.Event
+) -> None:
     """Drain the node on SIGUSR1, which announces a shutdown while the gateway still serves."""
-    await asked.wait()
+    await drain_requested.wait()
     _log.info("node_empties_itself")
     await runtime.hand_over.run()
 
@@ -142,21 +156,21 @@ def main() -> int:
     config = NodeConfig.model_validate_json(os.environ["MOLECULE_NODE_CONFIG"])
     _die_with_parent(int(os.environ["MOLECULE_SUPERVISOR_PID"]))
     logs.configure(node=config.id, role="node", level=config.log_level, form=config.log_format)
-    told = Told(
+    launch = LaunchParameters(
         life=os.environ["MOLECULE_LIFE"],
         socket_path=Path(os.environ["MOLECULE_LOCAL_SOCKET"]),
         secret=os.environ["MOLECULE_LOCAL_SECRET"],
         control_fd=int(os.environ["MOLECULE_CONTROL_FD"]),
-        wall=wall_off_by(int(os.environ.get("MOLECULE_CLOCK_OFF_BY_MS", "0"))),
+        wall=skewed_wall_clock(int(os.environ.get("MOLECULE_CLOCK_OFF_BY_MS", "0"))),
     )
     # Millions of small objects live as long as their executions. Scanning them all for cycles would
     # stall the event loop that runs Raft.
     gc.set_threshold(10_000, 5, 2_000)
     try:
-        return uvloop.run(_run(config, told))
+        return uvloop.run(_run(config, launch))
     # logged by the exit policy
     except (Exception, BaseExceptionGroup, BrokenInvariant) as error:  # noqa: BLE001
-        return EXIT_CONFIG if endings.is_for_a_person(config.id, error) else 1
+        return EXIT_CONFIG if exit_policy.needs_operator(config.id, error) else 1
 
 
 if __name__ == "__main__":

@@ -18,8 +18,8 @@ from pathlib import Path
 from typing import Any
 
 from molecule.model.errors import MoleculeError
-from molecule.model.members_file import FILE
-from molecule.rpc.death_call import DeathCalls
+from molecule.model.naming.members_file import FILE
+from molecule.rpc.death_report_client import DeathReportClient
 from molecule.wire.v1 import commands_pb2 as c
 
 _PAUSE_S = 0.1
@@ -28,20 +28,20 @@ _PAUSE_S = 0.1
 async def report(settings: Mapping[str, Any], life: str, evidence: str, *, within_s: float) -> bool:
     """Report the death. Return True once it is committed, or False on timeout."""
     tls = settings["tls"]
-    calls = DeathCalls(
+    calls = DeathReportClient(
         cluster=settings["cluster"], ca=tls["ca"], certificate=tls["certificate"], key=tls["key"]
     )
-    node, peers = settings["id"], members(settings)
+    node, peers = settings["id"], voter_addresses(settings)
     # Try the other voters first, because this node is only just restarting.
     order = sorted(peers, key=lambda voter: (voter == node, voter))
     call_s = settings["limits"]["death_report_call_ms_max"] / 1000
-    said = c.ReportNodeDeath(node=node, life=life, evidence=evidence)
+    command = c.ReportNodeDeath(node=node, life=life, evidence=evidence)
     try:
         async with asyncio.timeout(within_s):
             while True:
                 for voter in order:
                     try:
-                        await calls.report(voter, peers[voter], said, timeout_s=call_s)
+                        await calls.report(voter, peers[voter], command, timeout_s=call_s)
                     except MoleculeError:
                         continue
                     return True
@@ -52,16 +52,16 @@ async def report(settings: Mapping[str, Any], life: str, evidence: str, *, withi
         await calls.close()
 
 
-def members(settings: Mapping[str, Any]) -> dict[str, str]:
+def voter_addresses(settings: Mapping[str, Any]) -> dict[str, str]:
     """Return the voters' addresses from the members file, or else from the configuration."""
-    told = {peer["id"]: peer["rpc"] for peer in settings["peers"]} or {
+    addresses = {peer["id"]: peer["rpc"] for peer in settings["peers"]} or {
         settings["id"]: settings["rpc"]
     }
     with contextlib.suppress(OSError, ValueError, KeyError, TypeError):
-        kept = json.loads((Path(settings["data"]) / FILE).read_text(encoding="utf-8"))
-        told |= {str(node): str(at) for node, at in kept["addresses"].items()}
-        return {str(voter): told[voter] for voter in kept["voters"]}
-    return told
+        saved = json.loads((Path(settings["data"]) / FILE).read_text(encoding="utf-8"))
+        addresses |= {str(node): str(address) for node, address in saved["addresses"].items()}
+        return {str(voter): addresses[voter] for voter in saved["voters"]}
+    return addresses
 
 
 def main() -> int:

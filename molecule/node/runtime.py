@@ -12,43 +12,52 @@ from typing import Any
 import structlog
 
 from molecule import __version__
-from molecule.cluster import maintaining
-from molecule.cluster.outcome import Outcome
+from molecule.cluster.rules import maintenance_mode
+from molecule.cluster.state.outcome import Outcome
 from molecule.config import NodeConfig
 from molecule.model.errors import NoLeader
-from molecule.node import credentials
-from molecule.node.addresses import Addresses
-from molecule.node.agent import Agent, LeaderSession
-from molecule.node.certificate_keeper import keeper
-from molecule.node.checkup import Checkup
-from molecule.node.clock import ClusterClock
-from molecule.node.connection_tests import at_leader, by_worker
-from molecule.node.consensus import consensus
-from molecule.node.control import Control
-from molecule.node.desk import AskedState, Desk
-from molecule.node.dispatching import Dispatching
-from molecule.node.document_parts import DocumentParts
-from molecule.node.doors import Behind, gateway_door, local_server
-from molecule.node.forwarder import Forwarder
-from molecule.node.gates import Gates
-from molecule.node.hand_over import HandOver
-from molecule.node.health import health
-from molecule.node.keeping import Keeping
-from molecule.node.leader import Leader
-from molecule.node.local_session import LocalSession
-from molecule.node.member_parts import MemberParts
-from molecule.node.opening import Opened, Told, agent_rounds, registration
-from molecule.node.packages import Packages, StoredPackages
-from molecule.node.peers import Answers, PeerClients, PeerService
-from molecule.node.proposer import Proposer
-from molecule.node.replica import Replica
-from molecule.node.submit import SubmitDoor
-from molecule.node.trigger_health import TriggerHealths
-from molecule.node.volatile_parts import VolatileParts
-from molecule.node.watching import Watching
-from molecule.node.worker_links import WorkerLinks
-from molecule.raft.outbox import Role, SnapshotMark
-from molecule.rpc.channel import PeerChannels
+from molecule.node.agent.graceful_shutdown import GracefulShutdown
+from molecule.node.agent.local_session import LocalSession
+from molecule.node.agent.service import Agent, LeaderSession
+from molecule.node.agent.supervisor_channel import SupervisorChannel
+from molecule.node.certificates import node_certificate
+from molecule.node.certificates.manager import create_manager
+from molecule.node.clocks.cluster_clock import ClusterClock
+from molecule.node.documents.package_cache import PackageCache, StoredPackages
+from molecule.node.leader.connection_tests import cluster_tester, worker_tester
+from molecule.node.leader.service import LeaderService
+from molecule.node.leader.trigger_health import TriggerHealthClient
+from molecule.node.monitoring.diagnostics import NodeDiagnostics
+from molecule.node.monitoring.monitors import Monitors
+from molecule.node.monitoring.readiness import readiness_report
+from molecule.node.replication.forwarder import Forwarder
+from molecule.node.replication.member_addresses import MemberAddresses
+from molecule.node.replication.proposer import Proposer
+from molecule.node.replication.replica import Replica
+from molecule.node.services.peer_service import PeerClients, PeerHandlers, PeerService
+from molecule.node.submission.dispatcher import Dispatcher
+from molecule.node.submission.submitter import Submitter
+from molecule.node.wiring.consensus import build_consensus
+from molecule.node.wiring.documents import DocumentComponents
+from molecule.node.wiring.gateway_service import (
+    GatewayDependencies,
+    build_gateway_service,
+    build_local_server,
+)
+from molecule.node.wiring.membership import MembershipComponents
+from molecule.node.wiring.retention import RetentionComponents
+from molecule.node.wiring.startup import (
+    LaunchParameters,
+    OpenedData,
+    build_agent_core,
+    registration_command,
+)
+from molecule.node.wiring.volatile import VolatileComponents
+from molecule.node.workers.connection_gates import ConnectionGates
+from molecule.node.workers.request_handler import WorkerRequestHandler, WorkerStateReader
+from molecule.node.workers.streams import WorkerStreams
+from molecule.raft.model.outbox import Role, SnapshotMark
+from molecule.rpc.peer_channels import PeerChannels
 from molecule.rpc.server import PeerServer
 from molecule.telemetry import otlp
 from molecule.telemetry.node_metrics import NodeMetrics
@@ -64,24 +73,24 @@ class Runtime:
     def __init__(
         self,
         config: NodeConfig,
-        told: Told,
-        opened: Opened,
+        launch: LaunchParameters,
+        opened: OpenedData,
         *,
         on_fatal: Callable[[str], None],
         on_refused: Callable[[str], None],
         on_restart: Callable[[str], None],
     ) -> None:
-        self._config, self._told, self._opened = config, told, opened
+        self._config, self._launch, self._opened = config, launch, opened
         self._on_fatal, self._on_refused = on_fatal, on_refused
         limits = config.limits
         self.metrics = NodeMetrics(software=__version__, limits=limits)
-        self.metrics.trace_of = otlp.naming(config, os.environ)
-        self._channels = PeerChannels(credentials.load(config), limits=limits)
-        self._addresses = Addresses(config)
+        self.metrics.trace_of = otlp.trace_id_resolver(config, os.environ)
+        self._channels = PeerChannels(node_certificate.load(config), limits=limits)
+        self._addresses = MemberAddresses(config)
         self._replica = Replica(opened.machine, opened.store, limits)
-        self._clock = ClusterClock(self._addresses.voters, wall=told.wall)
+        self._clock = ClusterClock(self._addresses.voters, wall=launch.wall)
         replica = self._replica
-        self._driver, self._links = consensus(
+        self._driver, self._links = build_consensus(
             config,
             opened,
             replica,
@@ -107,20 +116,20 @@ class Runtime:
         self._build_documents()
         self._build_members()
         self._build_agent()
-        self.hand_over = HandOver(
+        self.hand_over = GracefulShutdown(
             node=config.id,
-            life=told.life,
+            life=launch.life,
             forwarder=self._forwarder,
-            emptied=self._volatile.emptied,
+            wait_until_drained=self._volatile.wait_until_drained,
             leadership=self._driver,
             limits=limits,
         )
         self._build_servers()
-        self._build_watching()
+        self._build_monitors()
 
     def _build_members(self) -> None:
         config = self._config
-        self._members = MemberParts(
+        self._members = MembershipComponents(
             config,
             birth=self._opened.folder.identity.birth,
             group=self._driver,
@@ -131,23 +140,23 @@ class Runtime:
             missing_at=self._documents.peers.missing_at,
             clock=self._clock,
         )
-        self._driver.on_configuration(self._members.changed)
-        self._certificates = keeper(config, self._channels, self._addresses, self.metrics)
+        self._driver.on_configuration(self._members.on_configuration)
+        self._certificates = create_manager(config, self._channels, self._addresses, self.metrics)
 
     def _build_leader(self) -> None:
         config, opened = self._config, self._opened
-        self._keeping = Keeping(
+        self._retention = RetentionComponents(
             config=config,
             replica=self._replica,
             store=opened.store,
             metrics=self.metrics,
             forwarder=self._forwarder,
             now_ms=self._clock.now_ms,
-            heard=lambda: self._agent.rounds.headroom_heard,
+            leader_report=lambda: self._agent.core.cluster_disk_level,
         )
-        self._leader = Leader(
+        self._leader = LeaderService(
             node=config.id,
-            life=self._told.life,
+            life=self._launch.life,
             replica=self._replica,
             rows=opened.store,
             proposer=self._proposer,
@@ -156,12 +165,12 @@ class Runtime:
             timing=config.effective_timing,
             limits=config.limits,
             headroom=config.headroom,
-            purges=self._keeping.purges,
-            measured=self.metrics.workers.add_of_node,
+            purger=self._retention.purges,
+            on_metrics=self.metrics.workers.add_from_node,
         )
 
     def _build_documents(self) -> None:
-        self._documents = DocumentParts(
+        self._documents = DocumentComponents(
             self._config,
             store=self._opened.documents,
             replica=self._replica,
@@ -169,66 +178,70 @@ class Runtime:
             addresses=self._addresses,
             channels=self._channels,
         )
-        self._documents.make_backups(self._opened.store, self._forwarder, self.metrics)
-        self._submit = SubmitDoor(
+        self._documents.build_backups(self._opened.store, self._forwarder, self.metrics)
+        self._submitter = Submitter(
             node=self._config.id,
             state=lambda: self._replica.state,
             forwarder=self._forwarder,
             payloads=self._documents.payloads,
             ask_worker=self._ask_worker,
             limits=self._config.limits,
-            room=self._keeping.room.check,
+            check_disk=self._retention.disk_monitor.check_submission,
         )
 
     def _build_agent(self) -> None:
-        config, told, measured = self._config, self._told, self.metrics.workers
+        config, launch, worker_metrics = self._config, self._launch, self.metrics.workers
         timing = config.effective_timing
-        self._asked = AskedState(lambda: self._replica.state, self._read_behind)
-        self._stored = StoredPackages(
+        self._state_queries = WorkerStateReader(lambda: self._replica.state, self._catch_up)
+        self._stored_packages = StoredPackages(
             state=lambda: self._replica.state,
             store=self._opened.store,
             payloads=self._documents.payloads,
         )
-        self._packages = Packages.of(self._stored, config.limits, self._package_elsewhere)
+        self._packages = PackageCache.for_voter(
+            self._stored_packages, config.limits, self._fetch_remote_package
+        )
         self._agent = Agent(
-            rounds=agent_rounds(config, told),
-            registration=registration(config, told),
+            rounds=build_agent_core(config, launch),
+            registration=registration_command(config, launch),
             heartbeat_s=timing.heartbeat_ms / 1000,
             memory_sample_s=config.limits.worker_memory_sample_ms / 1000,
             report_s=config.limits.report_ms_max / 1000,
-            control=Control(told.control_fd),
+            supervisor=SupervisorChannel(launch.control_fd),
             forwarder=self._forwarder,
             leader=self._leader_id,
             open_session=self._open_session,
             send_worker=self._to_worker,
-            test=by_worker(self._ask_worker),
-            disk=self._keeping.room.beat,
-            wall=told.wall,
+            test=worker_tester(self._ask_worker),
+            disk=self._retention.disk_monitor.heartbeat_report,
+            wall=launch.wall,
             on_worker_death=self.metrics.worker_died,
             on_fatal=self._on_fatal,
-            on_refused=self._on_refused,
+            on_removed=self._on_refused,
         )
-        self.gates = Gates(self._replica, self._forwarder, config.limits)
-        self._dispatching = Dispatching(
-            submit=self._submit,
+        self.gates = ConnectionGates(self._replica, self._forwarder, config.limits)
+        self._dispatcher = Dispatcher(
+            submit=self._submitter,
             forwarder=self._forwarder,
-            read_behind=self._read_behind,
+            read_barrier=self._catch_up,
             limits=config.limits,
         )
-        desk = Desk(
+        request_handler = WorkerRequestHandler(
             gates=self.gates,
-            dispatch=self._dispatching.start,
+            dispatch=self._dispatcher.start,
             agent=self._agent,
-            versions=self._asked.active_version,
-            groups=self._asked.group,
-            rows=self._asked.row,
-            check_queue=self._asked.check_queue,
+            versions=self._state_queries.active_version,
+            groups=self._state_queries.group,
+            rows=self._state_queries.row,
+            check_queue=self._state_queries.check_queue,
             forwarder=self._forwarder,
             payloads=self._documents.payloads,
             limits=config.limits,
         )
-        self._workers = WorkerLinks(desk, self._packages.needed_by, config.limits, measured)
-        self._volatile = VolatileParts(
+        self._workers = WorkerStreams(
+            request_handler, self._packages.needed_by, config.limits, worker_metrics
+        )
+        self._volatile = VolatileComponents(
             config,
             replica=self._replica,
             agent=self._agent,
@@ -241,17 +254,17 @@ class Runtime:
 
     def _build_servers(self) -> None:
         config, opened, limits = self._config, self._opened, self._config.limits
-        self._door = gateway_door(
-            Behind(
+        self._gateway_service = build_gateway_service(
+            GatewayDependencies(
                 config=config,
                 replica=self._replica,
                 store=opened.store,
                 forwarder=self._forwarder,
-                submit=self._submit,
+                submit=self._submitter,
                 payloads=self._documents.payloads,
-                holders=self._documents.holders,
+                replica_locator=self._documents.replica_locator,
                 backups=self._documents.backups,
-                retention=self._keeping.door(lambda: self._leader.disks),
+                retention=self._retention.build_service(lambda: self._leader.disks),
                 membership=self._members.membership,
                 change=self._members.calls.change,
                 addresses=self._addresses,
@@ -260,19 +273,23 @@ class Runtime:
                 epoch=lambda: self._leader.epoch,
                 health=self._health,
                 certificates=self._certificates,
-                checkup=Checkup(config, opened.folder.generation.state, self._driver.links).view,
+                diagnostics=NodeDiagnostics(
+                    config, opened.folder.generation.state, self._driver.links
+                ).view,
                 age_s=self._driver.age_s,
                 metrics=self.metrics,
-                read_behind=self._read_behind,
+                catch_up=self._catch_up,
                 until_applied=self._driver.until_applied,
                 volatile=self._volatile,
-                triggers=TriggerHealths(
-                    me=config.id, here=self._leader.triggers, ask=self._clients.triggers
+                triggers=TriggerHealthClient(
+                    me=config.id, read_local=self._leader.triggers, ask=self._clients.triggers
                 ),
-                test=at_leader(config.id, self._leader_id, self._leader, self._clients),
+                test=cluster_tester(config.id, self._leader_id, self._leader, self._clients),
             )
         )
-        self._local = local_server(self._told, self._door, workers=self._workers, limits=limits)
+        self._local = build_local_server(
+            self._launch, self._gateway_service, workers=self._workers, limits=limits
+        )
         listen = config.rpc_listen or config.rpc
         self._server = PeerServer(listen, self._channels.credentials, limits=limits)
         self._certificates.register(self._server, is_gone=self._members.is_gone)
@@ -286,31 +303,31 @@ class Runtime:
                 membership=self._members.membership,
                 is_gone=self._members.is_gone,
                 barrier=self._driver.barrier,
-                answers=Answers(
-                    members=lambda: self._addresses.told(leader=self._leader_id()),
-                    package=self._stored.read,
-                    group=self._asked.group,
-                    gate=self.gates.of_peer,
-                    dispatch=self._dispatching.start,
-                    volatile=self._volatile.of_peer,
+                answers=PeerHandlers(
+                    members=lambda: self._addresses.to_members_reply(leader=self._leader_id()),
+                    package=self._stored_packages.read,
+                    group=self._state_queries.group,
+                    gate=self.gates.acquire_for_peer,
+                    dispatch=self._dispatcher.start,
+                    volatile=self._volatile.run_for_peer,
                 ),
                 limits=limits,
             ),
         )
 
-    def _build_watching(self) -> None:
-        self._watching = Watching(
+    def _build_monitors(self) -> None:
+        self._monitors = Monitors(
             config=self._config,
             replica=self._replica,
             metrics=self.metrics,
             parts=(self._leader, self._agent, self._documents.payloads, self._proposer),
             voter=(self._clock, self._driver, self._opened.store),
             throttled=lambda: self.gates.throttled_s,
-            tell_worker=self._workers.tell,
+            send_to_worker=self._workers.send_to_any,
             propose=self._proposer.propose,
         )
-        if self._door.notifying is not None:
-            self._watching.alerts.tell = self._door.notifying.tell
+        if self._gateway_service.notifier is not None:
+            self._monitors.alerts.notify = self._gateway_service.notifier.notify
 
     async def run(self) -> None:
         """Start the servers and run all components until cancelled."""
@@ -318,17 +335,21 @@ class Runtime:
             await self._driver.start()
             await self._server.start()
             await self._local.start()
-            _log.info("node_started", life=self._told.life, applied=self._driver.applied_index)
+            _log.info("node_started", life=self._launch.life, applied=self._driver.applied_index)
             async with asyncio.TaskGroup() as group:
                 for part in (self._links.run(), self._proposer.run(), self._forwarder.run()):
                     group.create_task(part)
                 for part in (self._clients.run(), self._leader.run(), self._workers.run()):
                     group.create_task(part)
-                for part in (self._agent.run(), self._watching.run(), self._volatile.run()):
+                for part in (self._agent.run(), self._monitors.run(), self._volatile.run()):
                     group.create_task(part)
-                for part in (self._documents.run(self._keeping), self._door.run(), self._save()):
+                for part in (
+                    self._documents.run(self._retention),
+                    self._gateway_service.run(),
+                    self._track_snapshots(),
+                ):
                     group.create_task(part)
-                for part in (self._members.run(), self._certificates.run(), self._keeping.run()):
+                for part in (self._members.run(), self._certificates.run(), self._retention.run()):
                     group.create_task(part)
                 group.create_task(self._opened.failed())
         finally:
@@ -337,10 +358,10 @@ class Runtime:
             await self._driver.stop()
             await self._channels.close()
 
-    async def _save(self) -> None:
-        async for mark in self._replica.flushes():
-            self._driver.saved(SnapshotMark(mark.index, mark.term))
-            self._keeping.sweeper.flushed()
+    async def _track_snapshots(self) -> None:
+        async for mark in self._replica.flush_loop():
+            self._driver.snapshot_saved(SnapshotMark(mark.index, mark.term))
+            self._retention.sweeper.on_flushed()
 
     # ---- callbacks between the components
 
@@ -363,7 +384,7 @@ class Runtime:
             return LocalSession(leader, self._leader.serve)
         return self._clients.session(leader)
 
-    async def _read_behind(self) -> None:
+    async def _catch_up(self) -> None:
         """Wait until this node's state includes everything committed before the call."""
         leader = self._leader_id()
         if leader is None:
@@ -373,7 +394,7 @@ class Runtime:
         else:
             await self._driver.until_applied(await self._clients.read_index(leader))
 
-    async def _package_elsewhere(self, owner: str, slot: str) -> bytes:
+    async def _fetch_remote_package(self, owner: str, slot: str) -> bytes:
         others = [voter for voter in self._addresses.voters if voter != self._config.id]
         # Ask the leader first: it is known to be responsive.
         others.sort(key=lambda voter: voter != self._leader_id())
@@ -384,19 +405,19 @@ class Runtime:
         self._workers.send(worker, message)
 
     async def _ask_worker(self, request: w.WorkerRequest) -> w.WorkerReply:
-        self._agent.want_worker()
-        return await self._workers.ask(request)
+        self._agent.request_worker()
+        return await self._workers.request(request)
 
     def _health(self) -> Mapping[str, Any]:
-        return health(
+        return readiness_report(
             self._config.id,
-            leader=self._leader_id() if self._driver.hears_leader() else None,
+            leader=self._leader_id() if self._driver.has_live_leader() else None,
             is_formed=self._driver.is_formed,
-            is_registered=self._agent.rounds.incarnation > 0,
-            is_draining=self._agent.rounds.draining.is_on,
+            is_registered=self._agent.core.incarnation > 0,
+            is_draining=self._agent.core.draining.is_on,
             role=self._members.role(),
-            waits_because=self._members.joining.reason or self._driver.waits_because or "",
-            is_empty=self._agent.rounds.is_empty,
-            closed=maintaining.told(self._replica.state),
-            certificates=self._certificates.fault(),
+            waits_because=self._members.joining.reason or self._driver.join_wait_reason or "",
+            is_empty=self._agent.core.is_empty,
+            closed=maintenance_mode.rejection_message(self._replica.state),
+            certificates=self._certificates.expiry_message(),
         )

@@ -13,49 +13,54 @@ from typing import Any, Final
 import orjson
 
 from molecule.config import Limits, NodeConfig
-from molecule.model.backups import BackupSettings
 from molecule.model.errors import MoleculeError
-from molecule.offline import copies, recovering, restoring
-from molecule.offline.restoring import Goal
+from molecule.model.settings.backup_settings import BackupSettings
+from molecule.offline import replica_reader, restore, survivor_recovery
+from molecule.offline.restore import ReplayTarget
 from molecule.telemetry import logs
 from molecule.vault import master_keys
 
-Asked = Mapping[str, Any]
+Request = Mapping[str, Any]
 
 
 def _now_ms() -> int:
     return time.time_ns() // 1_000_000
 
 
-async def _inspect(asked: Asked) -> dict[str, Any]:
-    copy = await copies.read(Path(asked["data"]))
-    return copy.told(now_ms=_now_ms())
+async def _inspect(request: Request) -> dict[str, Any]:
+    copy = await replica_reader.read(Path(request["data"]))
+    return copy.summary(now_ms=_now_ms())
 
 
-async def _verify(asked: Asked) -> dict[str, Any]:
-    keys = master_keys.read(asked["key"])
-    given = asked.get("backup")
-    settings = BackupSettings.model_validate(given) if given is not None else None
-    file = Path(asked["file"])
-    return await restoring.verify(file, keys, Limits(), now_ms=_now_ms(), settings=settings)
+async def _verify(request: Request) -> dict[str, Any]:
+    keys = master_keys.read(request["key"])
+    backup = request.get("backup")
+    settings = BackupSettings.model_validate(backup) if backup is not None else None
+    file = Path(request["file"])
+    return await restore.verify(file, keys, Limits(), now_ms=_now_ms(), settings=settings)
 
 
-async def _restore(asked: Asked) -> dict[str, Any]:
-    config = NodeConfig.model_validate_json(asked["config"])
-    keys = master_keys.read(asked["key"])
-    until_ms = asked["until_ms"]
-    goal = Goal(until_ms) if until_ms is not None or asked["latest"] else None
-    return await restoring.restore(
-        Path(asked["file"]), keys, config, sandbox=asked["sandbox"], now_ms=_now_ms(), goal=goal
+async def _restore(request: Request) -> dict[str, Any]:
+    config = NodeConfig.model_validate_json(request["config"])
+    keys = master_keys.read(request["key"])
+    until_ms = request["until_ms"]
+    goal = ReplayTarget(until_ms) if until_ms is not None or request["latest"] else None
+    return await restore.restore(
+        Path(request["file"]),
+        keys,
+        config,
+        sandbox=request["sandbox"],
+        now_ms=_now_ms(),
+        target=goal,
     )
 
 
-async def _recover(asked: Asked) -> dict[str, Any]:
-    config = NodeConfig.model_validate_json(asked["config"])
-    return await recovering.recover(config, asked["lost"], now_ms=_now_ms())
+async def _recover(request: Request) -> dict[str, Any]:
+    config = NodeConfig.model_validate_json(request["config"])
+    return await survivor_recovery.recover(config, request["lost"], now_ms=_now_ms())
 
 
-_WORK: Final[Mapping[str, Callable[[Asked], Awaitable[dict[str, Any]]]]] = {
+_OPERATIONS: Final[Mapping[str, Callable[[Request], Awaitable[dict[str, Any]]]]] = {
     "inspect": _inspect,
     "verify": _verify,
     "restore": _restore,
@@ -63,9 +68,9 @@ _WORK: Final[Mapping[str, Callable[[Asked], Awaitable[dict[str, Any]]]]] = {
 }
 
 
-async def _done(asked: Asked) -> dict[str, Any]:
+async def _dispatch(request: Request) -> dict[str, Any]:
     try:
-        return await _WORK[asked["do"]](asked)
+        return await _OPERATIONS[request["do"]](request)
     except MoleculeError as error:
         return {"error": error.message, "code": error.code}
     except OSError as error:
@@ -77,8 +82,8 @@ async def _done(asked: Asked) -> dict[str, Any]:
 def main() -> int:
     """Run one request of the form `{do: inspect | verify | restore | recover, ...}`."""
     logs.configure(node="", role="offline", level="warning")  # Keep logs off stdout.
-    told = asyncio.run(_done(orjson.loads(sys.stdin.buffer.read())))
-    sys.stdout.buffer.write(orjson.dumps(told))
+    result = asyncio.run(_dispatch(orjson.loads(sys.stdin.buffer.read())))
+    sys.stdout.buffer.write(orjson.dumps(result))
     return 0
 
 

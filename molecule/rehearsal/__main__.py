@@ -14,15 +14,15 @@ from molecule.rehearsal import suite
 
 def main() -> int:
     """Run the request `{files: {path: base64}, only, crash_everywhere}` and print its report."""
-    asked = orjson.loads(sys.stdin.buffer.read())
-    files = {path: base64.b64decode(content) for path, content in asked["files"].items()}
+    request = orjson.loads(sys.stdin.buffer.read())
+    files = {path: base64.b64decode(content) for path, content in request["files"].items()}
     report = asyncio.run(
         suite.run(
             files,
             discover(),
             Limits(),
-            only=asked.get("only", ""),
-            crash_everywhere=asked.get("crash_everywhere", False),
+            only=request.get("only", ""),
+            crash_everywhere=request.get("crash_everywhere", False),
         )
     )
     sys.stdout.buffer.write(orjson.dumps(asdict(report)))

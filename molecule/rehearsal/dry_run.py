@@ -17,12 +17,12 @@ import orjson
 from molecule.component.contract import CallContext, Reply
 from molecule.component.registry import Registry
 from molecule.config import Limits
-from molecule.definition.definition import OutputMode, StepNode
-from molecule.engine import failures
-from molecule.engine.failures import Failure
-from molecule.engine.instructions import PerformRequest
-from molecule.model import payload
+from molecule.definition.process.model import OutputMode, StepNode
+from molecule.engine.protocol import failures
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.instructions import PerformRequest
 from molecule.model.effect import Effect, ErrorClass
+from molecule.model.encoding import payload
 from molecule.model.errors import (
     CredentialUnavailable,
     InvalidInput,
@@ -31,27 +31,35 @@ from molecule.model.errors import (
     StepError,
     Unavailable,
 )
-from molecule.model.execution import ExecutionState
-from molecule.rehearsal import cases, expectation
-from molecule.rehearsal.execution import Endless, Rehearsal, Seen
-from molecule.rehearsal.keys import Keys
-from molecule.rehearsal.outside import Outside, Unanswered, advice, readable
-from molecule.rehearsal.people import People
-from molecule.rehearsal.world import NAME, World
+from molecule.model.runtime.execution_states import ExecutionState
+from molecule.rehearsal import case_files, expectation
+from molecule.rehearsal.in_memory_cluster import InMemoryCluster
+from molecule.rehearsal.mock_approvers import MockApprovers
+from molecule.rehearsal.mock_targets import (
+    MissingAnswer,
+    MockTargets,
+    missing_answer_message,
+    readable,
+)
+from molecule.rehearsal.simulated_execution import EndlessExecution, RunResult, SimulatedExecution
+from molecule.rehearsal.surroundings import EXECUTION_ID, Surroundings
 from molecule.wire.v1 import worker_pb2 as w
-from molecule.worker import components, speaker
-from molecule.worker.kernel import Fenced
-from molecule.worker.packages import Opened
-from molecule.worker.runner import Services
+from molecule.worker.attempts.runner import Services
+from molecule.worker.node_client import assignment_client
+from molecule.worker.node_client.kernel_lease import Fenced
+from molecule.worker.runtime import component_calls
+from molecule.worker.runtime.process_cache import OpenedProcess
 
 _PAUSE_MS_MAX: Final = 1_000
 """The longest real delay between two tries of a failed request; all other time is simulated."""
 
 
-class Captured(Outside):
+class DryRunTargets(MockTargets):
     """The target systems of a dry run, which performs reads for real and mocks everything else."""
 
-    def __init__(self, answers: Mapping[str, Any], opened: Opened, services: Services) -> None:
+    def __init__(
+        self, answers: Mapping[str, Any], opened: OpenedProcess, services: Services
+    ) -> None:
         super().__init__(answers)
         self._opened = opened
         self._services = services
@@ -76,24 +84,30 @@ class Captured(Outside):
             return await super().perform(item, call)
         if self._opened.gate(step.connection).is_gated or step.guard.is_gated:
             whose = "its guard" if step.guard.is_gated else step.connection
-            what = (
+            reason = (
                 f"{whose} has a circuit breaker, rate limit or `at_once`, which a dry run "
                 "cannot use"
             )
-            raise Unanswered(advice(item, what))
-        if self._services.steered.get(f"{self._opened.process.environment.name}/{step.connection}"):
-            raise Unanswered(advice(item, f"an operator has paused all calls to {step.connection}"))
-        found = await self._ask(item)
-        self._has_failed = isinstance(found, Failure)
+            raise MissingAnswer(missing_answer_message(item, reason))
+        if self._services.overrides.get(
+            f"{self._opened.process.environment.name}/{step.connection}"
+        ):
+            raise MissingAnswer(
+                missing_answer_message(
+                    item, f"an operator has paused all calls to {step.connection}"
+                )
+            )
+        result = await self._send_real(item)
+        self._has_failed = isinstance(result, Failure)
         redactor = self._opened.credentials.redactor
-        return redactor.failure(found) if isinstance(found, Failure) else found
+        return redactor.failure(result) if isinstance(result, Failure) else result
 
-    async def _ask(self, item: PerformRequest) -> Reply | Failure:
+    async def _send_real(self, item: PerformRequest) -> Reply | Failure:
         """Send the request the way a worker does for an execution, so that errors are the same."""
         try:
             client = await self._opened.client_of(item.step)
         except StepError as error:
-            return failures.of_error(error).at(item.step.path)
+            return failures.from_error(error).at(item.step.path)
         except CredentialUnavailable as error:
             return Failure(ErrorClass.TRANSIENT_DEFINITE, error.code, error.message, item.step.path)
         except MoleculeError as error:
@@ -105,7 +119,7 @@ class Captured(Outside):
         deadline = asyncio.get_running_loop().time() + timeout_s
         check = self._services.lease.check
         call = CallContext(item.effect_key, timeout_s, deadline, check, item.retry)
-        return await components.perform(item, client, call)
+        return await component_calls.perform(item, client, call)
 
     def _unanswered(self, item: PerformRequest) -> Any:
         step = item.step
@@ -121,37 +135,41 @@ async def run(order: w.DryRun, services: Services, registry: Registry) -> w.Work
     """
     with services.packages.using(order.version, order.environment) as opened:
         process, limits = opened.process, services.limits
-        case, findings = cases.read_run(order.given, process.definition, registry, limits)
+        case, findings = case_files.read_run(order.given, process.definition, registry, limits)
         if findings:
             raise InvalidInput("; ".join(f"{each.where} {each.what}" for each in findings))
         at_ms = case.at_ms if "at" in orjson.loads(order.given) else order.at_ms
         documents = tuple(each.value for each in payload.decode_documents(order.input))
         case = replace(case, documents=documents, at_ms=at_ms)
-        outside = Captured(case.answers, opened, services)
-        people = People(case.answers, {}, outside.heard, agree=True)
-        rows = _Rows(order.environment, services)
-        keys = Keys(NAME, order.environment, at_ms=at_ms, read_row=rows.read)
-        world = World(outside, people, keys, services.processing)
+        targets = DryRunTargets(case.answers, opened, services)
+        approvers = MockApprovers(case.answers, {}, targets.responses, agree=True)
+        rows = _ClusterRows(order.environment, services)
+        keys = InMemoryCluster(EXECUTION_ID, order.environment, at_ms=at_ms, read_row=rows.read)
+        world = Surroundings(targets, approvers, keys, services.step_executor)
         try:
-            seen = await Rehearsal(process, case, limits, world=world).run()
-        except (Unanswered, Endless, StepError) as error:
+            result = await SimulatedExecution(process, case, limits, world=world).run()
+        except (MissingAnswer, EndlessExecution, StepError) as error:
             raise InvalidInput(f"the dry run cannot continue: {error}") from None
         except Fenced:
             raise Unavailable("the worker has lost its lease") from None
         redactor = opened.credentials.redactor
-        letters = tuple(redactor.failed(seen.dead_letters))
-        seen = replace(seen, dead_letters=letters, steps=tuple(redactor.notes(seen.steps)))
-        steps = cases.steps_of(process.definition)
-        assumed = [cases.name_of(path, steps) for path in (*outside.assumed, *people.agreed)]
-        told = {"at_ms": at_ms, **_told(seen, steps), "assumed": assumed}
-    content = orjson.dumps(told, option=orjson.OPT_NON_STR_KEYS)
+        dead_letters = tuple(redactor.dead_letters(result.dead_letters))
+        result = replace(
+            result, dead_letters=dead_letters, steps=tuple(redactor.notes(result.steps))
+        )
+        steps = case_files.steps_by_name(process.definition)
+        assumed = [
+            case_files.display_name(path, steps) for path in (*targets.assumed, *approvers.agreed)
+        ]
+        report = {"at_ms": at_ms, **_report(result, steps), "assumed": assumed}
+    content = orjson.dumps(report, option=orjson.OPT_NON_STR_KEYS)
     if len(content) > limits.volatile_bytes_max:
         limit = "volatile_bytes_max"
         raise LimitExceeded(limit=limit, allowed=limits.volatile_bytes_max, asked=len(content))
-    return w.WorkerReply(dry_run=content, volatile=_ended(seen, limits))
+    return w.WorkerReply(dry_run=content, volatile=_history_record(result, limits))
 
 
-class _Rows:
+class _ClusterRows:
     """Reads rows from the cluster's real key tables."""
 
     def __init__(self, environment: str, services: Services) -> None:
@@ -160,44 +178,46 @@ class _Rows:
 
     async def read(self, table: str, by: str, key: str) -> Mapping[str, Any] | None:
         """Return the row with this key, or None."""
-        asked = w.RowGet(environment=self._environment, table=table, by=by, key=key)
-        answer = await self._calls.call(w.FromWorker(row_get=asked))
+        request = w.RowGet(environment=self._environment, table=table, by=by, key=key)
+        answer = await self._calls.call(w.FromWorker(row_get=request))
         if not answer.done:
             raise MoleculeError(f"table {table} cannot be read at the moment: {answer.message}")
         row: Mapping[str, Any] | None = orjson.loads(answer.content) if answer.content else None
         return row
 
 
-def _told(seen: Seen, steps: Mapping[str, StepNode]) -> dict[str, Any]:
-    failure = seen.failure
+def _report(result: RunResult, steps: Mapping[str, StepNode]) -> dict[str, Any]:
+    failure = result.failure
     error = None
     if failure is not None:
-        step = cases.name_of(failure.step, steps)
+        step = case_files.display_name(failure.step, steps)
         error = {"code": failure.code, "message": failure.message, "step": step}
     return {
-        "state": seen.state,
-        "reason": seen.reason,
+        "state": result.state,
+        "reason": result.reason,
         "error": error,
         "effects": [
-            {**told, "effect": steps[left.step].effect.value}
-            for left, told in zip(
-                seen.effects, expectation.effects(seen.effects, steps), strict=True
+            {**entry, "effect": steps[effect.step].effect.value}
+            for effect, entry in zip(
+                result.effects, expectation.effects(result.effects, steps), strict=True
             )
         ],
-        "documents": [readable(value) for value in seen.documents],
-        "dead_letters": expectation.dead_letters(seen.dead_letters, steps),
-        "answer": expectation.answer(seen.answer),
+        "documents": [readable(value) for value in result.documents],
+        "dead_letters": expectation.dead_letters(result.dead_letters, steps),
+        "answer": expectation.answer(result.answer),
     }
 
 
-def _ended(seen: Seen, limits: Limits) -> w.VolatileSaid:
+def _history_record(result: RunResult, limits: Limits) -> w.VolatileSaid:
     """Return the history record; a waiting run counts as completed, since it never resumes."""
-    failure = seen.failure
-    has_failed = seen.state not in (ExecutionState.COMPLETED, ExecutionState.WAITING)
+    failure = result.failure
+    has_failed = result.state not in (ExecutionState.COMPLETED, ExecutionState.WAITING)
     return w.VolatileSaid(
         state=(ExecutionState.FAILED if has_failed else ExecutionState.COMPLETED).value,
         error_code=failure.code if failure else "",
         error=failure.message if failure else "",
         step=failure.step if failure else "",
-        steps=speaker.step_records(seen.steps[: limits.volatile_steps_told_max], limits),
+        steps=assignment_client.step_records(
+            result.steps[: limits.volatile_steps_told_max], limits
+        ),
     )

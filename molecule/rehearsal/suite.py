@@ -11,21 +11,26 @@ from molecule.component.registry import Registry
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.config import Limits
 from molecule.definition import package
-from molecule.definition.built import Environment, ProcessDoor, ReadRepository, RunnableProcess
-from molecule.definition.definition import ProcessDefinition, StepNode
+from molecule.definition.process.model import ProcessDefinition, StepNode
+from molecule.definition.resources.build_results import (
+    Environment,
+    ParsedRepository,
+    ProcessStamper,
+    RunnableProcess,
+)
 from molecule.model.document import Document
 from molecule.model.errors import Finding, StepError
-from molecule.model.execution import ExecutionState
-from molecule.model.ids import DocumentId, VersionId
+from molecule.model.naming.ids import DocumentId, VersionId
+from molecule.model.runtime.execution_states import ExecutionState
 from molecule.rehearsal import expectation
-from molecule.rehearsal.cases import Case, Crash, name_of, read_cases, steps_of
-from molecule.rehearsal.execution import Endless, Rehearsal, Seen
-from molecule.rehearsal.outside import Heard, Unanswered
-from molecule.rehearsal.world import invented
+from molecule.rehearsal.case_files import Case, Crash, display_name, read_cases, steps_by_name
+from molecule.rehearsal.mock_targets import MissingAnswer, Responses
+from molecule.rehearsal.simulated_execution import EndlessExecution, RunResult, SimulatedExecution
+from molecule.rehearsal.surroundings import for_test_case
 
 _VERSION: Final = VersionId("rehearsed")
 _ENVIRONMENT: Final = "test"
-_NOTHING: Final[Heard] = {}
+_NO_RESPONSES: Final[Responses] = {}
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,12 +74,12 @@ async def run(
     results = []
     for case in cases:
         if only in ("", case.name, case.process):
-            trying = _Trying(repository, case, limits)
-            results.append(await trying.result(crash_everywhere=crash_everywhere))
+            runner = _CaseRunner(repository, case, limits)
+            results.append(await runner.result(crash_everywhere=crash_everywhere))
     return Report(results=tuple(results), untried=_untried(repository, cases))
 
 
-def _untried(repository: ReadRepository, cases: tuple[Case, ...]) -> tuple[str, ...]:
+def _untried(repository: ParsedRepository, cases: tuple[Case, ...]) -> tuple[str, ...]:
     definitions = repository.definitions
     tried = {definitions[case.process].file for case in cases}
     called = {file for case in cases for file in definitions[case.process].calls}
@@ -84,61 +89,67 @@ def _untried(repository: ReadRepository, cases: tuple[Case, ...]) -> tuple[str, 
 
 
 @dataclass(frozen=True, slots=True)
-class _Trying:
-    repository: ReadRepository
+class _CaseRunner:
+    repository: ParsedRepository
     case: Case
     limits: Limits
 
     async def result(self, *, crash_everywhere: bool) -> Result:
         case = self.case
-        seen = await self._seen(case.crash)
-        if isinstance(seen, str):
-            return self._result((seen,))
-        steps = steps_of(self._definition)
-        found = expectation.problems(case.expect, seen, steps)
-        if case.crash is not None and not seen.has_crashed:
-            found.append(f"crash: the execution never reached the point {_told(case.crash, steps)}")
-        if found or not crash_everywhere:
-            return self._result(tuple(found))
-        plain = seen if case.crash is None else await self._seen(None)
-        if isinstance(plain, str):
-            return self._result((f"when run without its crash: {plain}",))
+        outcome = await self._run_once(case.crash)
+        if isinstance(outcome, str):
+            return self._result((outcome,))
+        steps = steps_by_name(self._definition)
+        messages = expectation.problems(case.expect, outcome, steps)
+        if case.crash is not None and not outcome.has_crashed:
+            messages.append(
+                f"crash: the execution never reached the point {_describe_crash(case.crash, steps)}"
+            )
+        if messages or not crash_everywhere:
+            return self._result(tuple(messages))
+        baseline = outcome if case.crash is None else await self._run_once(None)
+        if isinstance(baseline, str):
+            return self._result((f"when run without its crash: {baseline}",))
         where: dict[str, list[str]] = {}
-        for point in plain.points:
-            other = await self._crashed(point, plain, steps)
+        for point in baseline.crash_points:
+            other = await self._crash_difference(point, baseline, steps)
             if other:
-                where.setdefault(other, []).append(_told(point, steps))
-        found = [f"crash {', '.join(points)}: {other}" for other, points in where.items()]
-        return self._result(tuple(found), crashes=len(plain.points))
+                where.setdefault(other, []).append(_describe_crash(point, steps))
+        messages = [f"crash {', '.join(points)}: {other}" for other, points in where.items()]
+        return self._result(tuple(messages), crashes=len(baseline.crash_points))
 
     def _result(self, problems: tuple[str, ...], *, crashes: int = 0) -> Result:
         case = self.case
         return Result(case.process, case.name, case.file, case.line, problems, crashes)
 
-    async def _crashed(self, point: Crash, plain: Seen, steps: Mapping[str, StepNode]) -> str:
+    async def _crash_difference(
+        self, point: Crash, baseline: RunResult, steps: Mapping[str, StepNode]
+    ) -> str:
         """Describe how a crash at this point changes the result; empty if it does not."""
-        seen = await self._seen(point, plain.heard)
-        if isinstance(seen, str):
-            return seen
-        if seen.state == ExecutionState.IN_DOUBT and plain.state != seen.state:
+        outcome = await self._run_once(point, baseline.responses)
+        if isinstance(outcome, str):
+            return outcome
+        if outcome.state == ExecutionState.IN_DOUBT and baseline.state != outcome.state:
             step = steps.get(point.step)
             advice = "" if step is None or step.verify else f"; add a `verify` to {step.id}"
             return f"the effect is left in doubt and an operator must resolve it{advice}"
-        return expectation.changed(plain, seen, steps)
+        return expectation.crash_difference(baseline, outcome, steps)
 
-    async def _seen(self, crash: Crash | None, before: Heard = _NOTHING) -> Seen | str:
+    async def _run_once(
+        self, crash: Crash | None, before: Responses = _NO_RESPONSES
+    ) -> RunResult | str:
         """Run the test case once, and return its result or a message if it could not finish."""
-        world, process = invented(self.case, _ENVIRONMENT, before), self._process()
-        rehearsal = Rehearsal(process, self.case, self.limits, world=world, crash=crash)
+        world, process = for_test_case(self.case, _ENVIRONMENT, before), self._process()
+        rehearsal = SimulatedExecution(process, self.case, self.limits, world=world, crash=crash)
         try:
-            self._listen(process)
+            self._check_listener_schema(process)
             return await rehearsal.run()
-        except (Unanswered, Endless) as error:
+        except (MissingAnswer, EndlessExecution) as error:
             return str(error)
         except StepError as error:
             return f"the input was rejected: {error.message}"
 
-    def _listen(self, process: RunnableProcess) -> None:
+    def _check_listener_schema(self, process: RunnableProcess) -> None:
         """Validate the body against the listener's schema, even if the test defines no request.
 
         Raises `StepError`. The listener's other checks apply only if the test case defines a
@@ -147,11 +158,11 @@ class _Trying:
         if process.definition.trigger.listening is None:
             return
         request = {TRIGGER_PROPERTY: self.case.trigger or {}}
-        given = [
+        documents = [
             Document(DocumentId("0"), each, properties=request) for each in self.case.documents
         ]
         try:
-            process.door.stamp(given, now_ms=self.case.at_ms)
+            process.door.stamp(documents, now_ms=self.case.at_ms)
         except StepError as error:
             if error.error_code == "schema":
                 raise
@@ -163,7 +174,7 @@ class _Trying:
     def _process(self) -> RunnableProcess:
         definition = self._definition
         environment = Environment(_ENVIRONMENT, self.case.values)
-        door = ProcessDoor(
+        admission = ProcessStamper(
             definition.options,
             environment,
             definition.name,
@@ -172,8 +183,8 @@ class _Trying:
             definition.trigger.component,
         )
         tables: dict[str, Any] = {name: self.repository.tables[name] for name in definition.tables}
-        return RunnableProcess(definition, _VERSION, environment, {}, tables, door)
+        return RunnableProcess(definition, _VERSION, environment, {}, tables, admission)
 
 
-def _told(crash: Crash, steps: Mapping[str, StepNode]) -> str:
-    return f"{crash.point} {name_of(crash.step, steps)}"
+def _describe_crash(crash: Crash, steps: Mapping[str, StepNode]) -> str:
+    return f"{crash.point} {display_name(crash.step, steps)}"

@@ -30,7 +30,7 @@ AUTHORITY_DAYS: Final = 3650
 LEAF_DAYS: Final = 90
 # Allows for clock skew, so that a new certificate is immediately valid on every node.
 BACKDATED: Final = timedelta(hours=1)
-AUTHORITY_OF: Final = "Molecule CA of "
+AUTHORITY_NAME_PREFIX: Final = "Molecule CA of "
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,7 +58,7 @@ def create_authority(
 ) -> KeyPair:
     """Create a cluster's CA. Its key can sign members, so keep it off the nodes."""
     key = ec.generate_private_key(ec.SECP256R1())
-    name = _name(f"{AUTHORITY_OF}{cluster}")
+    name = _name(f"{AUTHORITY_NAME_PREFIX}{cluster}")
     usage = x509.KeyUsage(
         digital_signature=True,
         key_cert_sign=True,
@@ -121,9 +121,9 @@ def write_file(path: Path, content: bytes, *, mode: int = 0o644) -> None:
     can read it.
     """
     # Use a unique name, because nodes on one machine may replace a shared file concurrently.
-    making = path.with_name(f"{path.name}.{secrets.token_hex(4)}.new")
+    temporary = path.with_name(f"{path.name}.{secrets.token_hex(4)}.new")
     try:
-        descriptor = os.open(making, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode)
+        descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode)
         with os.fdopen(descriptor, "wb") as file:
             if os.geteuid() == 0:
                 owner = (path if path.exists() else path.parent).stat()
@@ -132,9 +132,9 @@ def write_file(path: Path, content: bytes, *, mode: int = 0o644) -> None:
             file.write(content)
             file.flush()
             os.fsync(file.fileno())
-        making.rename(path)
+        temporary.rename(path)
     finally:
-        making.unlink(missing_ok=True)
+        temporary.unlink(missing_ok=True)
 
 
 def load(
@@ -154,18 +154,20 @@ def load(
     expired certificate, report that and pick up a new one.
     """
     contents = {path: _read(path) for path in (ca, certificate, key)}
-    leaf = _certificate(certificate, contents[certificate])
+    leaf = _parse_certificate(certificate, contents[certificate])
     _check_key(certificate, leaf, key, contents[key])
-    authority = _issuer(ca, contents[ca], certificate, leaf)
-    wanted = Identity(cluster, role, name)
-    found = _identity(certificate, leaf)
-    if found.cluster != cluster:
-        raise _refused(
+    authority = _find_issuer(ca, contents[ca], certificate, leaf)
+    expected = Identity(cluster, role, name)
+    identity = _read_identity(certificate, leaf)
+    if identity.cluster != cluster:
+        raise _unusable_file_error(
             certificate,
-            f"it was issued for cluster {found.cluster!r}, but this cluster is {cluster!r}",
+            f"it was issued for cluster {identity.cluster!r}, but this cluster is {cluster!r}",
         )
-    if found != wanted:
-        raise _refused(certificate, f"it identifies {found.uri}, but {wanted.uri} is required")
+    if identity != expected:
+        raise _unusable_file_error(
+            certificate, f"it identifies {identity.uri}, but {expected.uri} is required"
+        )
     if not may_be_expired:
         for path, checked in ((ca, authority), (certificate, leaf)):
             _check_time(path, checked, now or datetime.now(UTC))
@@ -173,7 +175,7 @@ def load(
         ca_pem=contents[ca],
         certificate_pem=contents[certificate],
         key_pem=contents[key],
-        identity=found,
+        identity=identity,
         expires_at=leaf.not_valid_after_utc,
         fingerprint=fingerprint(contents[certificate]),
     )
@@ -219,12 +221,12 @@ def issue_for(
     for address in addresses:
         name = _address_name(address)
         # Host name verification ignores case and a trailing dot, so `N1.` matches `n1`.
-        told = name.value.lower().rstrip(".") if isinstance(name, x509.DNSName) else ""
-        if told.endswith(f".{member.cluster}.molecule"):
+        host = name.value.lower().rstrip(".") if isinstance(name, x509.DNSName) else ""
+        if host.endswith(f".{member.cluster}.molecule"):
             # Nodes authenticate each other by these names, so only the cluster may assign them.
-            if told != member.host:
+            if host != member.host:
                 raise InvalidInput(
-                    f"{told} is the host name of another node and cannot be issued to {member.uri}"
+                    f"{host} is the host name of another node and cannot be issued to {member.uri}"
                 )
             continue
         if name not in names:
@@ -252,7 +254,7 @@ def _issue(
     days: int,
 ) -> KeyPair:
     key = ec.generate_private_key(ec.SECP256R1())
-    made = issue_for(
+    certificate_pem = issue_for(
         authority,
         member,
         key.public_key(),
@@ -260,7 +262,7 @@ def _issue(
         now=now or datetime.now(UTC),
         days=days,
     )
-    return KeyPair(made, _pem(key))
+    return KeyPair(certificate_pem, _pem(key))
 
 
 def _builder(
@@ -319,62 +321,66 @@ def _read(path: Path) -> bytes:
     try:
         return path.read_bytes()
     except OSError as error:
-        raise _refused(path, f"it cannot be read: {error.strerror}") from error
+        raise _unusable_file_error(path, f"it cannot be read: {error.strerror}") from error
 
 
-def _certificate(path: Path, content: bytes) -> x509.Certificate:
+def _parse_certificate(path: Path, content: bytes) -> x509.Certificate:
     try:
         return x509.load_pem_x509_certificate(content)
     except ValueError as error:
-        raise _refused(path, "it does not contain a PEM certificate") from error
+        raise _unusable_file_error(path, "it does not contain a PEM certificate") from error
 
 
-def _issuer(ca: Path, content: bytes, path: Path, leaf: x509.Certificate) -> x509.Certificate:
+def _find_issuer(ca: Path, content: bytes, path: Path, leaf: x509.Certificate) -> x509.Certificate:
     """Return the CA in the file that signed `leaf`. There are two during a CA rotation."""
     try:
         trusted = x509.load_pem_x509_certificates(content)
     except ValueError as error:
-        raise _refused(ca, "it does not contain a PEM certificate") from error
+        raise _unusable_file_error(ca, "it does not contain a PEM certificate") from error
     for authority in trusted:
         with contextlib.suppress(InvalidSignature, ValueError, TypeError):
             leaf.verify_directly_issued_by(authority)
             return authority
-    raise _refused(path, f"it was not signed by the CA in {ca}")
+    raise _unusable_file_error(path, f"it was not signed by the CA in {ca}")
 
 
 def _check_key(path: Path, leaf: x509.Certificate, key_path: Path, content: bytes) -> None:
     try:
         key = serialization.load_pem_private_key(content, password=None)
     except (ValueError, TypeError) as error:
-        raise _refused(key_path, "it does not contain an unencrypted PEM private key") from error
+        raise _unusable_file_error(
+            key_path, "it does not contain an unencrypted PEM private key"
+        ) from error
     if key.public_key() != leaf.public_key():
-        raise _refused(key_path, f"it does not match the certificate in {path}")
+        raise _unusable_file_error(key_path, f"it does not match the certificate in {path}")
 
 
-def _identity(path: Path, leaf: x509.Certificate) -> Identity:
+def _read_identity(path: Path, leaf: x509.Certificate) -> Identity:
     try:
         names = leaf.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
         uris = names.get_values_for_type(x509.UniformResourceIdentifier)
     except x509.ExtensionNotFound:
         uris = []
     if len(uris) != 1:
-        raise _refused(
+        raise _unusable_file_error(
             path, f"it must have exactly one URI that identifies its holder, but has {len(uris)}"
         )
     try:
         return identities.parse(uris[0])
     except Forbidden as error:
-        raise _refused(path, error.message) from error
+        raise _unusable_file_error(path, error.message) from error
 
 
 def _check_time(path: Path, certificate: x509.Certificate, now: datetime) -> None:
     if now > certificate.not_valid_after_utc:
-        raise _refused(path, f"it expired at {certificate.not_valid_after_utc.isoformat()}")
+        raise _unusable_file_error(
+            path, f"it expired at {certificate.not_valid_after_utc.isoformat()}"
+        )
     if now < certificate.not_valid_before_utc:
-        raise _refused(
+        raise _unusable_file_error(
             path, f"it is not valid until {certificate.not_valid_before_utc.isoformat()}"
         )
 
 
-def _refused(path: Path, what: str) -> InvalidConfig:
-    return InvalidConfig(f"{path} cannot be used: {what}", path=str(path))
+def _unusable_file_error(path: Path, problem: str) -> InvalidConfig:
+    return InvalidConfig(f"{path} cannot be used: {problem}", path=str(path))

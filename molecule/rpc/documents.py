@@ -45,7 +45,7 @@ class MissingDocuments:
 class DocumentsPort(Protocol):
     """The interface that the service needs from a document store."""
 
-    async def put_named(self, digest: str, payload: bytes) -> object:
+    async def put_with_digest(self, digest: str, payload: bytes) -> object:
         """Store a document durably. Raises `InvalidInput` if the bytes do not match `digest`."""
 
     async def pin(self, digests: Collection[str]) -> frozenset[str]:
@@ -79,7 +79,7 @@ class DocumentsService(PeerDocumentsServicer):
         self._missing = missing
         self._limits = limits
 
-    def register(self, server: "_Registers") -> None:
+    def register(self, server: "_ServiceRegistry") -> None:
         """Register the service. Call this before the server starts."""
         server.register(add_PeerDocumentsServicer_to_server, self)
 
@@ -123,7 +123,7 @@ class DocumentsService(PeerDocumentsServicer):
         # The assignment may have ended during the transfer.
         self._may_write(caller(), first.execution, first.token)
         try:
-            await self._store.put_named(first.digest, bytes(payload))
+            await self._store.put_with_digest(first.digest, bytes(payload))
         except StorageFull:
             if first.execution:
                 self._on_full()
@@ -141,8 +141,8 @@ class DocumentsService(PeerDocumentsServicer):
             raise LimitExceeded(
                 limit="document_digests_per_call_max", allowed=allowed, asked=len(request.digests)
             )
-        found = await self._store.pin(list(request.digests))
-        return peer_documents_pb2.HasDocumentsReply(digests=sorted(found))
+        pinned = await self._store.pin(list(request.digests))
+        return peer_documents_pb2.HasDocumentsReply(digests=sorted(pinned))
 
     async def Get(  # noqa: N802
         self, request: peer_documents_pb2.GetDocumentRequest, context: Any
@@ -153,7 +153,7 @@ class DocumentsService(PeerDocumentsServicer):
         payload = await self._store.get(request.digest)
         if payload is None:
             raise NotFound(f"document {request.digest} is not on this node")
-        for part in _parts(payload):
+        for part in _split(payload):
             yield peer_documents_pb2.DocumentPart(content=part)
 
     async def Missing(  # noqa: N802
@@ -163,9 +163,9 @@ class DocumentsService(PeerDocumentsServicer):
         del context
         self._may_call(caller())
         index, digests = await self._missing(request.index)
-        told = digests[: self._limits.documents_missing_told_max]
+        listed = digests[: self._limits.documents_missing_told_max]
         return peer_documents_pb2.MissingDocumentsReply(
-            count=len(digests), digests=told, index=index
+            count=len(digests), digests=listed, index=index
         )
 
 
@@ -186,7 +186,7 @@ class DocumentsClient:
         timeout_s: float | None = None,
     ) -> None:
         """Send a document and wait until the other node has stored it durably."""
-        parts = _parts(payload)
+        parts = _split(payload)
         first = peer_documents_pb2.PutDocumentPart(
             digest=digest,
             size_bytes=len(payload),
@@ -200,32 +200,32 @@ class DocumentsClient:
             for part in parts:
                 yield peer_documents_pb2.PutDocumentPart(content=part)
 
-        with errors.translated():
+        with errors.translate_errors():
             await self._stub.Put(requests(), timeout=timeout_s)
 
     async def has(
         self, digests: Collection[str], *, timeout_s: float | None = None
     ) -> frozenset[str]:
         """Return the digests that the other node has, which it then pins for an hour."""
-        asked = peer_documents_pb2.HasDocumentsRequest(digests=digests)
-        with errors.translated():
-            reply = await self._stub.Has(asked, timeout=timeout_s)
+        request = peer_documents_pb2.HasDocumentsRequest(digests=digests)
+        with errors.translate_errors():
+            reply = await self._stub.Has(request, timeout=timeout_s)
         return frozenset(reply.digests)
 
     async def missing(self, index: int, *, timeout_s: float | None = None) -> MissingDocuments:
         """Return the documents that the other node lacks, as of log index `index` or later."""
-        asked = peer_documents_pb2.MissingDocumentsRequest(index=index)
-        with errors.translated():
-            reply = await self._stub.Missing(asked, timeout=timeout_s)
+        request = peer_documents_pb2.MissingDocumentsRequest(index=index)
+        with errors.translate_errors():
+            reply = await self._stub.Missing(request, timeout=timeout_s)
         return MissingDocuments(reply.count, frozenset(reply.digests), reply.index)
 
     async def get(self, digest: str, *, timeout_s: float | None = None) -> bytes | None:
         """Fetch a document, or return None if it is absent. The caller must verify the digest."""
         payload = bytearray()
-        asked = peer_documents_pb2.GetDocumentRequest(digest=digest)
+        request = peer_documents_pb2.GetDocumentRequest(digest=digest)
         try:
-            with errors.translated():
-                async for part in self._stub.Get(asked, timeout=timeout_s):
+            with errors.translate_errors():
+                async for part in self._stub.Get(request, timeout=timeout_s):
                     payload += part.content
                     if len(payload) > self._limits.document_bytes_max:
                         raise LimitExceeded(
@@ -238,11 +238,11 @@ class DocumentsClient:
         return bytes(payload)
 
 
-def _parts(payload: bytes) -> Iterator[bytes]:
+def _split(payload: bytes) -> Iterator[bytes]:
     yield payload[:_PART_BYTES]
     for start in range(_PART_BYTES, len(payload), _PART_BYTES):
         yield payload[start : start + _PART_BYTES]
 
 
-class _Registers(Protocol):
+class _ServiceRegistry(Protocol):
     def register(self, add: Callable[[Any, Any], None], servicer: object) -> None: ...

@@ -47,7 +47,7 @@ _STATUS_OF_HTTP: Final[dict[int, grpc.StatusCode]] = {
 }
 
 
-_BROKEN: Final = frozenset(
+_INTERRUPTED_STATUSES: Final = frozenset(
     {
         grpc.StatusCode.UNAVAILABLE,
         grpc.StatusCode.CANCELLED,
@@ -67,9 +67,9 @@ def _descendants(root: type[MoleculeError]) -> Iterator[type[MoleculeError]]:
         yield from _descendants(child)
 
 
-def classes() -> dict[str, type[MoleculeError]]:
+def classes_by_code() -> dict[str, type[MoleculeError]]:
     """Return every `MoleculeError` class by its code."""
-    return {found.code: found for found in _descendants(MoleculeError)}
+    return {error_type.code: error_type for error_type in _descendants(MoleculeError)}
 
 
 def status(error: MoleculeError) -> grpc.StatusCode:
@@ -84,23 +84,23 @@ def details(error: MoleculeError) -> str:
 
 def metadata(error: MoleculeError) -> tuple[tuple[str, bytes], ...]:
     """Return the trailing metadata from which the client reconstructs `error`."""
-    return ((METADATA_KEY, encoded(error)),)
+    return ((METADATA_KEY, encode_error(error)),)
 
 
-def encoded(error: MoleculeError) -> bytes:
+def encode_error(error: MoleculeError) -> bytes:
     """Serialize `error` for `decode_error`."""
-    told: dict[str, Any] = {
+    fields: dict[str, Any] = {
         "code": error.code,
         "message": error.message,
         "facts": dict(error.facts),
     }
     if isinstance(error, StepError):
-        told |= {"error_class": error.error_class.value, "error_code": error.error_code}
-    content = orjson.dumps(told, default=str)
+        fields |= {"error_class": error.error_class.value, "error_code": error.error_code}
+    content = orjson.dumps(fields, default=str)
     if len(content) > _FACTS_BYTES_MAX:
-        told["facts"] = {}
-        told["message"] = details(error)
-        content = orjson.dumps(told, default=str)
+        fields["facts"] = {}
+        fields["message"] = details(error)
+        content = orjson.dumps(fields, default=str)
     return content
 
 
@@ -108,12 +108,12 @@ def from_rpc(error: grpc.aio.AioRpcError) -> MoleculeError:
     """Return the error that the server raised, or the equivalent of a transport failure."""
     for key, value in error.trailing_metadata() or ():
         if key == METADATA_KEY and isinstance(value, bytes):
-            return decoded(value)
-    return _own(error.code(), error.details() or "")
+            return decode_error(value)
+    return _from_transport_status(error.code(), error.details() or "")
 
 
 @contextmanager
-def translated() -> Iterator[None]:
+def translate_errors() -> Iterator[None]:
     """Convert gRPC errors raised inside the block to `MoleculeError`."""
     try:
         yield
@@ -121,50 +121,54 @@ def translated() -> Iterator[None]:
         raise from_rpc(error) from error
 
 
-def decoded(content: bytes) -> MoleculeError:
+def decode_error(content: bytes) -> MoleculeError:
     """Reconstruct an error that was serialized by `encode_error`."""
     try:
-        told = orjson.loads(content)
-        message, facts = str(told["message"]), dict(told["facts"])
-        found = classes().get(told["code"], MoleculeError)
-        return _made(found, message, facts, told)
+        fields = orjson.loads(content)
+        message, facts = str(fields["message"]), dict(fields["facts"])
+        error_type = classes_by_code().get(fields["code"], MoleculeError)
+        return _rebuild(error_type, message, facts, fields)
     except (orjson.JSONDecodeError, KeyError, TypeError, ValueError):
         return MoleculeError("the remote process failed, and its error could not be decoded")
 
 
-def _made(
-    found: type[MoleculeError],
+def _rebuild(
+    error_type: type[MoleculeError],
     message: str,
     facts: Mapping[str, Any],
-    told: Mapping[str, Any],
+    fields: Mapping[str, Any],
 ) -> MoleculeError:
-    if issubclass(found, InvalidProcess):
+    if issubclass(error_type, InvalidProcess):
         return InvalidProcess(tuple(Finding(**finding) for finding in facts.get("findings", ())))
-    if issubclass(found, StepError):
+    if issubclass(error_type, StepError):
         return StepError(
             message,
-            error_class=ErrorClass(told["error_class"]),
-            error_code=str(told["error_code"]),
+            error_class=ErrorClass(fields["error_class"]),
+            error_code=str(fields["error_code"]),
             **facts,
         )
     # Bypass the subclass's `__init__`, which may build the message from other arguments.
-    error = found.__new__(found)
+    error = error_type.__new__(error_type)
     MoleculeError.__init__(error, message, **facts)
     return error
 
 
-def _own(code: grpc.StatusCode, told: str) -> MoleculeError:
+def _from_transport_status(code: grpc.StatusCode, description: str) -> MoleculeError:
     match code:
-        case grpc.StatusCode.UNAVAILABLE if told.startswith("failed to connect to all addresses"):
-            return Unavailable(f"the node cannot be reached: {told}")
+        case grpc.StatusCode.UNAVAILABLE if description.startswith(
+            "failed to connect to all addresses"
+        ):
+            return Unavailable(f"the node cannot be reached: {description}")
         case grpc.StatusCode.DEADLINE_EXCEEDED:
             return DeadlineExceeded("the call timed out")
         case grpc.StatusCode.UNAUTHENTICATED:
-            return Unauthenticated(told)
+            return Unauthenticated(description)
         case grpc.StatusCode.PERMISSION_DENIED:
-            return Forbidden(told)
-        case _ if code in _BROKEN:
+            return Forbidden(description)
+        case _ if code in _INTERRUPTED_STATUSES:
             # The request may have arrived before the connection was lost.
-            return OutcomeUnknown(f"the connection to the node was lost during the call: {told}")
+            return OutcomeUnknown(
+                f"the connection to the node was lost during the call: {description}"
+            )
         case _:
-            return MoleculeError(f"the call failed: {code.name}: {told}")
+            return MoleculeError(f"the call failed: {code.name}: {description}")

@@ -17,12 +17,12 @@ class FrameQueue:
         self.connection = connection
         self.is_closed = False
         self.messages_sent = 0
-        self.heard_at = now
+        self.last_received_at = now
         """The time when the link last received a message."""
         self._limits = limits
         self._frames: deque[bytes] = deque()
         self._size_bytes = 0
-        self._some = asyncio.Event()
+        self._ready = asyncio.Event()
 
     def put(self, frame: bytes) -> bool:
         """Queue a frame. Return False without queuing if it would exceed `link_queue_bytes_max`."""
@@ -30,24 +30,24 @@ class FrameQueue:
             return False
         self._frames.append(frame)
         self._size_bytes += len(frame)
-        self._some.set()
+        self._ready.set()
         return True
 
     def ping(self) -> None:
         """Wake the sender, so that it sends a message even if the queue is empty."""
-        self._some.set()
+        self._ready.set()
 
     def close(self) -> None:
         """Drop all queued frames and wake the sender."""
         self.is_closed = True
         self._frames.clear()
         self._size_bytes = 0
-        self._some.set()
+        self._ready.set()
 
     async def take(self) -> list[bytes]:
         """Wait for and return one message's worth of frames; empty after a ping or when closed."""
         if not self.is_closed:
-            await self._some.wait()
+            await self._ready.wait()
         taken: list[bytes] = []
         size_bytes = 0
         while self._frames and size_bytes < self._limits.link_batch_bytes_max:
@@ -55,5 +55,5 @@ class FrameQueue:
             size_bytes += len(taken[-1])
         self._size_bytes -= size_bytes
         if not self._frames:
-            self._some.clear()
+            self._ready.clear()
         return taken

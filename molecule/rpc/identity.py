@@ -43,12 +43,12 @@ class Identity:
 
 def parse(uri: str) -> Identity:
     """Parse a certificate's SPIFFE URI. Raises `Forbidden` if it is not a Molecule identity."""
-    found = _SPIFFE.fullmatch(uri)
-    if found is None or found[2] not in ROLES:
+    match = _SPIFFE.fullmatch(uri)
+    if match is None or match[2] not in ROLES:
         raise Forbidden(
             f"the certificate identifies {uri!r}, which is not a member of a Molecule cluster"
         )
-    return Identity(found[1], found[2], found[3])
+    return Identity(match[1], match[2], match[3])
 
 
 _CALLER: ContextVar[Identity] = ContextVar("molecule_rpc_caller")
@@ -56,9 +56,9 @@ _CALLER: ContextVar[Identity] = ContextVar("molecule_rpc_caller")
 
 def caller() -> Identity:
     """Return the identity of the current call's client. Valid only inside a gRPC handler."""
-    found = _CALLER.get(None)
-    invariant(found is not None, "caller() was used outside a gRPC handler")
-    return found  # type: ignore[return-value]  # checked above
+    identity = _CALLER.get(None)
+    invariant(identity is not None, "caller() was used outside a gRPC handler")
+    return identity  # type: ignore[return-value]  # checked above
 
 
 def set_caller(identity: Identity) -> None:

@@ -20,14 +20,14 @@ NAME_KEY: Final = "molecule-name"
 
 def local_channel(path: Path, *, secret: str, role: str, name: str, limits: Limits) -> Any:
     """Open a channel to the local node process. The supervisor provides `path` and `secret`."""
-    settings = options.channel(options.of_socket(limits))
+    settings = options.channel_options(options.local_socket_limits(limits))
     # Otherwise the escaped path becomes the HTTP/2 authority, which gRPC rejects.
     settings.append(("grpc.default_authority", "localhost"))
     channel = grpc.aio.insecure_channel(f"unix:{path}", options=settings)
-    return _SignedChannel(channel, ((SECRET_KEY, secret), (ROLE_KEY, role), (NAME_KEY, name)))
+    return _MetadataChannel(channel, ((SECRET_KEY, secret), (ROLE_KEY, role), (NAME_KEY, name)))
 
 
-class _SignedChannel(grpc.aio.Channel):  # type: ignore[misc]  # untyped library
+class _MetadataChannel(grpc.aio.Channel):  # type: ignore[misc]  # untyped library
     """Adds fixed metadata to every call. An interceptor would cost one task per call."""
 
     def __init__(self, channel: Any, metadata: Sequence[tuple[str, str]]) -> None:

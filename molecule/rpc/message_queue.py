@@ -14,26 +14,26 @@ from google.protobuf.message import Message
 
 from molecule.config import Limits
 
-Sent = TypeVar("Sent", bound=Message)
+MessageT = TypeVar("MessageT", bound=Message)
 
 
-class MessageQueue(Generic[Sent]):
+class MessageQueue(Generic[MessageT]):
     """The send queue of one stream. Use it only from its event loop."""
 
     def __init__(self, limits: Limits) -> None:
         self._bytes_max = limits.link_batch_bytes_max
-        self._waiting: deque[Sent] = deque()
-        self._some = asyncio.Event()
+        self._waiting: deque[MessageT] = deque()
+        self._ready = asyncio.Event()
         self._ended = False
 
     def __len__(self) -> int:
         return len(self._waiting)
 
-    def put(self, message: Sent) -> None:
+    def put(self, message: MessageT) -> None:
         """Queue a message, or drop it if `end` was called."""
         if not self._ended:
             self._waiting.append(message)
-            self._some.set()
+            self._ready.set()
 
     def clear(self) -> None:
         """Drop all queued messages."""
@@ -42,9 +42,9 @@ class MessageQueue(Generic[Sent]):
     def end(self) -> None:
         """Stop accepting messages. Those already queued can still be taken."""
         self._ended = True
-        self._some.set()
+        self._ready.set()
 
-    async def take(self) -> list[Sent]:
+    async def take(self) -> list[MessageT]:
         """Wait for and return a batch of up to `link_batch_bytes_max`, with at least one message.
 
         Returns an empty list once the queue has ended and is drained.
@@ -53,8 +53,8 @@ class MessageQueue(Generic[Sent]):
         while not waiting:
             if self._ended:
                 return []
-            self._some.clear()
-            await self._some.wait()
+            self._ready.clear()
+            await self._ready.wait()
         taken = [waiting.popleft()]
         size_bytes = taken[0].ByteSize()
         while waiting and (size_bytes := size_bytes + waiting[0].ByteSize()) <= self._bytes_max:

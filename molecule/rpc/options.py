@@ -10,7 +10,7 @@ from molecule.config import Limits
 
 _KEEPALIVE_MS: Final = 15_000
 _KEEPALIVE_ANSWER_MS: Final = 5_000
-_AROUND_BYTES: Final = 1024 * 1024
+_ENVELOPE_BYTES: Final = 1024 * 1024
 """The allowance for the other fields in a message that carries a document."""
 _RECONNECT_MIN_MS: Final = 50
 _RECONNECT_MAX_MS: Final = 1_000
@@ -31,16 +31,16 @@ def _shared(limits: Limits) -> Options:
     ]
 
 
-def of_socket(limits: Limits) -> Limits:
+def local_socket_limits(limits: Limits) -> Limits:
     """Return limits for the node's Unix socket, where a whole document is one message.
 
     An oversized message would end the stream, and with it the worker and all its executions.
     """
-    largest = max(limits.rpc_message_bytes_max, limits.document_bytes_max + _AROUND_BYTES)
+    largest = max(limits.rpc_message_bytes_max, limits.document_bytes_max + _ENVELOPE_BYTES)
     return limits.model_copy(update={"rpc_message_bytes_max": largest})
 
 
-def server(limits: Limits) -> Options:
+def server_options(limits: Limits) -> Options:
     """Return server options: exclusive use of the port, and support for our clients' ping rate."""
     return [
         *_shared(limits),
@@ -52,7 +52,7 @@ def server(limits: Limits) -> Options:
     ]
 
 
-def channel(limits: Limits) -> Options:
+def channel_options(limits: Limits) -> Options:
     """Return channel options: fast reconnects, no proxy and no automatic retries."""
     return [
         *_shared(limits),

@@ -5,13 +5,15 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from typing import Any, Final
 
 from molecule.config import Limits
-from molecule.rpc import guard, stream_calls
-from molecule.rpc.stream_calls import StreamCalls, Words
+from molecule.rpc import interceptor, multiplexed_calls
+from molecule.rpc.multiplexed_calls import MessageTypes, MultiplexedClient
 from molecule.wire.v1 import peer_pb2 as p
 
-_WORDS: Final = Words(call=p.ProposeCall, calls=p.ProposeCallBatch, answer=p.ProposeAnswer)
+_MESSAGE_TYPES: Final = MessageTypes(
+    call=p.ProposeCall, calls=p.ProposeCallBatch, answer=p.ProposeAnswer
+)
 
-_Calls = StreamCalls[p.ProposeRequest, p.ProposeReply]
+_Calls = MultiplexedClient[p.ProposeRequest, p.ProposeReply]
 
 
 class ProposalStreams:
@@ -32,10 +34,10 @@ class ProposalStreams:
         calls = self._calls.get(node)
         if calls is None:
             calls = self._calls[node] = _Calls(
-                lambda leaving: self._stub(node).Proposals(leaving), _WORDS, self._limits
+                lambda outgoing: self._stub(node).Proposals(outgoing), _MESSAGE_TYPES, self._limits
             )
             self._new.put_nowait(calls)
-        return await calls.ask(request, timeout_s=None)
+        return await calls.call(request, timeout_s=None)
 
     async def run(self) -> None:
         """Run all streams until cancelled."""
@@ -52,14 +54,14 @@ async def serve(
     *,
     peer: str,
     limits: Limits,
-    on_broken: guard.OnBroken = guard.stop_process,
+    on_broken: interceptor.OnBroken = interceptor.stop_process,
 ) -> None:
     """Serve proposals until the client ends the stream, then cancel the calls in progress."""
-    await stream_calls.serve(
+    await multiplexed_calls.serve(
         calls,
         write,
         answer,
-        words=_WORDS,
+        message_types=_MESSAGE_TYPES,
         name="Proposals",
         peer=peer,
         limits=limits,

@@ -20,9 +20,9 @@ import structlog
 
 from molecule.config import Limits, Timing
 from molecule.model.errors import Forbidden, InvalidInput, invariant
-from molecule.rpc.channel import PeerChannels
 from molecule.rpc.frame_queue import FrameQueue
 from molecule.rpc.identity import NODE, caller
+from molecule.rpc.peer_channels import PeerChannels
 from molecule.wire.v1 import peer_link_pb2
 from molecule.wire.v1.peer_link_pb2_grpc import (
     PeerLinkServicer,
@@ -33,7 +33,7 @@ from molecule.wire.v1.peer_link_pb2_grpc import (
 log = structlog.get_logger(__name__)
 
 _REDIAL_FIRST_MS: Final = 20
-_BROKEN: Final = (
+_CALL_ENDED_ERRORS: Final = (
     grpc.aio.AioRpcError,
     grpc.aio.BaseError,
     asyncio.InvalidStateError,
@@ -65,7 +65,7 @@ class LinkEvents(Protocol):
         """
 
 
-class Place(Protocol):
+class SnapshotPosition(Protocol):
     """The log position that a snapshot represents."""
 
     @property
@@ -84,7 +84,7 @@ class Place(Protocol):
 class Encodable(Protocol):
     """A membership configuration that can be sent with a snapshot."""
 
-    def encode_placed(self) -> bytes:
+    def encode_with_index(self) -> bytes:
         """Serialize the configuration."""
 
 
@@ -99,7 +99,7 @@ class LinkCounters:
     links_lost: int = 0
 
 
-_SIGNS_OF_DISTRUST: Final = ("CERTIFICATE", "certificate", "SSL", "handshake")
+_CERTIFICATE_ERROR_MARKERS: Final = ("CERTIFICATE", "certificate", "SSL", "handshake")
 """Substrings of gRPC error details that indicate a rejected certificate."""
 
 
@@ -128,12 +128,12 @@ class RaftLinks:
         self._timing = timing
         self._limits = limits
         self._jitter = jitter
-        self._numbers: dict[str, int] = {}
+        self._connection_numbers: dict[str, int] = {}
         self._links: dict[str, FrameQueue] = {}
-        self._keepers: dict[str, asyncio.Task[None]] = {}
+        self._dial_tasks: dict[str, asyncio.Task[None]] = {}
         self._peers_changed = asyncio.Event()
         self._is_stopping = False
-        self._refusals: dict[str, str] = {}
+        self._certificate_errors: dict[str, str] = {}
         self.counters = LinkCounters()
 
     def attach(self, events: LinkEvents) -> None:
@@ -141,7 +141,7 @@ class RaftLinks:
         self._events = events
 
     @property
-    def _told(self) -> LinkEvents:
+    def _listener(self) -> LinkEvents:
         invariant(self._events is not None, "Raft links were used before attach() was called")
         return self._events  # type: ignore[return-value]  # checked above
 
@@ -159,23 +159,25 @@ class RaftLinks:
             self.counters.frames_dropped += 1
             self._down(link, "overflow")
 
-    async def send_snapshot(self, peer: str, mark: Place, chunks: AsyncIterator[bytes]) -> bool:
+    async def send_snapshot(
+        self, peer: str, mark: SnapshotPosition, chunks: AsyncIterator[bytes]
+    ) -> bool:
         """Stream a snapshot at the peer's pace. Return True if the peer has it afterwards."""
         address = self._peers.get(peer)
         if address is None:
             return False
-        channel = self._channels.fresh(peer, address)
+        channel = self._channels.open_dedicated(peer, address)
         try:
             call = PeerLinkStub(channel).Snapshot()
             try:
                 placed = mark.configuration
                 first = peer_link_pb2.SnapshotPart(index=mark.index, term=mark.term)
-                first.configuration = placed.encode_placed() if placed is not None else b""
+                first.configuration = placed.encode_with_index() if placed is not None else b""
                 await call.write(first)
                 async for chunk in chunks:
                     await call.write(peer_link_pb2.SnapshotPart(chunk=chunk))
                 await call.done_writing()
-            except _BROKEN:
+            except _CALL_ENDED_ERRORS:
                 # The peer replied before the stream ended. Its reply says whether it succeeded.
                 pass
             return bool((await call).has_it)
@@ -185,14 +187,14 @@ class RaftLinks:
         finally:
             await channel.close()
 
-    def follow(self, addresses: Mapping[str, str]) -> None:
+    def set_peers(self, addresses: Mapping[str, str]) -> None:
         """Set the members to maintain links to. Links to former members end on their own."""
         self._peers = {peer: address for peer, address in addresses.items() if peer != self._me}
         self._peers_changed.set()
 
     # ---- called by the node
 
-    def register(self, server: "_Registers") -> None:
+    def register(self, server: "_ServiceRegistry") -> None:
         """Register the service that accepts links. Call this before the server starts."""
         server.register(add_PeerLinkServicer_to_server, _Service(self))
 
@@ -202,8 +204,8 @@ class RaftLinks:
             async with asyncio.TaskGroup() as group:
                 try:
                     while True:
-                        for peer in self._peers.keys() - self._keepers.keys():
-                            self._keepers[peer] = group.create_task(self._keep(peer))
+                        for peer in self._peers.keys() - self._dial_tasks.keys():
+                            self._dial_tasks[peer] = group.create_task(self._maintain_link(peer))
                         self._peers_changed.clear()
                         await self._peers_changed.wait()
                 finally:
@@ -214,27 +216,31 @@ class RaftLinks:
 
     # ---- links
 
-    async def _keep(self, peer: str) -> None:
+    async def _maintain_link(self, peer: str) -> None:
         """Dial `peer` whenever there is no link to it, for as long as it is a member."""
         wait_ms = _REDIAL_FIRST_MS
-        patience_ms = self._timing.link_silence_ms
+        silence_ms = self._timing.link_silence_ms
         while (address := self._peers.get(peer)) is not None:
-            was = self._numbers.get(peer, 0)
+            previous_connection = self._connection_numbers.get(peer, 0)
             if peer < self._me:
                 # The peer should dial. Dial only after a delay, in case it does not know this node.
-                await self._pause(patience_ms)
+                await self._pause(silence_ms)
             if peer in self._links:
-                await self._pause(patience_ms)
+                await self._pause(silence_ms)
                 continue
-            if self._numbers.get(peer, 0) == was:
+            if self._connection_numbers.get(peer, 0) == previous_connection:
                 await self._dial(peer, address)
             # gRPC may report our cancellation as a normal end of the call, so check again here.
             if self._is_stopping:
                 raise asyncio.CancelledError
-            wait_ms = _REDIAL_FIRST_MS if self._numbers.get(peer, 0) != was else wait_ms * 2
+            wait_ms = (
+                _REDIAL_FIRST_MS
+                if self._connection_numbers.get(peer, 0) != previous_connection
+                else wait_ms * 2
+            )
             wait_ms = min(wait_ms, self._timing.link_redial_max_ms)
             await self._pause(wait_ms)
-        del self._keepers[peer]
+        del self._dial_tasks[peer]
         # The peer may have just become a member again.
         self._peers_changed.set()
 
@@ -244,16 +250,16 @@ class RaftLinks:
     async def _dial(self, peer: str, address: str) -> None:
         # Use a new connection for each attempt: after a partition, the old one may hang for
         # minutes.
-        channel = self._channels.fresh(peer, address)
+        channel = self._channels.open_dedicated(peer, address)
         try:
             call = PeerLinkStub(channel).Link()
             async with asyncio.timeout(self._timing.link_silence_ms / 1000):
                 if await call.read() is grpc.aio.EOF:
                     return
-            await self._carry(self._up(peer), call)
-        except (*_BROKEN, TimeoutError) as error:
+            await self._run_link(self._up(peer), call)
+        except (*_CALL_ENDED_ERRORS, TimeoutError) as error:
             # The peer is down, rejected us or did not respond. The caller will retry.
-            self._note_refusal(peer, error)
+            self._log_certificate_error(peer, error)
             return
         except asyncio.CancelledError:
             # gRPC also raises CancelledError when the peer cancelled the call.
@@ -262,14 +268,14 @@ class RaftLinks:
         finally:
             await channel.close()
 
-    def _note_refusal(self, peer: str, error: BaseException) -> None:
+    def _log_certificate_error(self, peer: str, error: BaseException) -> None:
         """Log a certificate error once per peer and reason, since nothing else reports it."""
-        told = error.details() or "" if isinstance(error, grpc.aio.AioRpcError) else ""
-        is_about_trust = any(sign in told for sign in _SIGNS_OF_DISTRUST)
-        reason = told if is_about_trust else ""
-        if reason and self._refusals.get(peer) != reason:
+        details = error.details() or "" if isinstance(error, grpc.aio.AioRpcError) else ""
+        is_certificate_error = any(marker in details for marker in _CERTIFICATE_ERROR_MARKERS)
+        reason = details if is_certificate_error else ""
+        if reason and self._certificate_errors.get(peer) != reason:
             log.warning("peer_not_trusted", peer=peer, certificate_error=reason)
-        self._refusals[peer] = reason
+        self._certificate_errors[peer] = reason
 
     async def answer(self, peer: str, stream: Any) -> None:
         """Serve a link that `peer` dialled, until it ends.
@@ -281,7 +287,7 @@ class RaftLinks:
                 f"{peer} must not dial {self._me}: the member with the smaller id opens the link"
             )
         await stream.write(peer_link_pb2.LinkMessage())
-        await self._carry(self._up(peer), stream)
+        await self._run_link(self._up(peer), stream)
 
     async def answer_snapshot(
         self, peer: str, parts: AsyncIterator[peer_link_pb2.SnapshotPart]
@@ -297,19 +303,19 @@ class RaftLinks:
             async for part in parts:
                 yield part.chunk
 
-        return await self._told.receive_snapshot(peer, first, chunks())
+        return await self._listener.receive_snapshot(peer, first, chunks())
 
     def _up(self, peer: str) -> FrameQueue:
         old = self._links.get(peer)
         if old is not None:
             # The peer detected the dead stream before we did.
             self._down(old, "replaced")
-        self._numbers[peer] = self._numbers.get(peer, 0) + 1
+        self._connection_numbers[peer] = self._connection_numbers.get(peer, 0) + 1
         now = asyncio.get_running_loop().time()
-        link = FrameQueue(peer, self._numbers[peer], self._limits, now=now)
+        link = FrameQueue(peer, self._connection_numbers[peer], self._limits, now=now)
         self._links[peer] = link
         log.info("link_up", peer=peer, connection=link.connection)
-        self._told.link_up(peer, link.connection)
+        self._listener.link_up(peer, link.connection)
         return link
 
     def _down(self, link: FrameQueue, reason: str) -> None:
@@ -319,9 +325,9 @@ class RaftLinks:
         link.close()
         self.counters.links_lost += 1
         log.info("link_down", peer=link.peer, connection=link.connection, reason=reason)
-        self._told.link_down(link.peer, link.connection)
+        self._listener.link_down(link.peer, link.connection)
 
-    async def _carry(self, link: FrameQueue, stream: Any) -> None:
+    async def _run_link(self, link: FrameQueue, stream: Any) -> None:
         reason = "ended"
         try:
             async with asyncio.TaskGroup() as group:
@@ -330,7 +336,7 @@ class RaftLinks:
                 group.create_task(self._watch(link))
         except* _LinkEnded as ended:
             reason = str(ended.exceptions[0])
-        except* _BROKEN:
+        except* _CALL_ENDED_ERRORS:
             reason = "broken"
         finally:
             self._down(link, reason)
@@ -339,13 +345,13 @@ class RaftLinks:
         loop = asyncio.get_running_loop()
         while True:
             message = await stream.read()
-            link.heard_at = loop.time()
+            link.last_received_at = loop.time()
             if message is grpc.aio.EOF:
                 raise _LinkEnded("closed by the peer")
             for frame in message.frames:
                 if link.is_closed:
                     raise _LinkEnded("closed here")
-                self._told.receive(link.peer, link.connection, frame)
+                self._listener.receive(link.peer, link.connection, frame)
 
     async def _write(self, link: FrameQueue, stream: Any) -> None:
         while True:
@@ -364,7 +370,7 @@ class RaftLinks:
         """
         ping_s, silence_s = self._timing.link_ping_ms / 1000, self._timing.link_silence_ms / 1000
         loop = asyncio.get_running_loop()
-        while (left_s := link.heard_at + silence_s - loop.time()) > 0:
+        while (left_s := link.last_received_at + silence_s - loop.time()) > 0:
             sent = link.messages_sent
             await asyncio.sleep(min(ping_s, left_s))
             if link.messages_sent == sent:
@@ -372,14 +378,14 @@ class RaftLinks:
         raise _LinkEnded("silent")
 
 
-def _node() -> str:
-    who = caller()
-    if who.role != NODE:
-        raise Forbidden(f"{who.uri} is not a node and cannot take part in Raft")
-    return who.name
+def _calling_node() -> str:
+    identity = caller()
+    if identity.role != NODE:
+        raise Forbidden(f"{identity.uri} is not a node and cannot take part in Raft")
+    return identity.name
 
 
-class _Registers(Protocol):
+class _ServiceRegistry(Protocol):
     def register(self, add: Callable[[Any, Any], None], servicer: object) -> None: ...
 
 
@@ -391,9 +397,9 @@ class _Service(PeerLinkServicer):
 
     async def Link(self, request_iterator: Any, context: Any) -> None:  # type: ignore[override]  # noqa: N802
         del request_iterator
-        await self._links.answer(_node(), context)
+        await self._links.answer(_calling_node(), context)
 
     async def Snapshot(self, request_iterator: Any, context: Any) -> peer_link_pb2.SnapshotReply:  # noqa: N802
         del context
-        has_it = await self._links.answer_snapshot(_node(), request_iterator)
+        has_it = await self._links.answer_snapshot(_calling_node(), request_iterator)
         return peer_link_pb2.SnapshotReply(has_it=has_it)

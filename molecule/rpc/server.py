@@ -23,13 +23,13 @@ import grpc
 from molecule.config import Limits
 from molecule.model.errors import InvalidConfig, Unauthenticated
 from molecule.rpc import options, tls
-from molecule.rpc.guard import Guard, OnBroken, Prove, stop_process
 from molecule.rpc.identity import Identity
+from molecule.rpc.interceptor import AuthAndErrorInterceptor, Authenticate, OnBroken, stop_process
 from molecule.rpc.local_channel import NAME_KEY, ROLE_KEY, SECRET_KEY
 from molecule.rpc.tls import Admit, LiveCredentials
 
 _SOCKET_PATH_BYTES_MAX: Final = 107
-_PROBED_EVERYWHERE: Final = {"0.0.0.0": "127.0.0.1", "::": "::1", "": "127.0.0.1"}  # noqa: S104
+_WILDCARD_TO_LOOPBACK: Final = {"0.0.0.0": "127.0.0.1", "::": "::1", "": "127.0.0.1"}  # noqa: S104
 
 AddServicer = Callable[[Any, Any], None]
 """A generated `add_<Service>Servicer_to_server` function."""
@@ -54,10 +54,10 @@ class _Server:
             server, self._server = self._server, None
             await server.stop(grace_s)
 
-    def _build(self, prove: Prove) -> Any:
+    def _build(self, authenticate: Authenticate) -> Any:
         server = grpc.aio.server(
-            interceptors=[Guard(prove, self._on_broken)],
-            options=options.server(self._limits),
+            interceptors=[AuthAndErrorInterceptor(authenticate, self._on_broken)],
+            options=options.server_options(self._limits),
             maximum_concurrent_rpcs=self._limits.rpc_calls_max,
         )
         for add, servicer in self._services:
@@ -77,7 +77,7 @@ class PeerServer(_Server):
         credentials: LiveCredentials,
         *,
         limits: Limits,
-        admit: Admit = tls.everybody,
+        admit: Admit = tls.admit_all,
         setting: str = "rpc",
         on_broken: OnBroken | None = None,
     ) -> None:
@@ -92,25 +92,29 @@ class PeerServer(_Server):
         """Start listening and verify the port's TLS versions. Raises `InvalidConfig` on failure."""
         cluster = self._credentials.current.identity.cluster
         seen = self._credentials.seen
-        server = self._build(partial(tls.proved, cluster=cluster, admit=self._admit, seen=seen))
+        server = self._build(
+            partial(tls.authenticate_peer, cluster=cluster, admit=self._admit, seen=seen)
+        )
         try:
             self.port = server.add_secure_port(self._address, self._credentials.for_server())
         except RuntimeError as error:
-            raise await asyncio.to_thread(self._not_bound) from error
+            raise await asyncio.to_thread(self._bind_error) from error
         await server.start()
         self._server = server
         host = split_address(self._address)[0]
-        await tls.probe(_PROBED_EVERYWHERE.get(host, host), self.port)
+        await tls.probe(_WILDCARD_TO_LOOPBACK.get(host, host), self.port)
 
-    def _not_bound(self) -> InvalidConfig:
+    def _bind_error(self) -> InvalidConfig:
         # gRPC does not say why binding failed, so bind a plain socket to get the error.
         host, port = split_address(self._address)
         why, code = "the address cannot be used", None
         try:
-            family, kind, _, _, place = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)[0]
+            family, kind, _, _, socket_address = socket.getaddrinfo(
+                host, port, type=socket.SOCK_STREAM
+            )[0]
             with socket.socket(family, kind) as plain:
                 plain.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-                plain.bind(place)
+                plain.bind(socket_address)
         except socket.gaierror as error:
             code = error.errno
             why = f"{host!r} does not resolve to an address of this machine ({error.strerror})"
@@ -144,7 +148,7 @@ class LocalServer(_Server):
     def __init__(
         self, path: Path, *, secret: str, limits: Limits, on_broken: OnBroken | None = None
     ) -> None:
-        super().__init__(options.of_socket(limits), on_broken)
+        super().__init__(options.local_socket_limits(limits), on_broken)
         self._path = path
         self._secret = secret.encode()
 
@@ -154,8 +158,8 @@ class LocalServer(_Server):
         Raises `InvalidConfig` if the path is too long, in use, or in a directory that is not
         private.
         """
-        await asyncio.to_thread(_prepare, self._path)
-        server = self._build(self._proved)
+        await asyncio.to_thread(_prepare_socket_path, self._path)
+        server = self._build(self._authenticate)
         try:
             server.add_insecure_port(f"unix:{self._path}")
         except RuntimeError as error:
@@ -171,30 +175,30 @@ class LocalServer(_Server):
             with contextlib.suppress(OSError):
                 await asyncio.to_thread(self._path.unlink, missing_ok=True)
 
-    def _proved(self, context: Any) -> Identity:
-        told = {
+    def _authenticate(self, context: Any) -> Identity:
+        metadata = {
             key: value for key, value in context.invocation_metadata() if isinstance(value, str)
         }
-        if not hmac.compare_digest(told.get(SECRET_KEY, "").encode(), self._secret):
+        if not hmac.compare_digest(metadata.get(SECRET_KEY, "").encode(), self._secret):
             raise Unauthenticated("the secret for this node's local socket is missing or wrong")
-        return Identity("", told.get(ROLE_KEY, ""), told.get(NAME_KEY, ""))
+        return Identity("", metadata.get(ROLE_KEY, ""), metadata.get(NAME_KEY, ""))
 
 
 def _make_private(folder: Path) -> None:
     """Create `folder` and check that only this user can access it. Raises `InvalidConfig`."""
     try:
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-        found = folder.lstat()
+        status = folder.lstat()
     except OSError as error:
         raise InvalidConfig(
             f"cannot use {folder} for the local sockets: {error.strerror}"
         ) from error
     # Another user may have created it first, for example in /tmp, to impersonate the node.
-    if not stat.S_ISDIR(found.st_mode) or found.st_uid != os.geteuid():
+    if not stat.S_ISDIR(status.st_mode) or status.st_uid != os.geteuid():
         raise InvalidConfig(
             f"{folder} holds the local sockets, so it must be a directory owned by this user"
         )
-    if stat.S_IMODE(found.st_mode) & 0o077:
+    if stat.S_IMODE(status.st_mode) & 0o077:
         raise InvalidConfig(f"{folder} must not be accessible to other users: set its mode to 0700")
 
 
@@ -206,7 +210,7 @@ def split_address(address: str) -> tuple[str, int]:
     return host.strip("[]"), int(port)
 
 
-def _prepare(path: Path) -> None:
+def _prepare_socket_path(path: Path) -> None:
     if len(os.fsencode(path)) > _SOCKET_PATH_BYTES_MAX:
         raise InvalidConfig(
             f"{path} exceeds the {_SOCKET_PATH_BYTES_MAX}-byte limit for Unix socket "

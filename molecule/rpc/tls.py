@@ -31,7 +31,7 @@ Admit = Callable[[Identity], str | None]
 """Returns why a member may not call, or None. It runs on every call, so it must be cheap."""
 
 
-def everybody(_: Identity) -> str | None:
+def admit_all(_: Identity) -> str | None:
     """Admit every member with a certificate signed by the cluster's CA."""
     return None
 
@@ -65,19 +65,19 @@ class LiveCredentials:
 
     def for_server(self) -> Any:
         """Return server credentials that track `replace` and require a client certificate."""
-        shown = self.current
+        served = self.current
 
         # A gRPC thread calls this on every handshake, so it must not do I/O.
         def changed() -> Any:
-            nonlocal shown
+            nonlocal served
             current = self.current
-            if current is shown:
+            if current is served:
                 return None
-            shown = current
+            served = current
             return _server_configuration(current)
 
         return grpc.dynamic_ssl_server_credentials(
-            _server_configuration(shown), changed, require_client_authentication=True
+            _server_configuration(served), changed, require_client_authentication=True
         )
 
     def for_channel(self) -> Any:
@@ -94,37 +94,37 @@ def _server_configuration(credentials: Credentials) -> Any:
     )
 
 
-def proved(
+def authenticate_peer(
     context: Any, *, cluster: str, admit: Admit, seen: dict[str, bytes] | None = None
 ) -> Identity:
     """Return the identity of the calling node, or raise `Forbidden` with the reason.
 
     The caller's certificate is recorded in `seen` under its name.
     """
-    told = context.auth_context()
-    version = _only(told.get("ssl_tls_version"))
+    auth = context.auth_context()
+    version = _single_value(auth.get("ssl_tls_version"))
     if version != _VERSION:
         raise Forbidden(
             f"the connection uses {version.decode() or 'no TLS'}, but TLS 1.3 is required"
         )
-    found = identities.parse(_only(told.get("peer_spiffe_id")).decode(errors="replace"))
-    if found.cluster != cluster:
-        raise Forbidden(f"{found.uri} is not a member of cluster {cluster!r}")
-    if found.role != identities.NODE:
-        raise Forbidden(f"{found.uri} is not a node")
-    if (reason := admit(found)) is not None:
-        raise Forbidden(f"{found.uri} was rejected: {reason}")
-    if seen is not None and (shown := _only(told.get("x509_pem_cert"))):
-        seen.pop(found.name, None)
-        seen[found.name] = shown
+    identity = identities.parse(_single_value(auth.get("peer_spiffe_id")).decode(errors="replace"))
+    if identity.cluster != cluster:
+        raise Forbidden(f"{identity.uri} is not a member of cluster {cluster!r}")
+    if identity.role != identities.NODE:
+        raise Forbidden(f"{identity.uri} is not a node")
+    if (reason := admit(identity)) is not None:
+        raise Forbidden(f"{identity.uri} was rejected: {reason}")
+    if seen is not None and (certificate_pem := _single_value(auth.get("x509_pem_cert"))):
+        seen.pop(identity.name, None)
+        seen[identity.name] = certificate_pem
         if len(seen) > _SEEN_MAX:
             del seen[next(iter(seen))]
-    return found
+    return identity
 
 
-def _only(values: Any) -> bytes:
-    found = list(values or ())
-    return bytes(found[0]) if len(found) == 1 else b""
+def _single_value(values: Any) -> bytes:
+    items = list(values or ())
+    return bytes(items[0]) if len(items) == 1 else b""
 
 
 async def probe(host: str, port: int) -> None:

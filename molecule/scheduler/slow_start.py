@@ -12,18 +12,20 @@ a node.
 from dataclasses import dataclass
 from typing import Final
 
-from molecule.cluster.changes import Changes
-from molecule.cluster.state import ClusterState, Node
-from molecule.model.execution import ExecutionState
-from molecule.model.ids import NodeId
+from molecule.cluster.state.changes import Changes
+from molecule.cluster.state.cluster_state import ClusterState, Node
+from molecule.model.naming.ids import NodeId
+from molecule.model.runtime.execution_states import ExecutionState
 
 QUIET_MS: Final = 60_000
 """Each period of this length without a lease loss cancels one loss."""
-_ONE_LOSS_MS: Final = 5_000
+_SAME_LOSS_WINDOW_MS: Final = 5_000
 """Losses within this window count as one, because a node's workers do not all die at once."""
-_BY_LEASE: Final = frozenset({"lease", "starved", "silent"})
+_LEASE_CAUSES: Final = frozenset({"lease", "starved", "silent"})
 """The causes of worker death that mean the worker could not renew its lease."""
-_TAKEN: Final = frozenset({"lease_expired", "node_dead", "higher_incarnation", "worker_died"})
+_REVOCATION_REASONS: Final = frozenset(
+    {"lease_expired", "node_dead", "higher_incarnation", "worker_died"}
+)
 _DONE: Final = frozenset({ExecutionState.COMPLETED, ExecutionState.WAITING})
 """The states that an execution enters when its node ran it as far as possible."""
 
@@ -36,7 +38,7 @@ class _Losses:
     done: int = 0
     """How many executions completed or started waiting on the node since the latest loss."""
 
-    def left(self, node: Node, time_ms: int) -> int:
+    def remaining(self, node: Node, time_ms: int) -> int:
         """Return the losses not yet cancelled by quiet time, counted from the node's return."""
         quiet_ms = time_ms - max(self.at_ms, node.registered_at_ms)
         return max(0, self.in_a_row - max(0, quiet_ms) // QUIET_MS)
@@ -45,57 +47,57 @@ class _Losses:
 class SlowStart:
     """The slow start state of one voter. Call `record` after applying each entry, in order."""
 
-    __slots__ = ("_known",)
+    __slots__ = ("_losses",)
 
     def __init__(self) -> None:
-        self._known: dict[NodeId, _Losses] = {}
+        self._losses: dict[NodeId, _Losses] = {}
 
-    def room(self, node: Node, *, time_ms: int) -> int:
+    def limit(self, node: Node, *, time_ms: int) -> int:
         """Return how many executions `node` may own now: at most its number of slots."""
-        known = self._known.get(node.id)
-        halved = known.left(node, time_ms) - 1 if known is not None else 0
-        if known is None or halved <= 0:
+        losses = self._losses.get(node.id)
+        halvings = losses.remaining(node, time_ms) - 1 if losses is not None else 0
+        if losses is None or halvings <= 0:
             return node.slots
-        return min(node.slots, max(1, node.slots >> halved) + known.done)
+        return min(node.slots, max(1, node.slots >> halvings) + losses.done)
 
-    def note(self, state: ClusterState, changes: Changes) -> None:
+    def record(self, state: ClusterState, changes: Changes) -> None:
         """Update the limits from an entry's changes. `state` is the state after that entry."""
-        if self._known:
-            self._count(state, changes)
-        for name in _lost(state, changes):
+        if self._losses:
+            self._count_progress(state, changes)
+        for name in _nodes_with_expired_lease(state, changes):
             if (node := state.nodes.get(name)) is not None:
-                self._lose(node, at_ms=state.time_ms)
+                self._record_loss(node, at_ms=state.time_ms)
 
-    def _count(self, state: ClusterState, changes: Changes) -> None:
-        for name, known in list(self._known.items()):
+    def _count_progress(self, state: ClusterState, changes: Changes) -> None:
+        for name, losses in list(self._losses.items()):
             node = state.nodes.get(name)
-            if node is None or (node.is_up and not known.left(node, state.time_ms)):
-                del self._known[name]
+            if node is None or (node.is_up and not losses.remaining(node, state.time_ms)):
+                del self._losses[name]
         done = {
             change.execution
             for change in changes.transitions
             if change.source is ExecutionState.ASSIGNED
             and change.target in _DONE
-            and change.facts.get("reason") not in _TAKEN
+            and change.facts.get("reason") not in _REVOCATION_REASONS
         }
         for row in changes.timeline if done else ():
             if (
                 row.kind in ("ended", "waiting")
                 and row.execution in done
-                and row.node in self._known
+                and row.node in self._losses
             ):
-                self._known[row.node].done += 1
+                self._losses[row.node].done += 1
 
-    def _lose(self, node: Node, *, at_ms: int) -> None:
-        known = self._known.get(node.id)
-        if known is not None and at_ms - known.at_ms < _ONE_LOSS_MS:
+    def _record_loss(self, node: Node, *, at_ms: int) -> None:
+        losses = self._losses.get(node.id)
+        if losses is not None and at_ms - losses.at_ms < _SAME_LOSS_WINDOW_MS:
             return
-        before = known.left(node, at_ms) if known is not None else 0
+        before = losses.remaining(node, at_ms) if losses is not None else 0
         # Cap the count where the limit reaches one. More losses would only delay recovery.
-        self._known[node.id] = _Losses(min(before, node.slots.bit_length()) + 1, at_ms)
+        self._losses[node.id] = _Losses(min(before, node.slots.bit_length()) + 1, at_ms)
 
 
-def _lost(state: ClusterState, changes: Changes) -> set[NodeId]:
+def _nodes_with_expired_lease(state: ClusterState, changes: Changes) -> set[NodeId]:
     """Return the nodes that lost work in this entry because a lease expired."""
     lost = set()
     for loss in reversed(state.losses.values()):
@@ -105,4 +107,4 @@ def _lost(state: ClusterState, changes: Changes) -> set[NodeId]:
             lost.add(loss.node)
     deaths = [row for row in changes.timeline if row.kind == "worker_died"]
     stuck = {row.node for row in deaths if row.facts["charged"]}
-    return lost | {row.node for row in deaths if row.facts["cause"] in _BY_LEASE} - stuck
+    return lost | {row.node for row in deaths if row.facts["cause"] in _LEASE_CAUSES} - stuck

@@ -13,10 +13,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
-from molecule.cluster.execution import Execution
-from molecule.cluster.state import ClusterState, Node
+from molecule.cluster.state.cluster_state import ClusterState, Node
+from molecule.cluster.state.execution import Execution
 from molecule.config import Limits
-from molecule.model.ids import ExecutionId, NodeId
+from molecule.model.naming.ids import ExecutionId, NodeId
 
 _TIMES_FASTER: Final = 4
 """How many times faster a voter's syncs must be for it to replace a slow leader."""
@@ -26,21 +26,21 @@ _OTHERS_MIN: Final = 2
 _Process = tuple[str, str]
 
 
-class HandOver(NamedTuple):
+class TransferLeadership(NamedTuple):
     """An action that transfers leadership to another voter."""
 
     to: NodeId
     evidence: str
 
 
-class Empty(NamedTuple):
+class DrainStalledNode(NamedTuple):
     """An action that drains a stalled node."""
 
     node: NodeId
     evidence: str
 
 
-class Voters(NamedTuple):
+class VoterStatus(NamedTuple):
     """The voters that currently follow the leader, and their average sync times."""
 
     following: frozenset[NodeId]
@@ -48,7 +48,7 @@ class Voters(NamedTuple):
     """The average sync time of each voter. It is 0 or missing if there were too few syncs."""
 
 
-class _Work(NamedTuple):
+class _Progress(NamedTuple):
     """The progress of an assigned execution. Any change shows that it is not stalled."""
 
     token: int
@@ -57,9 +57,9 @@ class _Work(NamedTuple):
 
 
 @dataclass(slots=True)
-class _Held:
+class _TrackedExecution:
     process: _Process
-    work: _Work
+    work: _Progress
     since_ms: int
 
 
@@ -70,19 +70,25 @@ class Watchdog:
     me: NodeId
     limits: Limits
     _slow_since_ms: int | None = None
-    _held: dict[NodeId, dict[ExecutionId, _Held]] = field(default_factory=dict)
-    _moved: deque[tuple[int, NodeId, _Process]] = field(default_factory=deque)
+    _tracked: dict[NodeId, dict[ExecutionId, _TrackedExecution]] = field(default_factory=dict)
+    _progress_events: deque[tuple[int, NodeId, _Process]] = field(default_factory=deque)
     """The time, node and process of each recent progress event, oldest first."""
-    _moved_at_ms: dict[NodeId, int] = field(default_factory=dict)
+    _last_progress_ms: dict[NodeId, int] = field(default_factory=dict)
 
-    def look(self, state: ClusterState, voters: Voters, *, now_ms: int) -> HandOver | Empty | None:
+    def check(
+        self, state: ClusterState, voters: VoterStatus, *, now_ms: int
+    ) -> TransferLeadership | DrainStalledNode | None:
         """Return the action to take, if any. The leader calls this about once a second."""
-        self._follow(state, now_ms=now_ms)
-        return self._hand_over(state, voters, now_ms=now_ms) or self._empty(state, now_ms=now_ms)
+        self._track_progress(state, now_ms=now_ms)
+        return self._check_leader_disk(state, voters, now_ms=now_ms) or self._check_stalled_nodes(
+            state, now_ms=now_ms
+        )
 
     # --- slow disk on the leader --------------------------------------------------------------
 
-    def _hand_over(self, state: ClusterState, voters: Voters, *, now_ms: int) -> HandOver | None:
+    def _check_leader_disk(
+        self, state: ClusterState, voters: VoterStatus, *, now_ms: int
+    ) -> TransferLeadership | None:
         own_us = voters.sync_us.get(self.me, 0)
         faster = [
             (voters.sync_us[name], name)
@@ -103,7 +109,7 @@ class Watchdog:
         # If the transfer fails, it is retried after the same period.
         self._slow_since_ms = None
         their_us, best = min(faster)
-        return HandOver(
+        return TransferLeadership(
             best,
             f"its disk syncs averaged {own_us // 1_000} ms for {lasted_ms // 1_000} s, "
             f"compared with {their_us / 1_000:.1f} ms on {best}",
@@ -111,68 +117,73 @@ class Watchdog:
 
     # --- stalled work on a node ---------------------------------------------------------------
 
-    def _follow(self, state: ClusterState, *, now_ms: int) -> None:
+    def _track_progress(self, state: ClusterState, *, now_ms: int) -> None:
         """Record which executions made progress, and on which node, since the last check."""
-        for name in [name for name in self._held if name not in state.nodes]:
-            del self._held[name]
+        for name in [name for name in self._tracked if name not in state.nodes]:
+            del self._tracked[name]
         for node in state.nodes.values():
-            before = self._held.get(node.id, {})
-            held: dict[ExecutionId, _Held] = {}
+            before = self._tracked.get(node.id, {})
+            held: dict[ExecutionId, _TrackedExecution] = {}
             for execution in map(state.executions.__getitem__, node.held):
-                known, work = before.pop(execution.id, None), _work(execution)
-                if known is not None and known.work == work:
-                    held[execution.id] = known
+                previous, work = before.pop(execution.id, None), _progress_of(execution)
+                if previous is not None and previous.work == work:
+                    held[execution.id] = previous
                     continue
                 process = (execution.environment, execution.process)
-                held[execution.id] = _Held(process, work, now_ms)
-                if known is not None:
-                    self._note(node.id, process, now_ms)
+                held[execution.id] = _TrackedExecution(process, work, now_ms)
+                if previous is not None:
+                    self._record_progress(node.id, process, now_ms)
             for gone in before.values():
-                self._note(node.id, gone.process, now_ms)
-            self._held[node.id] = held
+                self._record_progress(node.id, gone.process, now_ms)
+            self._tracked[node.id] = held
         oldest_ms = now_ms - self.limits.watchdog_stuck_ms
-        while self._moved and self._moved[0][0] < oldest_ms:
-            self._moved.popleft()
+        while self._progress_events and self._progress_events[0][0] < oldest_ms:
+            self._progress_events.popleft()
 
-    def _note(self, node: NodeId, process: _Process, now_ms: int) -> None:
-        self._moved.append((now_ms, node, process))
-        self._moved_at_ms[node] = now_ms
+    def _record_progress(self, node: NodeId, process: _Process, now_ms: int) -> None:
+        self._progress_events.append((now_ms, node, process))
+        self._last_progress_ms[node] = now_ms
 
-    def _empty(self, state: ClusterState, *, now_ms: int) -> Empty | None:
+    def _check_stalled_nodes(self, state: ClusterState, *, now_ms: int) -> DrainStalledNode | None:
         nodes = list(state.nodes.values())
         if not all(node.is_schedulable for node in nodes) or len(nodes) <= _OTHERS_MIN:
             return None
         for node in nodes:
-            if evidence := self._stands_still(node, now_ms=now_ms):
-                return Empty(node.id, evidence)
+            if evidence := self._stall_evidence(node, now_ms=now_ms):
+                return DrainStalledNode(node.id, evidence)
         return None
 
-    def _stands_still(self, node: Node, *, now_ms: int) -> str:
+    def _stall_evidence(self, node: Node, *, now_ms: int) -> str:
         """Return evidence that only this node is stalled, or an empty string."""
-        limits, held = self.limits, self._held[node.id]
+        limits, held = self.limits, self._tracked[node.id]
         since_ms = now_ms - limits.watchdog_stuck_ms
         stuck = [each for each in held.values() if each.since_ms <= since_ms]
-        if len(stuck) < limits.watchdog_stuck_min or self._moved_at_ms.get(node.id, 0) > since_ms:
+        if (
+            len(stuck) < limits.watchdog_stuck_min
+            or self._last_progress_ms.get(node.id, 0) > since_ms
+        ):
             return ""
         processes = {each.process for each in held.values()}
-        elsewhere = Counter(process for _, other, process in self._moved if other != node.id)
+        elsewhere = Counter(
+            process for _, other, process in self._progress_events if other != node.id
+        )
         if any(elsewhere[process] < limits.watchdog_stuck_min for process in processes):
             return ""
-        for name, others in self._held.items():
+        for name, others in self._tracked.items():
             is_slow_there = any(
                 each.since_ms <= since_ms and each.process in processes for each in others.values()
             )
             if name != node.id and is_slow_there:
                 return ""
-        moved = sum(elsewhere[process] for process in processes)
+        progress_count = sum(elsewhere[process] for process in processes)
         return (
             f"{len(stuck)} executions on this node made no progress for "
             f"{limits.watchdog_stuck_ms // 1_000} s and none finished, while the same "
-            f"processes made progress {moved} times on other nodes"
+            f"processes made progress {progress_count} times on other nodes"
         )
 
 
-def _work(execution: Execution) -> _Work:
+def _progress_of(execution: Execution) -> _Progress:
     progress = execution.progress
     steps = progress.steps if progress is not None else 0
-    return _Work(execution.token, execution.sequence, steps)
+    return _Progress(execution.token, execution.sequence, steps)

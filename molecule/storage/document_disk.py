@@ -28,8 +28,8 @@ _STATEMENTS: Final = (
     "CREATE INDEX documents_by_touch ON documents (touched_at_ms)",
 )
 _DIGITS_PER_FOLDER: Final = 2
-_ASKED_AT_ONCE: Final = 500
-_PAGES_AT_ONCE: Final = 512
+_QUERY_BATCH_SIZE: Final = 500
+_VACUUM_BATCH_PAGES: Final = 512
 """The number of pages vacuumed per step, which limits how long a write must wait."""
 
 
@@ -58,13 +58,13 @@ class DocumentDisk:
             for left_over in self._temporary.iterdir():
                 left_over.unlink()
             if not self._path.exists():
-                self._refuse_files_without_table()
+                self._require_no_document_files()
                 self._create()
-            self._connection = self._opened()
-            self._named = {path for path in folder.iterdir() if path.is_dir()}
+            self._connection = self._connect_and_check()
+            self._synced_directories = {path for path in folder.iterdir() if path.is_dir()}
             """The subdirectories whose names are known to be durable."""
-            schema.sync_folder(folder)
-            schema.sync_folder(folder.parent)
+            schema.sync_directory(folder)
+            schema.sync_directory(folder.parent)
 
     def close(self) -> None:
         """Close the database connection."""
@@ -76,10 +76,10 @@ class DocumentDisk:
             (touched,) = self._connection.execute(
                 "SELECT max(touched_at_ms) FROM documents"
             ).fetchone()
-            (told,) = self._connection.execute(
+            (saved_clock,) = self._connection.execute(
                 "SELECT max(value) FROM meta WHERE name = 'now_ms'"
             ).fetchone()
-        return max(touched or 0, told or 0)
+        return max(touched or 0, saved_clock or 0)
 
     def write_temporary(self, name: str, payload: bytes) -> Path:
         """Write and sync a temporary file. Any thread may call this with a unique `name`."""
@@ -102,8 +102,8 @@ class DocumentDisk:
         Return the digests from both arguments that now exist.
         """
         with schema.storage_errors(self._folder):
-            self._name_files(puts)
-            here = self._present(touches)
+            self._move_files_into_place(puts)
+            existing = self._present(touches)
             self._connection.execute("BEGIN IMMEDIATE")
             try:
                 self._connection.executemany(
@@ -114,49 +114,49 @@ class DocumentDisk:
                 )
                 self._connection.executemany(
                     "UPDATE documents SET touched_at_ms = max(touched_at_ms, ?) WHERE digest = ?",
-                    [(now_ms, digest) for digest in here],
+                    [(now_ms, digest) for digest in existing],
                 )
                 self._connection.execute("COMMIT")
             except BaseException:
                 self._connection.rollback()
                 raise
-        return frozenset(here) | {put.digest for put in puts}
+        return frozenset(existing) | {put.digest for put in puts}
 
     def read(self, digest: str) -> bytes | None:
         """Return a document's unverified bytes, or None if it is absent. Thread-safe."""
-        with schema.storage_errors(self._path), closing(self._reading()) as connection:
-            found = connection.execute(
+        with schema.storage_errors(self._path), closing(self._connect_read_only()) as connection:
+            row = connection.execute(
                 "SELECT body FROM documents WHERE digest = ?", (digest,)
             ).fetchone()
-            if found is None:
+            if row is None:
                 return None
-            if found[0] is not None:
-                return bytes(found[0])
+            if row[0] is not None:
+                return bytes(row[0])
             try:
-                return self._place(digest).read_bytes()
+                return self._file_path(digest).read_bytes()
             except FileNotFoundError:
                 return b""
 
-    def set_aside(self, digest: str, *, keep_max: int) -> bool:
+    def quarantine(self, digest: str, *, keep_max: int) -> bool:
         """Move a corrupt document to `damaged/` for inspection. Return whether it was moved.
 
         Only the newest `keep_max` are kept, so that they do not fill a failing disk.
         """
         with schema.storage_errors(self._folder):
             # Another write may have repaired the document since it was read.
-            left = self.read(digest)
-            if left is None or hashlib.sha256(left).hexdigest() == digest:
+            payload = self.read(digest)
+            if payload is None or hashlib.sha256(payload).hexdigest() == digest:
                 return False
             self._connection.execute("DELETE FROM documents WHERE digest = ?", (digest,))
             try:
-                (self._damaged / digest).write_bytes(left)
+                (self._damaged / digest).write_bytes(payload)
             except OSError:
                 # The copy is only for inspection. On a full disk, skip it so that the reader can
                 # try another voter.
                 (self._damaged / digest).unlink(missing_ok=True)
-            self._place(digest).unlink(missing_ok=True)
-            aside = sorted(self._damaged.iterdir(), key=lambda path: path.stat().st_mtime_ns)
-            for path in aside[: max(0, len(aside) - keep_max)]:
+            self._file_path(digest).unlink(missing_ok=True)
+            quarantined = sorted(self._damaged.iterdir(), key=lambda path: path.stat().st_mtime_ns)
+            for path in quarantined[: max(0, len(quarantined) - keep_max)]:
                 path.unlink(missing_ok=True)
         return True
 
@@ -165,7 +165,7 @@ class DocumentDisk:
         with schema.storage_errors(self._path):
             return frozenset(self._present(digests))
 
-    def old(self, before_ms: int, after: str, limit: int) -> list[str]:
+    def untouched_since(self, before_ms: int, after: str, limit: int) -> list[str]:
         """Return the next `limit` digests after `after` not touched since `before_ms`."""
         with schema.storage_errors(self._path):
             return [
@@ -198,10 +198,10 @@ class DocumentDisk:
                 self._connection.rollback()
                 raise
             for digest in removed:
-                self._place(digest).unlink(missing_ok=True)
+                self._file_path(digest).unlink(missing_ok=True)
         return len(removed)
 
-    def sweep(self, prefix: str) -> int:
+    def remove_orphans(self, prefix: str) -> int:
         """Delete the files that a crash left without a row in one subdirectory; count them."""
         swept = 0
         with schema.storage_errors(self._folder):
@@ -225,51 +225,53 @@ class DocumentDisk:
                 return False
             # Run this as a script. `execute` steps a statement without rows only once, which frees
             # one page.
-            self._connection.executescript(f"PRAGMA incremental_vacuum({_PAGES_AT_ONCE})")
+            self._connection.executescript(f"PRAGMA incremental_vacuum({_VACUUM_BATCH_PAGES})")
         return True
 
-    def note_time(self, now_ms: int) -> None:
+    def save_clock(self, now_ms: int) -> None:
         """Persist the store's clock, so that it continues from this time after a restart."""
         with schema.storage_errors(self._path):
             self._connection.execute("INSERT OR REPLACE INTO meta VALUES ('now_ms', ?)", (now_ms,))
 
-    def _place(self, digest: str) -> Path:
+    def _file_path(self, digest: str) -> Path:
         return self._folder / digest[:_DIGITS_PER_FOLDER] / digest[_DIGITS_PER_FOLDER:]
 
-    def _name_files(self, puts: Sequence[Put]) -> None:
+    def _move_files_into_place(self, puts: Sequence[Put]) -> None:
         changed: set[Path] = set()
         for put in puts:
             if put.file is None:
                 continue
-            place = self._place(put.digest)
-            if place.parent not in self._named:
+            target = self._file_path(put.digest)
+            if target.parent not in self._synced_directories:
                 # The directory may remain from an earlier write that failed on a full disk.
-                place.parent.mkdir(mode=0o700, exist_ok=True)
+                target.parent.mkdir(mode=0o700, exist_ok=True)
                 changed.add(self._folder)
-            put.file.rename(place)
-            changed.add(place.parent)
+            put.file.rename(target)
+            changed.add(target.parent)
         for folder in sorted(changed):
-            schema.sync_folder(folder)
-        self._named |= changed
+            schema.sync_directory(folder)
+        self._synced_directories |= changed
 
     def _present(self, digests: Collection[str]) -> list[str]:
-        asked = sorted(set(digests))
-        found: list[str] = []
-        for start in range(0, len(asked), _ASKED_AT_ONCE):
-            part = asked[start : start + _ASKED_AT_ONCE]
-            marks = ",".join("?" * len(part))
+        unique = sorted(set(digests))
+        existing: list[str] = []
+        for start in range(0, len(unique), _QUERY_BATCH_SIZE):
+            batch = unique[start : start + _QUERY_BATCH_SIZE]
+            placeholders = ",".join("?" * len(batch))
             rows = self._connection.execute(
                 # Only the number of placeholders is interpolated.
                 "SELECT digest, body IS NULL FROM documents "  # noqa: S608
-                f"WHERE digest IN ({marks})",
-                part,
+                f"WHERE digest IN ({placeholders})",
+                batch,
             ).fetchall()
-            found.extend(
-                digest for digest, in_file in rows if not in_file or self._place(digest).is_file()
+            existing.extend(
+                digest
+                for digest, in_file in rows
+                if not in_file or self._file_path(digest).is_file()
             )
-        return found
+        return existing
 
-    def _refuse_files_without_table(self) -> None:
+    def _require_no_document_files(self) -> None:
         if next(self._folder.glob("[0-9a-f][0-9a-f]/*"), None) is not None:
             raise DamagedData(
                 f"{self._path} is missing although {self._folder} contains documents; "
@@ -278,9 +280,9 @@ class DocumentDisk:
             )
 
     def _create(self) -> None:
-        making = self._path.with_name("documents.db.creating")
-        schema.remove_with_journal(making)
-        with closing(sqlite3.connect(making, isolation_level=None)) as connection:
+        temporary_path = self._path.with_name("documents.db.creating")
+        schema.remove_database(temporary_path)
+        with closing(sqlite3.connect(temporary_path, isolation_level=None)) as connection:
             # Set this before creating any table. Changing it later requires rewriting the whole
             # file.
             connection.execute(f"PRAGMA auto_vacuum={schema.INCREMENTAL}")
@@ -288,21 +290,21 @@ class DocumentDisk:
             for statement in _STATEMENTS:
                 connection.execute(statement)
             connection.execute("INSERT INTO meta VALUES ('schema', ?)", (VERSION,))
-        schema.publish(making, self._path)
+        schema.publish(temporary_path, self._path)
 
-    def _opened(self) -> sqlite3.Connection:
+    def _connect_and_check(self) -> sqlite3.Connection:
         if self._path.stat().st_size == 0:
             raise DamagedData(f"{self._path} is empty; replace this node", path=str(self._path))
-        schema.write_journal_again(self._path)
+        schema.rewrite_wal(self._path)
         connection = sqlite3.connect(self._path, isolation_level=None, check_same_thread=False)
         try:
-            for setting in schema.settings():
+            for setting in schema.connection_pragmas():
                 connection.execute(setting)
-            fault = connection.execute("PRAGMA quick_check(1)").fetchone()[0]
-            if fault != "ok":
-                raise DamagedData(f"{self._path} is corrupt: {fault}", path=str(self._path))
-            found = connection.execute("SELECT value FROM meta WHERE name = 'schema'").fetchone()
-            if found is None or found[0] > VERSION:
+            check_result = connection.execute("PRAGMA quick_check(1)").fetchone()[0]
+            if check_result != "ok":
+                raise DamagedData(f"{self._path} is corrupt: {check_result}", path=str(self._path))
+            row = connection.execute("SELECT value FROM meta WHERE name = 'schema'").fetchone()
+            if row is None or row[0] > VERSION:
                 raise DamagedData(
                     f"{self._path} was written by a newer version of Molecule; run that "
                     "version or a later one",
@@ -314,7 +316,7 @@ class DocumentDisk:
             raise
         return connection
 
-    def _reading(self) -> sqlite3.Connection:
+    def _connect_read_only(self) -> sqlite3.Connection:
         connection = sqlite3.connect(self._path, isolation_level=None)
         connection.execute("PRAGMA query_only=1")
         connection.execute("PRAGMA busy_timeout=5000")

@@ -13,12 +13,12 @@ from pathlib import Path
 from typing import Any, Final
 
 from molecule.model.errors import DamagedData, DiskFailed, MoleculeError, StorageFull
-from molecule.storage import row_sums
+from molecule.storage import row_checksums
 
-SUMS_VERSION: Final = 2
+CHECKSUMS_VERSION: Final = 2
 """The schema version that added checksums to timelines, history, dead letters and sweep cursors."""
 
-VERSION: Final = SUMS_VERSION
+VERSION: Final = CHECKSUMS_VERSION
 INCREMENTAL: Final = 2
 """The auto-vacuum mode that lets `StateStore.shrink` return pages to the file system."""
 
@@ -58,7 +58,7 @@ TABLES: Final[dict[str, tuple[str, ...]]] = {
 }
 """Every table that a snapshot contains, with its columns in the order that rows are written."""
 
-SUMS_ADDED: Final = ("timeline", "history", "dead_letters")
+TABLES_WITH_ADDED_CHECKSUM: Final = ("timeline", "history", "dead_letters")
 """The tables that gained a checksum column in `CHECKSUMS_VERSION`. It is NULL in older rows."""
 
 _STATEMENTS: Final = (
@@ -107,13 +107,13 @@ _SETTINGS: Final = (
     "PRAGMA cache_size=-4096",
     "PRAGMA journal_size_limit=67108864",
 )
-_PIECE_BYTES: Final = 1024 * 1024
-_FULL: Final = frozenset({errno.ENOSPC, errno.EDQUOT})
-_SHORT: Final = frozenset({errno.EMFILE, errno.ENFILE})
+_CHUNK_BYTES: Final = 1024 * 1024
+_DISK_FULL_ERRNOS: Final = frozenset({errno.ENOSPC, errno.EDQUOT})
+_OUT_OF_DESCRIPTORS_ERRNOS: Final = frozenset({errno.EMFILE, errno.ENFILE})
 """Errors that mean file descriptors ran out, not that the data is corrupt."""
 
 
-def settings() -> tuple[str, ...]:
+def connection_pragmas() -> tuple[str, ...]:
     """Return the PRAGMA statements to run on every new connection."""
     return _SETTINGS
 
@@ -122,15 +122,15 @@ def create(path: Path) -> None:
     """Durably create an empty `state.db` at `path`. Raises `DamagedData` if it exists."""
     if path.exists():
         raise DamagedData(f"{path} already exists and will not be overwritten", path=str(path))
-    making = path.with_name(path.name + ".creating")
+    temporary_path = path.with_name(path.name + ".creating")
     with storage_errors(path):
-        remove_with_journal(making)
-        with closing(sqlite3.connect(making, isolation_level=None)) as connection:
-            build(connection)
-        publish(making, path)
+        remove_database(temporary_path)
+        with closing(sqlite3.connect(temporary_path, isolation_level=None)) as connection:
+            create_tables(connection)
+        publish(temporary_path, path)
 
 
-def build(connection: sqlite3.Connection) -> None:
+def create_tables(connection: sqlite3.Connection) -> None:
     """Create all tables in an empty database and record the schema version."""
     # Set this before creating any table. Changing it later requires rewriting the whole file.
     connection.execute(f"PRAGMA auto_vacuum={INCREMENTAL}")
@@ -147,14 +147,14 @@ def build(connection: sqlite3.Connection) -> None:
     connection.execute("COMMIT")
 
 
-def publish(making: Path, path: Path) -> None:
+def publish(temporary_path: Path, path: Path) -> None:
     """Durably rename a closed database to `path`. Raises `StorageFull` if it is incomplete."""
-    if journal_bytes(making):
+    if wal_bytes(temporary_path):
         # Closing a database checkpoints its WAL, but fails silently if the disk is full.
         raise StorageFull(f"the disk that holds {path} is full", path=str(path))
-    sync_file(making)
-    making.rename(path)
-    sync_folder(path.parent)
+    sync_file(temporary_path)
+    temporary_path.rename(path)
+    sync_directory(path.parent)
 
 
 def check(path: Path) -> None:
@@ -169,49 +169,51 @@ def check(path: Path) -> None:
             path=str(path),
         )
     if path.stat().st_size == 0:
-        raise DamagedData(f"{path} is empty; {_RESTORE}", path=str(path))
+        raise DamagedData(f"{path} is empty; {_RESTORE_ADVICE}", path=str(path))
     with storage_errors(path):
-        write_journal_again(path)
+        rewrite_wal(path)
     with storage_errors(path), closing(sqlite3.connect(path, isolation_level=None)) as connection:
-        version = _version(connection, path)
-        fault = connection.execute("PRAGMA quick_check(1)").fetchone()[0]
-        if fault != "ok":
-            raise DamagedData(f"{path} is corrupt: {fault}; {_RESTORE}", path=str(path))
+        version = _read_version(connection, path)
+        check_result = connection.execute("PRAGMA quick_check(1)").fetchone()[0]
+        if check_result != "ok":
+            raise DamagedData(
+                f"{path} is corrupt: {check_result}; {_RESTORE_ADVICE}", path=str(path)
+            )
         connection.execute("PRAGMA journal_mode=WAL")
         connection.execute("BEGIN IMMEDIATE")
         # BEGIN alone writes nothing, so a read-only file would go unnoticed until the first flush.
         connection.execute("UPDATE meta SET value = ? WHERE name = 'schema'", (VERSION,))
-        for table in SUMS_ADDED if version < SUMS_VERSION else ():
+        for table in TABLES_WITH_ADDED_CHECKSUM if version < CHECKSUMS_VERSION else ():
             connection.execute(f"ALTER TABLE {table} ADD COLUMN sum INTEGER")
         connection.execute("COMMIT")
 
 
-def whole(path: Path, table: str, row: Sequence[Any]) -> Sequence[Any]:
+def verify_row(path: Path, table: str, row: Sequence[Any]) -> Sequence[Any]:
     """Return `row` without its checksum. Raises `DamagedData` if the checksum is wrong."""
-    if not row_sums.is_whole(row):
+    if not row_checksums.is_intact(row):
         raise DamagedData(
-            f"{path} is corrupt: a row in table {table!r} does not match its checksum; {_RESTORE}",
+            f"{path} is corrupt: a row in table {table!r} does not match its checksum; {_RESTORE_ADVICE}",
             path=str(path),
         )
     return row[:-1]
 
 
-_RESTORE: Final = (
+_RESTORE_ADVICE: Final = (
     "stop this node, keep its data directory for inspection, and replace the node or "
     "restore it from a backup"
 )
 
 
-def _version(connection: sqlite3.Connection, path: Path) -> int:
-    known = {
+def _read_version(connection: sqlite3.Connection, path: Path) -> int:
+    tables = {
         name for (name,) in connection.execute("SELECT name FROM sqlite_master WHERE type='table'")
     }
-    if "meta" not in known:
-        raise DamagedData(f"{path} is not a Molecule database; {_RESTORE}", path=str(path))
-    found = connection.execute("SELECT value FROM meta WHERE name = 'schema'").fetchone()
-    version = found[0] if found else None
+    if "meta" not in tables:
+        raise DamagedData(f"{path} is not a Molecule database; {_RESTORE_ADVICE}", path=str(path))
+    row = connection.execute("SELECT value FROM meta WHERE name = 'schema'").fetchone()
+    version = row[0] if row else None
     if not isinstance(version, int) or version < 1:
-        raise DamagedData(f"{path} has no schema version; {_RESTORE}", path=str(path))
+        raise DamagedData(f"{path} has no schema version; {_RESTORE_ADVICE}", path=str(path))
     if version > VERSION:
         raise DamagedData(
             f"{path} was written by a newer version of Molecule (schema {version}; this "
@@ -220,9 +222,11 @@ def _version(connection: sqlite3.Connection, path: Path) -> int:
             schema=version,
             schema_known=VERSION,
         )
-    missing = sorted(set(TABLES) - known)
+    missing = sorted(set(TABLES) - tables)
     if missing:
-        raise DamagedData(f"{path} is missing the tables {missing}; {_RESTORE}", path=str(path))
+        raise DamagedData(
+            f"{path} is missing the tables {missing}; {_RESTORE_ADVICE}", path=str(path)
+        )
     return version
 
 
@@ -232,18 +236,18 @@ def storage_errors(path: Path) -> Iterator[None]:
     try:
         yield
     except sqlite3.Error as error:
-        raise told(path, error) from error
+        raise translate_error(path, error) from error
     except OSError as error:
-        raise told(path, error) from error
+        raise translate_error(path, error) from error
 
 
-def told(path: Path, error: sqlite3.Error | OSError) -> MoleculeError:
+def translate_error(path: Path, error: sqlite3.Error | OSError) -> MoleculeError:
     """Return the Molecule error that corresponds to an OS or SQLite error at `path`."""
     if isinstance(error, OSError):
-        if error.errno in _FULL:
+        if error.errno in _DISK_FULL_ERRNOS:
             return StorageFull(f"the disk that holds {path} is full", path=str(path))
-        may_pass = error.errno == errno.EIO or error.errno in _SHORT
-        kind = DiskFailed if may_pass else DamagedData
+        is_transient = error.errno == errno.EIO or error.errno in _OUT_OF_DESCRIPTORS_ERRNOS
+        kind = DiskFailed if is_transient else DamagedData
         return kind(f"{path} cannot be used: {error.strerror or error}", path=str(path))
     code = getattr(error, "sqlite_errorcode", 0)
     if code == sqlite3.SQLITE_IOERR_SHMSIZE:
@@ -255,20 +259,20 @@ def told(path: Path, error: sqlite3.Error | OSError) -> MoleculeError:
         case sqlite3.SQLITE_FULL:
             return StorageFull(f"the disk that holds {path} is full", path=str(path))
         case sqlite3.SQLITE_READONLY | sqlite3.SQLITE_CANTOPEN | sqlite3.SQLITE_PERM:
-            what = (
+            problem = (
                 "cannot be written; make the file, its directory and its disk writable "
                 "for this user"
             )
         case sqlite3.SQLITE_BUSY | sqlite3.SQLITE_LOCKED:
-            what = "is locked by another process; stop that process first"
+            problem = "is locked by another process; stop that process first"
         case sqlite3.SQLITE_CORRUPT | sqlite3.SQLITE_NOTADB:
-            what = f"is corrupt; {_RESTORE}"
+            problem = f"is corrupt; {_RESTORE_ADVICE}"
         case sqlite3.SQLITE_IOERR:
-            what = "could not be read or synced; check the disk before restarting this node"
-            return DiskFailed(f"{path} {what} (SQLite: {error})", path=str(path))
+            problem = "could not be read or synced; check the disk before restarting this node"
+            return DiskFailed(f"{path} {problem} (SQLite: {error})", path=str(path))
         case _:
-            what = "cannot be used"
-    return DamagedData(f"{path} {what} (SQLite: {error})", path=str(path))
+            problem = "cannot be used"
+    return DamagedData(f"{path} {problem} (SQLite: {error})", path=str(path))
 
 
 def _lacks_descriptors() -> bool:
@@ -276,37 +280,37 @@ def _lacks_descriptors() -> bool:
     try:
         os.close(os.open(os.devnull, os.O_RDONLY))
     except OSError as error:
-        return error.errno in _SHORT
+        return error.errno in _OUT_OF_DESCRIPTORS_ERRNOS
     return False
 
 
-def write_journal_again(path: Path) -> None:
+def rewrite_wal(path: Path) -> None:
     """Rewrite and sync a database's WAL before SQLite reads it.
 
     After a failed sync, the kernel treats pages as clean that never reached the disk. SQLite would
     checkpoint transactions from those pages into the database, and a power loss could leave the
     checkpoint half done. Only writing the same bytes again makes a later sync effective.
     """
-    if not journal_bytes(path):
+    if not wal_bytes(path):
         return
-    with _journal_of(path).open("r+b", buffering=0) as file:
+    with _wal_path(path).open("r+b", buffering=0) as file:
         # Work in chunks, because the WAL may be far larger than the available memory.
-        while piece := file.read(_PIECE_BYTES):
-            rest, place = memoryview(piece), file.tell() - len(piece)
+        while chunk := file.read(_CHUNK_BYTES):
+            rest, offset = memoryview(chunk), file.tell() - len(chunk)
             while rest:
-                written = os.pwrite(file.fileno(), rest, place)
-                rest, place = rest[written:], place + written
+                written = os.pwrite(file.fileno(), rest, offset)
+                rest, offset = rest[written:], offset + written
         os.fsync(file.fileno())
 
 
-def _journal_of(path: Path) -> Path:
+def _wal_path(path: Path) -> Path:
     return path.with_name(f"{path.name}-wal")
 
 
-def journal_bytes(path: Path) -> int:
+def wal_bytes(path: Path) -> int:
     """Return the size of a database's WAL, or 0 if it has none."""
     try:
-        return _journal_of(path).stat().st_size
+        return _wal_path(path).stat().st_size
     except FileNotFoundError:
         return 0
 
@@ -320,7 +324,7 @@ def sync_file(path: Path) -> None:
         os.close(descriptor)
 
 
-def sync_folder(path: Path) -> None:
+def sync_directory(path: Path) -> None:
     """Make the entries of a directory durable."""
     descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
     try:
@@ -329,7 +333,7 @@ def sync_folder(path: Path) -> None:
         os.close(descriptor)
 
 
-def remove_with_journal(path: Path) -> None:
+def remove_database(path: Path) -> None:
     """Delete a database and its SQLite side files. Missing files are ignored."""
     for suffix in ("", "-wal", "-shm", "-journal"):
         path.with_name(path.name + suffix).unlink(missing_ok=True)

@@ -18,12 +18,12 @@ import aiosqlite
 
 from molecule.config import Limits
 from molecule.model.errors import LimitExceeded, MoleculeError, StorageFull
-from molecule.model.retention import RetentionClass
-from molecule.storage import queries, readers, schema, sweeping, transaction
-from molecule.storage.lock import FolderLock
-from molecule.storage.overlay import Overlay
-from molecule.storage.readers import Readers
-from molecule.storage.row_sums import with_track
+from molecule.model.runtime.retention_classes import RetentionClass
+from molecule.storage import flush_statements, read_pool, retention_sql, schema, sql_queries
+from molecule.storage.directory_lock import DirectoryLock
+from molecule.storage.read_pool import ReadPool
+from molecule.storage.retention_sql import Usage
+from molecule.storage.row_checksums import with_track
 from molecule.storage.rows import (
     Batch,
     DeadLetterPage,
@@ -37,11 +37,11 @@ from molecule.storage.rows import (
     SnapshotRow,
     TimelineRow,
 )
-from molecule.storage.snapshot import Copies, SnapshotReader, read_mark
-from molecule.storage.sweeping import Usage
+from molecule.storage.snapshot_stream import SnapshotReader, SnapshotReaders, read_mark
+from molecule.storage.write_buffer import WriteBuffer
 
 _TIMELINE_START: Final = (0, -1)
-_NAMES_AT_ONCE: Final = 500
+_PAYLOAD_BATCH_SIZE: Final = 500
 _NO_PROCESSES: Final[Mapping[tuple[str, str], int]] = {}
 
 
@@ -53,7 +53,7 @@ class StateStore:
         path: Path,
         limits: Limits,
         *,
-        lock: FolderLock,
+        lock: DirectoryLock,
         mark: Mark,
         writer: aiosqlite.Connection,
         readers: Sequence[aiosqlite.Connection],
@@ -64,14 +64,14 @@ class StateStore:
         self._mark = mark
         self._writer = writer
         self._readers = tuple(readers)
-        reading = Readers(path, self._readers)
-        self._all, self._search = reading.by_key, reading.among_many
-        self._overlay = Overlay(mark)
+        pool = ReadPool(path, self._readers)
+        self._lookup, self._scan = pool.lookup, pool.scan
+        self._buffer = WriteBuffer(mark)
         self._flushing = asyncio.Lock()
-        self._roomy = asyncio.Event()
-        self._roomy.set()
+        self._has_space = asyncio.Event()
+        self._has_space.set()
         self._broken: MoleculeError | None = None
-        self._copies = Copies(path, limits)
+        self._snapshot_readers = SnapshotReaders(path, limits)
 
     @classmethod
     async def create(cls, path: Path, *, limits: Limits) -> Self:
@@ -87,14 +87,14 @@ class StateStore:
         from a newer version, locked or not writable. An untrustworthy store is never replaced by an
         empty one.
         """
-        lock = FolderLock.take(path.parent, path.name + ".lock")
+        lock = DirectoryLock.take(path.parent, path.name + ".lock")
         opened: list[aiosqlite.Connection] = []
         try:
             await asyncio.to_thread(schema.check, path)
             with schema.storage_errors(path):
-                for number in range(1 + readers.COUNT):
+                for number in range(1 + read_pool.COUNT):
                     opened.append(await aiosqlite.connect(path, isolation_level=None))
-                    for setting in schema.settings():
+                    for setting in schema.connection_pragmas():
                         await opened[-1].execute(setting)
                     if number:
                         await opened[-1].execute("PRAGMA query_only=1")
@@ -123,26 +123,26 @@ class StateStore:
     @property
     def staged_rows(self) -> int:
         """The number of rows that are waiting for a flush."""
-        return self._overlay.row_count
+        return self._buffer.row_count
 
     @property
     def is_full(self) -> bool:
         """Whether the write buffer is full. If so, await `wait_for_space` before applying more."""
         return (
-            self._overlay.row_count >= self._limits.staged_rows_max
-            or self._overlay.size_bytes >= self._limits.staged_bytes_max
+            self._buffer.row_count >= self._limits.staged_rows_max
+            or self._buffer.size_bytes >= self._limits.staged_bytes_max
         )
 
     def stage(self, batch: Batch) -> None:
         """Buffer a batch without blocking. It is readable at once, and durable after `flush`."""
-        self._overlay.stage(batch)
+        self._buffer.stage(batch)
         if self.is_full:
-            self._roomy.clear()
+            self._has_space.clear()
 
-    async def room(self) -> None:
+    async def wait_for_space(self) -> None:
         """Wait until the write buffer is no longer full. Another task must be flushing."""
         while self.is_full and self._broken is None:
-            await self._roomy.wait()
+            await self._has_space.wait()
         if self._broken is not None:
             raise self._broken
 
@@ -156,11 +156,11 @@ class StateStore:
         async with self._flushing:
             if self._broken is not None:
                 raise self._broken
-            batches = self._overlay.ready()
+            batches = self._buffer.ready()
             if not batches:
                 return self._mark
             mark = batches[-1].mark or self._mark
-            statements = await asyncio.to_thread(transaction.merged, batches, mark)
+            statements = await asyncio.to_thread(flush_statements.merge_batches, batches, mark)
             try:
                 with schema.storage_errors(self._path):
                     await self._write(statements)
@@ -168,15 +168,15 @@ class StateStore:
                 raise
             except MoleculeError as error:
                 self._broken = error
-                self._roomy.set()
+                self._has_space.set()
                 raise
-            self._overlay.settle(batches)
+            self._buffer.drop_flushed(batches)
             self._mark = mark
             if not self.is_full:
-                self._roomy.set()
+                self._has_space.set()
             return mark
 
-    async def _write(self, statements: Iterable[transaction.Statement]) -> None:
+    async def _write(self, statements: Iterable[flush_statements.Statement]) -> None:
         # An earlier flush may have been cancelled midway. Its statements are ahead of these in the
         # writer thread's queue, so this rollback ends any transaction that it left open.
         await self._writer.rollback()
@@ -191,7 +191,7 @@ class StateStore:
 
     async def sweep(
         self,
-        horizons: Mapping[RetentionClass, int],
+        cutoffs: Mapping[RetentionClass, int],
         processes: Mapping[tuple[str, str], int] = _NO_PROCESSES,
         *,
         limit: int,
@@ -205,19 +205,23 @@ class StateStore:
         async with self._flushing:
             if self._broken is not None:
                 raise self._broken
-            for unit, before_ms in sweeping.due(horizons, processes):
+            for unit, before_ms in retention_sql.units_with_cutoffs(cutoffs, processes):
                 if not before_ms:
                     continue
-                kept = await self._all(sweeping.PLACE, (unit.name,))
-                place, place_sum = sweeping.place(kept[0][0] if kept else "")
-                self._whole("meta", (unit.name, place, place_sum))
-                found = await self._all(
-                    *sweeping.chosen(unit, before_ms=before_ms, place=place, limit=limit)
+                cursor_rows = await self._lookup(retention_sql.SELECT_CURSOR, (unit.name,))
+                cursor, cursor_checksum = retention_sql.parse_cursor(
+                    cursor_rows[0][0] if cursor_rows else ""
                 )
-                if found:
+                self._verify_row("meta", (unit.name, cursor, cursor_checksum))
+                stored = await self._lookup(
+                    *retention_sql.select_expired(
+                        unit, before_ms=before_ms, place=cursor, limit=limit
+                    )
+                )
+                if stored:
                     with schema.storage_errors(self._path):
-                        await self._write(sweeping.deletes(unit, found))
-                    return {unit.retention_class.value: sum(all(row[2:3]) for row in found)}
+                        await self._write(retention_sql.delete_statements(unit, stored))
+                    return {unit.retention_class.value: sum(all(row[2:3]) for row in stored)}
         return {}
 
     async def shrink(self, *, pages: int, keep_percent: int) -> bool:
@@ -228,12 +232,12 @@ class StateStore:
         """
         async with self._flushing:
             with schema.storage_errors(self._path):
-                if not keep_percent and await self._copies.give_up():
-                    await self._on_writer("PRAGMA wal_checkpoint(TRUNCATE)")
-                (count,) = (await self._on_writer("PRAGMA page_count"))[0]
-                (free,) = (await self._on_writer("PRAGMA freelist_count"))[0]
+                if not keep_percent and await self._snapshot_readers.abort_if_wal_large():
+                    await self._query_writer("PRAGMA wal_checkpoint(TRUNCATE)")
+                (count,) = (await self._query_writer("PRAGMA page_count"))[0]
+                (free,) = (await self._query_writer("PRAGMA freelist_count"))[0]
                 spare = free - count * keep_percent // 100
-                (mode,) = (await self._on_writer("PRAGMA auto_vacuum"))[0]
+                (mode,) = (await self._query_writer("PRAGMA auto_vacuum"))[0]
                 if spare <= 0 or mode != schema.INCREMENTAL:
                     return False
                 # Run this as a script. `execute` steps a statement without rows only once, which
@@ -241,10 +245,10 @@ class StateStore:
                 await self._writer.executescript(f"PRAGMA incremental_vacuum({min(spare, pages)})")
                 if not keep_percent:
                     # The space is needed now, so checkpoint and truncate the WAL.
-                    await self._on_writer("PRAGMA wal_checkpoint(TRUNCATE)")
+                    await self._query_writer("PRAGMA wal_checkpoint(TRUNCATE)")
                 return bool(spare > pages)
 
-    async def _on_writer(self, sql: str) -> list[tuple[Any, ...]]:
+    async def _query_writer(self, sql: str) -> list[tuple[Any, ...]]:
         async with self._writer.execute(sql) as cursor:
             return [tuple(row) for row in await cursor.fetchall()]
 
@@ -255,7 +259,7 @@ class StateStore:
 
         This scans all tables, so call it rarely.
         """
-        return tuple(Usage(*row) for row in await self._search(sweeping.USAGE, ()))
+        return tuple(Usage(*row) for row in await self._scan(retention_sql.USAGE, ()))
 
     async def oldest(
         self, name: RetentionClass, *, from_ms: int, before_ms: int, count: int, process: str = ""
@@ -264,16 +268,16 @@ class StateStore:
 
         Only executions that finished in the given time range count. Return None if there are none.
         """
-        asked = sweeping.oldest(
+        query = retention_sql.oldest(
             name, from_ms=from_ms, before_ms=before_ms, count=count, process=process
         )
-        ((at_ms,),) = await self._search(*asked)
+        ((at_ms,),) = await self._scan(*query)
         return None if at_ms is None else int(at_ms)
 
     async def ended_count(self, name: RetentionClass, *, from_ms: int, before_ms: int) -> int:
         """Return how many executions of a retention class finished in the given time range."""
-        asked = sweeping.ended_count(name, from_ms=from_ms, before_ms=before_ms)
-        ((count,),) = await self._search(*asked)
+        query = retention_sql.ended_count(name, from_ms=from_ms, before_ms=before_ms)
+        ((count,),) = await self._scan(*query)
         return int(count)
 
     def snapshot_rows(self) -> Generator[SnapshotRow]:
@@ -287,29 +291,29 @@ class StateStore:
             closing(sqlite3.connect(self._path, isolation_level=None)) as connection,
         ):
             for row in connection.execute("SELECT table_name, key, value, sum FROM snapshot"):
-                yield SnapshotRow(*schema.whole(self._path, "snapshot", row))
+                yield SnapshotRow(*schema.verify_row(self._path, "snapshot", row))
 
     async def payload(self, execution: str, slot: str) -> PayloadRow | None:
         """Return the payload in an execution's slot, or None. Staged changes are included."""
-        staged = self._overlay.payload(execution, slot)
+        staged = self._buffer.payload(execution, slot)
         if staged is not None:
             return None if staged.inline is None and staged.digest is None else staged
-        found = await self._all(queries.PAYLOAD, (execution, slot))
-        return self._payload(found[0]) if found else None
+        stored = await self._lookup(sql_queries.PAYLOAD, (execution, slot))
+        return self._payload(stored[0]) if stored else None
 
-    def _payload(self, found: tuple[Any, ...]) -> PayloadRow:
-        return PayloadRow(*self._whole("payloads", found))
+    def _payload(self, columns: tuple[Any, ...]) -> PayloadRow:
+        return PayloadRow(*self._verify_row("payloads", columns))
 
     async def payloads(
         self, names: Sequence[tuple[str, str]]
     ) -> Mapping[tuple[str, str], PayloadRow]:
         """Return the existing payloads for these (execution, slot) pairs, read in batches."""
-        rows = {name: staged for name in names if (staged := self._overlay.payload(*name))}
+        rows = {name: staged for name in names if (staged := self._buffer.payload(*name))}
         left = [name for name in names if name not in rows]
-        for start in range(0, len(left), _NAMES_AT_ONCE):
-            part = left[start : start + _NAMES_AT_ONCE]
+        for start in range(0, len(left), _PAYLOAD_BATCH_SIZE):
+            part = left[start : start + _PAYLOAD_BATCH_SIZE]
             values = [value for name in part for value in name]
-            for row in await self._all(queries.payloads(len(part)), values):
+            for row in await self._lookup(sql_queries.payloads(len(part)), values):
                 rows[row[0], row[1]] = self._payload(row)
         return {
             name: row
@@ -324,43 +328,47 @@ class StateStore:
         self._check_limit(limit)
         # Read the buffer first. A flush between the two reads can then duplicate a row, but never
         # hide it.
-        staged = self._overlay.timeline(execution)
-        found = await self._all(queries.TIMELINE, (execution, *after, limit))
-        rows = {(row[1], row[2]): TimelineRow(*self._whole("timeline", row)) for row in found}
-        rows.update(
-            {place: row for row in staged if (place := (row.log_index, row.position)) > after}
-        )
-        return tuple(rows[place] for place in sorted(rows)[:limit])
+        staged = self._buffer.timeline(execution)
+        stored = await self._lookup(sql_queries.TIMELINE, (execution, *after, limit))
+        rows = {(row[1], row[2]): TimelineRow(*self._verify_row("timeline", row)) for row in stored}
+        rows.update({key: row for row in staged if (key := (row.log_index, row.position)) > after})
+        return tuple(rows[key] for key in sorted(rows)[:limit])
 
     async def history_one(self, execution: str) -> HistoryRow | None:
         """Return the history row of an execution, or None if it is unfinished or purged.
 
         Staged rows are included.
         """
-        staged = self._overlay.history(execution)
+        staged = self._buffer.history(execution)
         if staged is not None:
             return staged
-        found = await self._all(queries.HISTORY_ONE, (execution,))
-        return self._history(found[0]) if found else None
+        stored = await self._lookup(sql_queries.HISTORY_ONE, (execution,))
+        return self._history(stored[0]) if stored else None
 
-    def _history(self, found: tuple[Any, ...]) -> HistoryRow:
-        row = queries.history_row(found)
-        self._whole("history", (*with_track((*row[:7], row.body), row.track), found[-1]))
+    def _history(self, columns: tuple[Any, ...]) -> HistoryRow:
+        row = sql_queries.history_row(columns)
+        self._verify_row("history", (*with_track((*row[:7], row.body), row.track), columns[-1]))
         return row
 
-    def _whole(self, table: str, found: Sequence[Any]) -> Sequence[Any]:
-        return schema.whole(self._path, table, found)
+    def _verify_row(self, table: str, columns: Sequence[Any]) -> Sequence[Any]:
+        return schema.verify_row(self._path, table, columns)
 
     async def history(self, query: HistoryQuery, *, cursor: str = "", limit: int) -> HistoryPage:
         """Return a page of finished executions, newest first, including staged ones."""
         self._check_limit(limit)
         # Read the buffer first, as in `timeline`. Rows that are in both places are merged.
-        staged = [row for row in self._overlay.ended() if queries.is_found(row, query, cursor)]
-        found = map(self._history, await self._search(*queries.history(query, cursor, limit)))
-        rows = {row.execution: row for row in (*found, *staged)}
-        ordered = sorted(rows.values(), key=queries.history_place, reverse=True)
+        staged = [
+            row
+            for row in self._buffer.history_rows()
+            if sql_queries.matches_history_query(row, query, cursor)
+        ]
+        stored = map(self._history, await self._scan(*sql_queries.history(query, cursor, limit)))
+        rows = {row.execution: row for row in (*stored, *staged)}
+        ordered = sorted(rows.values(), key=sql_queries.history_sort_key, reverse=True)
         page = tuple(ordered[:limit])
-        return HistoryPage(page, queries.history_cursor(page[-1]) if len(ordered) > limit else "")
+        return HistoryPage(
+            page, sql_queries.history_cursor(page[-1]) if len(ordered) > limit else ""
+        )
 
     async def dead_letters(
         self, query: DeadLetterQuery, *, cursor: str = "", limit: int
@@ -369,43 +377,43 @@ class StateStore:
         self._check_limit(limit)
         staged = [
             row
-            for row in self._overlay.dead_letters()
-            if queries.is_letter_found(row, query, cursor)
+            for row in self._buffer.dead_letters()
+            if sql_queries.matches_dead_letter_query(row, query, cursor)
         ]
-        gone = frozenset(self._overlay.letters_gone)
-        read = await self._search(*queries.dead_letters(query, cursor, limit))
-        found = [DeadLetterRow(*self._whole("dead_letters", row)) for row in read]
-        rows = {queries.letter_place(row): row for row in (*found, *staged)}
-        ordered = [rows[place] for place in sorted(rows, reverse=True)]
+        deleted = frozenset(self._buffer.deleted_dead_letters)
+        read = await self._scan(*sql_queries.dead_letters(query, cursor, limit))
+        stored = [DeadLetterRow(*self._verify_row("dead_letters", row)) for row in read]
+        rows = {sql_queries.dead_letter_key(row): row for row in (*stored, *staged)}
+        ordered = [rows[key] for key in sorted(rows, reverse=True)]
         # Count rows that are about to be deleted, or the caller would not request the next page.
         page = ordered[:limit]
         more = len(ordered) > limit
-        left = tuple(row for row in page if queries.letter_place(row) not in gone)
-        return DeadLetterPage(left, queries.dead_letter_cursor(page[-1]) if more else "")
+        left = tuple(row for row in page if sql_queries.dead_letter_key(row) not in deleted)
+        return DeadLetterPage(left, sql_queries.dead_letter_cursor(page[-1]) if more else "")
 
-    async def open_letters(self, settled: Iterable[str]) -> list[tuple[Any, ...]]:
+    async def unresolved_dead_letters(self, resolved: Iterable[str]) -> list[tuple[Any, ...]]:
         """Return the count and earliest time of unresolved dead letters on disk.
 
         There is one row for each process and error class.
         """
-        return await self._search(*queries.open_letters(settled))
+        return await self._scan(*sql_queries.unresolved_dead_letters(resolved))
 
     async def dead_letter(self, log_index: int, position: int) -> DeadLetterRow | None:
         """Return the dead letter with this key, or None. Staged changes are included."""
-        if (log_index, position) in self._overlay.letters_gone:
+        if (log_index, position) in self._buffer.deleted_dead_letters:
             return None
-        staged = self._overlay.dead_letter(log_index, position)
+        staged = self._buffer.dead_letter(log_index, position)
         if staged is not None:
             return staged
-        found = await self._all(queries.DEAD_LETTER_ONE, (log_index, position))
-        return DeadLetterRow(*self._whole("dead_letters", found[0])) if found else None
+        stored = await self._lookup(sql_queries.DEAD_LETTER_ONE, (log_index, position))
+        return DeadLetterRow(*self._verify_row("dead_letters", stored[0])) if stored else None
 
     def snapshot(self) -> AbstractAsyncContextManager[SnapshotReader]:
         """Open a consistent copy of the store as of the last flush. Flushes may continue.
 
         The copy is aborted if disk space is low and the WAL is large; see `SnapshotReaders`.
         """
-        return self._copies.open()
+        return self._snapshot_readers.open()
 
     def _check_limit(self, limit: int) -> None:
         if limit > self._limits.page_size_max:

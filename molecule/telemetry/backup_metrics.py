@@ -34,7 +34,7 @@ class BackupMetrics:
             registry=registry,
         )
 
-    def last(self, *, success_ms: int, verified_ms: int) -> None:
+    def set_last_backup(self, *, success_ms: int, verified_ms: int) -> None:
         """Set the times of the last successful backup and the last verified backup."""
         self._success.set(success_ms / 1000)
         self._verified.set(verified_ms / 1000)

@@ -17,6 +17,6 @@ class CertificateMetrics:
             registry=registry,
         )
 
-    def expires(self, kind: str, at: datetime) -> None:
+    def set_expiry(self, kind: str, at: datetime) -> None:
         """Set the expiry time of the certificate of this kind that is in use."""
         self._expiry.labels(kind).set(at.timestamp())

@@ -6,15 +6,15 @@ from typing import Final
 
 from prometheus_client import CollectorRegistry, Counter, Histogram
 
-from molecule.telemetry.labels import Children, Labels, Names, Shown, total
+from molecule.telemetry.labels import LabelLimiter, Labels, SeriesCache, SnapshotGauge, total
 
-_LONG: Final = (0.01, 0.05, 0.25, 1.0, 5.0, 30.0, 120.0, 600.0, 3600.0, 21600.0)
-_FAILOVER: Final = (0.25, 0.5, 1.0, 2.0, 3.0, 5.0, 10.0, 30.0, 60.0)
+_DURATION_BUCKETS: Final = (0.01, 0.05, 0.25, 1.0, 5.0, 30.0, 120.0, 600.0, 3600.0, 21600.0)
+_FAILOVER_BUCKETS: Final = (0.25, 0.5, 1.0, 2.0, 3.0, 5.0, 10.0, 30.0, 60.0)
 Values = Mapping[Labels, float]
 
 
 @dataclass(frozen=True, slots=True)
-class Standing:
+class ClusterGauges:
     """The current cluster gauge values, by the labels in `_GAUGES`. Empty on followers."""
 
     active: Values = field(default_factory=dict)
@@ -89,41 +89,43 @@ _GAUGES: Final[Mapping[str, tuple[str, Labels, str]]] = {
 class ClusterMetrics:
     """The cluster-wide metrics of a node process."""
 
-    def __init__(self, registry: CollectorRegistry, *, processes: Names, names_max: int) -> None:
+    def __init__(
+        self, registry: CollectorRegistry, *, processes: LabelLimiter, names_max: int
+    ) -> None:
         self._processes = processes
-        self._histograms(registry)
-        self._queues = Names(names_max, width=2)
-        bounds = {"process": processes, "environment": self._queues}
+        self._add_histograms(registry)
+        self._queues = LabelLimiter(names_max, width=2)
+        limiters = {"process": processes, "environment": self._queues}
         self._gauges = {
-            place: Shown(
+            field_name: SnapshotGauge(
                 f"molecule_{name}",
                 f"{text}; reported by the leader.",
                 labels,
                 registry=registry,
-                names=bounds.get(labels[0]),
+                names=limiters.get(labels[0]),
                 fold=max if name.endswith("_seconds") else total,
             )
-            for place, (name, labels, text) in _GAUGES.items()
+            for field_name, (name, labels, text) in _GAUGES.items()
         }
 
-    def _histograms(self, registry: CollectorRegistry) -> None:
-        self._durations = Children(
+    def _add_histograms(self, registry: CollectorRegistry) -> None:
+        self._durations = SeriesCache(
             Histogram(
                 "molecule_execution_duration_seconds",
                 "Time from the acceptance of an execution to its completion; reported by "
                 "the leader.",
                 ("process",),
-                buckets=_LONG,
+                buckets=_DURATION_BUCKETS,
                 registry=registry,
             )
         )
-        self._queued = Children(
+        self._queued = SeriesCache(
             Histogram(
                 "molecule_execution_queue_seconds",
                 "Time from the acceptance of an execution to its first assignment; "
                 "reported by the leader.",
                 ("process",),
-                buckets=_LONG,
+                buckets=_DURATION_BUCKETS,
                 registry=registry,
             )
         )
@@ -131,10 +133,10 @@ class ClusterMetrics:
             "molecule_failover_seconds",
             "Time from the last contact with a lost node to the reassignment of its "
             "executions; reported by the leader.",
-            buckets=_FAILOVER,
+            buckets=_FAILOVER_BUCKETS,
             registry=registry,
         )
-        self._assignments = Children(
+        self._assignments = SeriesCache(
             Counter(
                 "molecule_assignments",
                 "Assignments that ended, by the resulting execution state or `lost`; "
@@ -144,26 +146,26 @@ class ClusterMetrics:
             )
         )
 
-    def show(self, standing: Standing) -> None:
+    def update(self, gauges: ClusterGauges) -> None:
         """Replace all gauge values."""
         # Documents can determine queue names, so release the labels of queues that no longer exist.
-        self._queues.keep(standing.queue_depth)
-        for one in fields(standing):
-            self._gauges[one.name].show(getattr(standing, one.name))
+        self._queues.retain(gauges.queue_depth)
+        for gauge_field in fields(gauges):
+            self._gauges[gauge_field.name].replace(getattr(gauges, gauge_field.name))
 
-    def ended(self, process: str, seconds: float, *, trace: str = "") -> None:
+    def execution_finished(self, process: str, seconds: float, *, trace: str = "") -> None:
         """Record the duration of a finished execution. `trace` is its trace id, if known."""
         self._durations[self._processes.label(process),].observe(seconds, exemplar(trace))
 
-    def began(self, process: str, seconds: float, *, trace: str = "") -> None:
+    def execution_started(self, process: str, seconds: float, *, trace: str = "") -> None:
         """Record the time until an execution's first assignment."""
         self._queued[self._processes.label(process),].observe(seconds, exemplar(trace))
 
-    def recovered(self, seconds: float) -> None:
+    def failover_completed(self, seconds: float) -> None:
         """Record the time from the last contact with a lost node to a reassignment."""
         self._failovers.observe(seconds)
 
-    def assignment_over(self, outcome: str) -> None:
+    def assignment_ended(self, outcome: str) -> None:
         """Count an assignment that ended with `outcome`."""
         self._assignments[outcome,].inc()
 

@@ -5,7 +5,7 @@ from typing import Final
 
 from prometheus_client import CollectorRegistry, Counter
 
-from molecule.telemetry.labels import Names, Shown
+from molecule.telemetry.labels import LabelLimiter, SnapshotGauge
 
 _STATES: Final = {"closed": 0, "half_open": 1, "open": 2}
 _LABELS: Final = ("environment", "connection")
@@ -15,8 +15,8 @@ class GateMetrics:
     """The connection gate metrics of a node process."""
 
     def __init__(self, registry: CollectorRegistry, *, names_max: int) -> None:
-        self._names = Names(names_max, width=2)
-        self._breakers = Shown(
+        self._names = LabelLimiter(names_max, width=2)
+        self._breakers = SnapshotGauge(
             "molecule_connection_breaker_state",
             "Circuit breaker state: 0 closed, 1 half-open, 2 open; reported by the leader.",
             _LABELS,
@@ -30,11 +30,11 @@ class GateMetrics:
             _LABELS,
             registry=registry,
         )
-        self._told: dict[tuple[str, str, str], float] = {}
+        self._last_totals: dict[tuple[str, str, str], float] = {}
 
-    def breakers(self, states: Mapping[tuple[str, str], str]) -> None:
+    def set_breaker_states(self, states: Mapping[tuple[str, str], str]) -> None:
         """Replace the states of all circuit breakers. Followers pass an empty mapping."""
-        self._breakers.show({name: _STATES[state] for name, state in states.items()})
+        self._breakers.replace({name: _STATES[state] for name, state in states.items()})
 
     def throttled(self, name: tuple[str, str, str], total_s: float, *, counts: bool) -> None:
         """Update the running total of throttled time for a connection.
@@ -42,7 +42,7 @@ class GateMetrics:
         `name` is the environment, the connection and the source (`calls` or `executions`). The
         increase is added to the counter only if `counts` is true.
         """
-        before = self._told.get(name, 0.0)
-        self._told[name] = total_s
+        before = self._last_totals.get(name, 0.0)
+        self._last_totals[name] = total_s
         if counts and total_s > before:
             self._throttled.labels(*self._names.bounded(name[:2])).inc(total_s - before)

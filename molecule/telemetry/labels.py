@@ -9,11 +9,11 @@ from prometheus_client.registry import Collector
 
 OTHER: Final = "other"
 Labels = tuple[str, ...]
-Fold = Callable[[float, float], float]
+Combiner = Callable[[float, float], float]
 """A function that combines two values that map to the same labels."""
 
 
-class Names:
+class LabelLimiter:
     """Gives the first `maximum` names their own label values and maps the rest to `other`.
 
     A name consists of the first `width` labels, for example an environment and a connection.
@@ -37,7 +37,7 @@ class Names:
             self._seen.add(name)
         return labels
 
-    def keep(self, names: Iterable[Labels]) -> None:
+    def retain(self, names: Iterable[Labels]) -> None:
         """Forget all names except `names`.
 
         Use only for gauges, since counter series are permanent.
@@ -48,7 +48,7 @@ class Names:
 _Metric = TypeVar("_Metric", Counter, Histogram)
 
 
-class Children(dict[Labels, _Metric]):
+class SeriesCache(dict[Labels, _Metric]):
     """A cache of a metric's series by labels, because the library's lookup is slow."""
 
     def __init__(self, metric: _Metric) -> None:
@@ -56,17 +56,17 @@ class Children(dict[Labels, _Metric]):
         self._metric: Any = metric
 
     def __missing__(self, labels: Labels) -> _Metric:
-        found: _Metric = self._metric.labels(*labels)
-        self[labels] = found
-        return found
+        series: _Metric = self._metric.labels(*labels)
+        self[labels] = series
+        return series
 
 
-def total(one: float, other: float) -> float:
+def total(left: float, right: float) -> float:
     """Add two values. This is the combining function for counts."""
-    return one + other
+    return left + right
 
 
-class Shown(Collector):
+class SnapshotGauge(Collector):
     """A gauge whose series are all replaced atomically.
 
     Scrapes run in a separate thread and never see a partial update.
@@ -79,8 +79,8 @@ class Shown(Collector):
         labels: Labels = (),
         *,
         registry: CollectorRegistry,
-        names: Names | None = None,
-        fold: Fold = max,
+        names: LabelLimiter | None = None,
+        fold: Combiner = max,
     ) -> None:
         self.name, self.documentation, self.labels = name, documentation, labels
         self._names = names
@@ -88,13 +88,13 @@ class Shown(Collector):
         self._values: dict[Labels, float] = {}
         registry.register(self)
 
-    def show(self, values: Mapping[Labels, float]) -> None:
+    def replace(self, values: Mapping[Labels, float]) -> None:
         """Replace all series with `values`."""
-        shown: dict[Labels, float] = {}
+        series: dict[Labels, float] = {}
         for labels, value in values.items():
             name = self._names.bounded(labels) if self._names is not None else labels
-            shown[name] = self._fold(shown[name], value) if name in shown else value
-        self._values = shown
+            series[name] = self._fold(series[name], value) if name in series else value
+        self._values = series
 
     def describe(self) -> list[GaugeMetricFamily]:
         """Return the metric family without values, for the registry's duplicate name check."""

@@ -17,7 +17,7 @@ from typing import Any, Final, Literal
 import structlog
 from structlog.typing import EventDict
 
-Form = Literal["json", "text"]
+LogFormat = Literal["json", "text"]
 
 _LEVELS: Final = {
     "debug": logging.DEBUG,
@@ -26,80 +26,80 @@ _LEVELS: Final = {
     "error": logging.ERROR,
     "critical": logging.CRITICAL,
 }
-_FIRST: Final = (
+_LEADING_KEYS: Final = (
     *("ts", "level", "logger", "msg", "node", "role", "environment", "process", "version"),
     *("execution", "step", "attempt", "token", "trace_id", "code"),
 )
 """The keys that come first in a line, in this order."""
-_SAME: Final = ("process", "step", "code", "kind")
+_REPEAT_KEYS: Final = ("process", "step", "code", "kind")
 """Two lines with the same event are repeats if they also agree on these keys."""
 _SHOWN_PER_WINDOW: Final = 10
 _WINDOW_S: Final = 1.0
-_TEXTS_MAX: Final = 2_000
+_TEXT_LENGTH_MAX: Final = 2_000
 """The maximum length of a library's log message. Tracebacks are not truncated."""
 
-_ABOUT: ContextVar[Mapping[str, object]] = ContextVar("molecule_log_about")
+_CONTEXT: ContextVar[Mapping[str, object]] = ContextVar("molecule_log_about")
 
 
-def about(**facts: object) -> None:
+def set_context(**facts: object) -> None:
     """Set the fields added to every log line of this task and of the tasks it starts later."""
-    _ABOUT.set(facts)
+    _CONTEXT.set(facts)
 
 
-class Repeats:
+class RepeatLimiter:
     """Allows each message ten times per second and reports how many repeats were suppressed."""
 
     def __init__(
         self,
-        tell: Callable[[Mapping[tuple[str, ...], int]], None],
+        report: Callable[[Mapping[tuple[str, ...], int]], None],
         *,
         now_s: Callable[[], float] = time.monotonic,
         later: Callable[[float, Callable[[], None]], None] | None = None,
     ) -> None:
-        self._tell = tell
+        self._report = report
         self._now_s = now_s
         self._later = later or _in_thread
         self._lock = threading.Lock()
-        self._began_s = float("-inf")
+        self._window_start_s = float("-inf")
         self._seen: Counter[tuple[str, ...]] = Counter()
-        self._hidden: Counter[tuple[str, ...]] = Counter()
-        self._hidden_in_all = 0
+        self._suppressed: Counter[tuple[str, ...]] = Counter()
+        self._suppressed_total = 0
 
-    def is_shown(self, message: tuple[str, ...]) -> bool:
+    def allow(self, message: tuple[str, ...]) -> bool:
         """Count `message` and return whether it should be written."""
         with self._lock:
             now_s = self._now_s()
-            if now_s - self._began_s >= _WINDOW_S:
-                self._began_s = now_s
+            if now_s - self._window_start_s >= _WINDOW_S:
+                self._window_start_s = now_s
                 self._seen.clear()
             self._seen[message] += 1
             if self._seen[message] <= _SHOWN_PER_WINDOW:
                 return True
-            self._hidden_in_all += 1
-            if not self._hidden:
+            self._suppressed_total += 1
+            if not self._suppressed:
                 try:
-                    self._later(_WINDOW_S, self._tell_hidden)
+                    self._later(_WINDOW_S, self._report_suppressed)
                 except RuntimeError:
                     # No thread can be started now. The next suppressed line tries again.
                     return False
-            self._hidden[message] += 1
+            self._suppressed[message] += 1
             return False
 
-    def lost(self) -> None:
+    def count_lost(self) -> None:
         """Count a line that could not be written."""
         with self._lock:
-            self._hidden_in_all += 1
+            self._suppressed_total += 1
 
-    def take_hidden(self) -> int:
+    def take_suppressed_count(self) -> int:
         """Return and reset the number of lines that were not written."""
         with self._lock:
-            hidden, self._hidden_in_all = self._hidden_in_all, 0
-        return hidden
+            suppressed, self._suppressed_total = self._suppressed_total, 0
+        return suppressed
 
-    def _tell_hidden(self) -> None:
+    def _report_suppressed(self) -> None:
         with self._lock:
-            hidden, self._hidden = self._hidden, Counter()
-        self._tell(hidden)
+            suppressed, self._suppressed = self._suppressed, Counter()
+        self._report(suppressed)
 
 
 def _in_thread(seconds: float, call: Callable[[], None]) -> None:
@@ -108,36 +108,41 @@ def _in_thread(seconds: float, call: Callable[[], None]) -> None:
     timer.start()
 
 
-class _Writer:
+class _LogState:
     """The logging state shared by the whole OS process."""
 
     def __init__(self) -> None:
         self.level = logging.INFO
         self.levels: dict[str, int] = {}
         """Log levels that operators set for individual processes, by ENVIRONMENT/NAME."""
-        self.own: dict[str, object] = {}
-        self.repeats = Repeats(self._tell_hidden)
+        self.base_fields: dict[str, object] = {}
+        self.repeats = RepeatLimiter(self._report_suppressed)
 
-    def gate(self, logger: "_Logger", method: str, line: EventDict) -> EventDict:
+    def filter_line(self, logger: "_Logger", method: str, line: EventDict) -> EventDict:
         """Add context fields, and drop lines that are below the level or repeat too often.
 
         This is the first structlog processor.
         """
-        line = {**_ABOUT.get({}), **line}
+        line = {**_CONTEXT.get({}), **line}
         level = _LEVELS[method]
         process = line.get("process")
-        asked = self.levels.get(f"{line.get('environment')}/{process}") if self.levels else None
-        if level < (self.level if asked is None else asked):
+        override = self.levels.get(f"{line.get('environment')}/{process}") if self.levels else None
+        if level < (self.level if override is None else override):
             raise structlog.DropEvent
-        same = (logger.name, method, str(line["event"]), *(str(line.get(name)) for name in _SAME))
-        if not self.repeats.is_shown(same):
+        same = (
+            logger.name,
+            method,
+            str(line["event"]),
+            *(str(line.get(name)) for name in _REPEAT_KEYS),
+        )
+        if not self.repeats.allow(same):
             raise structlog.DropEvent
-        return {**self.own, "logger": logger.name, **line}
+        return {**self.base_fields, "logger": logger.name, **line}
 
-    def _tell_hidden(self, hidden: Mapping[tuple[str, ...], int]) -> None:
+    def _report_suppressed(self, suppressed: Mapping[tuple[str, ...], int]) -> None:
         log = structlog.get_logger(__name__)
         counts: Counter[str] = Counter()
-        for (logger, _, event, *_), count in hidden.items():
+        for (logger, _, event, *_), count in suppressed.items():
             counts[f"{logger} {event}"] += count
         # Further summary lines would be suppressed too, and their counts would be lost.
         most = counts.most_common(_SHOWN_PER_WINDOW - 1)
@@ -147,22 +152,22 @@ class _Writer:
             log.warning("lines_not_repeated", of="others", count=rest)
 
 
-_WRITER: Final = _Writer()
+_STATE: Final = _LogState()
 
 
-def configure(*, node: str, role: str, level: str, form: Form = "json") -> None:
+def configure(*, node: str, role: str, level: str, form: LogFormat = "json") -> None:
     """Set up logging, including for libraries. Call this before logging anything."""
-    _WRITER.level = _LEVELS[level]
-    _WRITER.own = {"node": node, "role": role}
+    _STATE.level = _LEVELS[level]
+    _STATE.base_fields = {"node": node, "role": role}
     stream = sys.stderr
     structlog.configure(
         processors=[
-            _WRITER.gate,
+            _STATE.filter_line,
             structlog.processors.add_log_level,
             structlog.processors.TimeStamper(fmt="iso", utc=True, key="ts"),
             structlog.processors.format_exc_info,
             structlog.processors.EventRenamer("msg"),
-            _ordered,
+            _order_keys,
             structlog.processors.JSONRenderer(default=str) if form == "json" else _as_text,
         ],
         # Per-process levels can change at run time, so structlog must not filter by level.
@@ -170,23 +175,23 @@ def configure(*, node: str, role: str, level: str, form: Form = "json") -> None:
         logger_factory=lambda *names: _Logger(stream, *names),
         cache_logger_on_first_use=True,
     )
-    logging.basicConfig(level=logging.WARNING, handlers=[_Libraries()], force=True)
+    logging.basicConfig(level=logging.WARNING, handlers=[_LibraryHandler()], force=True)
 
 
-def heed(levels: Mapping[str, str]) -> None:
+def set_process_levels(levels: Mapping[str, str]) -> None:
     """Replace the per-process log levels, by ENVIRONMENT/NAME. Others use the default level."""
-    _WRITER.levels = {process: _LEVELS[level] for process, level in levels.items()}
+    _STATE.levels = {process: _LEVELS[level] for process, level in levels.items()}
 
 
-def tells_debug(environment: str, process: str) -> bool:
+def is_debug_enabled(environment: str, process: str) -> bool:
     """Return True if debug lines of a process are written. Check before building many of them."""
-    asked = _WRITER.levels.get(f"{environment}/{process}") if _WRITER.levels else None
-    return (_WRITER.level if asked is None else asked) <= logging.DEBUG
+    override = _STATE.levels.get(f"{environment}/{process}") if _STATE.levels else None
+    return (_STATE.level if override is None else override) <= logging.DEBUG
 
 
-def take_hidden() -> int:
+def take_suppressed_count() -> int:
     """Return and reset the number of log lines that were suppressed or lost."""
-    return _WRITER.repeats.take_hidden()
+    return _STATE.repeats.take_suppressed_count()
 
 
 class _Logger(structlog.PrintLogger):
@@ -194,7 +199,7 @@ class _Logger(structlog.PrintLogger):
 
     def __init__(self, stream: Any, name: str = "") -> None:
         super().__init__(stream)
-        self.name = name or _caller()
+        self.name = name or _calling_module()
 
     def line(self, message: str) -> None:
         """Write a line, or count it as lost. A logging failure must never interrupt work.
@@ -204,13 +209,13 @@ class _Logger(structlog.PrintLogger):
         try:
             super().msg(message)
         except (OSError, ValueError):
-            _WRITER.repeats.lost()
+            _STATE.repeats.count_lost()
 
     # The methods that `structlog` calls.
     log = debug = info = warning = error = critical = line
 
 
-def _caller() -> str:
+def _calling_module() -> str:
     """Return the name of the calling module. Called once per logger, at its first line."""
     frame = sys._getframe(2)  # noqa: SLF001  # as the logging module does
     while frame.f_back is not None:
@@ -223,20 +228,20 @@ def _caller() -> str:
     return "?"
 
 
-class _Libraries(logging.Handler):
+class _LibraryHandler(logging.Handler):
     """Forwards standard-library log records to structlog."""
 
     def emit(self, record: logging.LogRecord) -> None:
         """Log `record` as a `library` event."""
         log = structlog.get_logger(record.name)
-        text = record.getMessage()[:_TEXTS_MAX]
+        text = record.getMessage()[:_TEXT_LENGTH_MAX]
         level = min(max(record.levelno // 10 * 10, logging.DEBUG), logging.CRITICAL)
         log.log(level, "library", text=text, exc_info=record.exc_info)
 
 
-def _ordered(_logger: Any, _method: str, line: EventDict) -> EventDict:
-    known = {name: line.pop(name, None) for name in _FIRST}
-    return {**{name: value for name, value in known.items() if value not in (None, "")}, **line}
+def _order_keys(_logger: Any, _method: str, line: EventDict) -> EventDict:
+    leading = {name: line.pop(name, None) for name in _LEADING_KEYS}
+    return {**{name: value for name, value in leading.items() if value not in (None, "")}, **line}
 
 
 def _as_text(_logger: Any, _method: str, line: EventDict) -> str:
@@ -249,8 +254,8 @@ def _as_text(_logger: Any, _method: str, line: EventDict) -> str:
 def _one_line(value: object) -> str:
     """Escape non-printable characters, so that input cannot forge lines or control a terminal."""
     text = str(value)
-    return text if text.isprintable() else "".join(map(_plain, text))
+    return text if text.isprintable() else "".join(map(_escape, text))
 
 
-def _plain(letter: str) -> str:
-    return letter if letter.isprintable() else letter.encode("unicode_escape").decode()
+def _escape(character: str) -> str:
+    return character if character.isprintable() else character.encode("unicode_escape").decode()

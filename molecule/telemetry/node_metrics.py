@@ -16,13 +16,13 @@ from molecule.telemetry import exposition
 from molecule.telemetry.backup_metrics import BackupMetrics
 from molecule.telemetry.certificate_metrics import CertificateMetrics
 from molecule.telemetry.cluster_metrics import ClusterMetrics
-from molecule.telemetry.exposition import Form
+from molecule.telemetry.exposition import MetricsFormat
 from molecule.telemetry.gate_metrics import GateMetrics
-from molecule.telemetry.labels import Children, Names, Shown
-from molecule.telemetry.lever_metrics import LeverMetrics
-from molecule.telemetry.notice_metrics import NoticeMetrics
-from molecule.telemetry.os_metrics import RESTARTS, OsMetrics, Restarts
-from molecule.telemetry.raft_metrics import SHORT, RaftMetrics
+from molecule.telemetry.labels import LabelLimiter, SeriesCache, SnapshotGauge
+from molecule.telemetry.notification_metrics import NotificationMetrics
+from molecule.telemetry.os_metrics import RESTARTS, OsMetrics, RestartCollector
+from molecule.telemetry.override_metrics import OverrideMetrics
+from molecule.telemetry.raft_metrics import SHORT_BUCKETS, RaftMetrics
 from molecule.telemetry.storage_metrics import StorageMetrics
 from molecule.telemetry.trigger_metrics import TriggerMetrics
 from molecule.telemetry.volatile_metrics import VolatileMetrics
@@ -38,9 +38,9 @@ class NodeMetrics:
     def __init__(self, *, software: str, limits: Limits) -> None:
         registry = self.registry = CollectorRegistry()
         names_max = limits.metric_process_labels_max
-        processes = Names(names_max)
+        processes = LabelLimiter(names_max)
         self._process = processes.label
-        self.trace_of: Callable[[str, str], str] = lambda _execution, _came: ""
+        self.trace_of: Callable[[str, str], str] = lambda _execution, _traceparent: ""
         """Returns the trace id for an execution id and its `traceparent`; empty if it is not
         traced.
         """
@@ -49,22 +49,22 @@ class NodeMetrics:
         self.gates = GateMetrics(registry, names_max=names_max)
         self.volatile = VolatileMetrics(registry, process=self._process)
         self.backups = BackupMetrics(registry)
-        self.levers = LeverMetrics(registry)
-        self.notices = NoticeMetrics(registry)
+        self.overrides = OverrideMetrics(registry)
+        self.notifications = NotificationMetrics(registry)
         self.triggers = TriggerMetrics(registry, processes=processes)
         self.cluster = ClusterMetrics(registry, processes=processes, names_max=names_max)
         self.workers = WorkerMetrics(registry, processes=processes, names_max=names_max)
         self.processes = OsMetrics(registry, "molecule_node")
-        Restarts(registry, "molecule_node_restarts", os.environ.get(RESTARTS, ""))
+        RestartCollector(registry, "molecule_node_restarts", os.environ.get(RESTARTS, ""))
         self._add_executions(registry)
-        self._add_watched(registry)
+        self._add_health(registry)
         self._add_loop(registry)
         Info("molecule_build", "Software version running on this node.", registry=registry).info(
             {"version": software}
         )
 
     def _add_executions(self, registry: CollectorRegistry) -> None:
-        self._executions = Children(
+        self._executions = SeriesCache(
             Counter(
                 "molecule_executions",
                 "Finished executions, by final state; reported by the leader.",
@@ -72,7 +72,7 @@ class NodeMetrics:
                 registry=registry,
             )
         )
-        self._accepted = Children(
+        self._accepted = SeriesCache(
             Counter(
                 "molecule_accepted",
                 "Submissions that were accepted and committed; reported by the leader.",
@@ -86,7 +86,7 @@ class NodeMetrics:
             ("reason",),
             registry=registry,
         )
-        self._late_words = Counter(
+        self._stale_commands = Counter(
             "molecule_raft_stale_words_rejected",
             "Worker commands rejected because their fencing token was stale; reported by "
             "the leader.",
@@ -106,13 +106,13 @@ class NodeMetrics:
             registry=registry,
         )
 
-    def _add_watched(self, registry: CollectorRegistry) -> None:
+    def _add_health(self, registry: CollectorRegistry) -> None:
         self.conservation_gap = Gauge(
             "molecule_conservation_gap",
             "Accepted executions that are unaccounted for in this node's replica of the state.",
             registry=registry,
         )
-        self._clock_offset = Shown(
+        self._clock_offset = SnapshotGauge(
             "molecule_raft_clock_offset_seconds",
             "Offset of a voter's wall clock from the median of all voters; reported by the leader.",
             ("peer",),
@@ -146,23 +146,23 @@ class NodeMetrics:
         self.loop_lag = Histogram(
             "molecule_loop_lag_seconds",
             "Delay between when a callback was due and when the node's event loop ran it.",
-            buckets=SHORT,
+            buckets=SHORT_BUCKETS,
             registry=registry,
         )
         self.loop_stall = Histogram(
             "molecule_loop_stall_seconds",
             "Event loop lag of the node process, excluding time spent waiting for a CPU.",
-            buckets=SHORT,
+            buckets=SHORT_BUCKETS,
             registry=registry,
         )
 
-    def render(self, form: Form = Form.TEXT) -> bytes:
+    def render(self, form: MetricsFormat = MetricsFormat.TEXT) -> bytes:
         """Render this process's part of a scrape response. Safe to call from another thread."""
-        return exposition.written(self.registry, form)
+        return exposition.render(self.registry, form)
 
     def clock_offsets(self, offsets_ms: Mapping[str, int]) -> None:
         """Set each voter's clock offset from the median, and drop voters that are not listed."""
-        self._clock_offset.show({(peer,): ms / 1000 for peer, ms in offsets_ms.items()})
+        self._clock_offset.replace({(peer,): ms / 1000 for peer, ms in offsets_ms.items()})
 
     # ---- execution events
 
@@ -170,17 +170,17 @@ class NodeMetrics:
         """Count an accepted execution."""
         self._accepted[self._process(process),].inc()
 
-    def settled(self, process: str, state: str) -> None:
+    def execution_finished(self, process: str, state: str) -> None:
         """Count a finished execution."""
         self._executions[self._process(process), state].inc()
 
-    def moved(self, reason: str) -> None:
+    def execution_reassigned(self, reason: str) -> None:
         """Count an execution taken back from a lost owner."""
         self._reassignments.labels(reason).inc()
 
-    def late_words(self, count: int) -> None:
+    def stale_commands_rejected(self, count: int) -> None:
         """Count commands rejected because of a stale fencing token."""
-        self._late_words.inc(count)
+        self._stale_commands.inc(count)
 
     def dead_letters(self, process: str, count: int) -> None:
         """Count documents stored as dead letters."""

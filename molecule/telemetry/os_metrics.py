@@ -55,33 +55,33 @@ class OsMetrics(Collector):
         """Return both metric families with current values."""
         memory, descriptors = self.describe()
         for role, pids in self.pids().items():
-            found = [read for pid in pids if (read := _read(pid)) is not None]
-            if found:
+            usages = [read for pid in pids if (read := _read_usage(pid)) is not None]
+            if usages:
                 labels = (role,) if self.labels else ()
-                memory.add_metric(labels, sum(one[0] for one in found))
-                descriptors.add_metric(labels, sum(one[1] for one in found))
+                memory.add_metric(labels, sum(usage[0] for usage in usages))
+                descriptors.add_metric(labels, sum(usage[1] for usage in usages))
         return [memory, descriptors]
 
 
-def _read(pid: int) -> tuple[int, int] | None:
+def _read_usage(pid: int) -> tuple[int, int] | None:
     """Return a process's resident bytes and open descriptors, or None if it has exited."""
-    place = Path("/proc") / str(pid)
+    directory = Path("/proc") / str(pid)
     try:
-        pages = int((place / "statm").read_text(encoding="ascii").split()[1])
-        return pages * _PAGE_BYTES, sum(1 for _ in (place / "fd").iterdir())
+        pages = int((directory / "statm").read_text(encoding="ascii").split()[1])
+        return pages * _PAGE_BYTES, sum(1 for _ in (directory / "fd").iterdir())
     except OSError:
         return None
 
 
-class Restarts(Collector):
+class RestartCollector(Collector):
     """Exports the restart counts that the supervisor recorded for one process role."""
 
     labels = ("reason",)
 
-    def __init__(self, registry: CollectorRegistry, name: str, told: str) -> None:
+    def __init__(self, registry: CollectorRegistry, name: str, counts_json: str) -> None:
         """Register the collector. `counts_json` is the value of `RESTARTS`, and may be empty."""
         self._name = name
-        self._counts: dict[str, int] = json.loads(told or "{}")
+        self._counts: dict[str, int] = json.loads(counts_json or "{}")
         registry.register(self)
 
     def describe(self) -> Iterator[CounterMetricFamily]:

@@ -14,10 +14,10 @@ import structlog
 
 import molecule
 from molecule.config import NodeConfig
-from molecule.model import trace_context
+from molecule.model.encoding import trace_context
+from molecule.model.encoding.trace_context import Sampling
 from molecule.model.errors import InvalidConfig
-from molecule.model.trace_context import Sampling
-from molecule.telemetry.spans import Export, Span, Spans
+from molecule.telemetry.spans import Export, Span, SpanRecorder
 
 if TYPE_CHECKING:
     from opentelemetry.sdk.resources import Resource
@@ -25,21 +25,23 @@ if TYPE_CHECKING:
 
 _log = structlog.get_logger()
 
-_PLACES: Final = ("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "OTEL_EXPORTER_OTLP_ENDPOINT")
+_ENDPOINT_VARIABLES: Final = ("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "OTEL_EXPORTER_OTLP_ENDPOINT")
 _PATH: Final = "/v1/traces"
-_FOLLOWS: Final = "parentbased_"
-_SHARES: Final = {"always_on": 1.0, "always_off": 0.0}
-_BY_SHARE: Final = "traceidratio"
-_IMPORTS: Final = Lock()
+_PARENT_BASED_PREFIX: Final = "parentbased_"
+_FIXED_RATIOS: Final = {"always_on": 1.0, "always_off": 0.0}
+_RATIO_SAMPLER: Final = "traceidratio"
+_IMPORT_LOCK: Final = Lock()
 
 
-def of(config: NodeConfig, environ: Mapping[str, str], *, role: str) -> Spans | None:
+def start_recorder(
+    config: NodeConfig, environ: Mapping[str, str], *, role: str
+) -> SpanRecorder | None:
     """Start and return this process's span recorder, or None if tracing is disabled.
 
     Invalid settings are logged instead of raised, because tracing must not stop work.
     """
     try:
-        spans = configured(config, environ, role=role)
+        spans = create_recorder(config, environ, role=role)
     except InvalidConfig as error:
         _log.error("traces_not_sent", reason=error.message)
         return None
@@ -48,69 +50,71 @@ def of(config: NodeConfig, environ: Mapping[str, str], *, role: str) -> Spans | 
     return spans
 
 
-def naming(config: NodeConfig, environ: Mapping[str, str]) -> Callable[[str, str], str]:
+def trace_id_resolver(config: NodeConfig, environ: Mapping[str, str]) -> Callable[[str, str], str]:
     """Return a function that gives an execution's trace id, or "" if it is not sampled.
 
     The function takes an execution id and its `traceparent`. It is for processes that export no
     spans themselves.
     """
     try:
-        spans = configured(config, environ, role="node")
+        spans = create_recorder(config, environ, role="node")
     except InvalidConfig:
         spans = None  # The processes that export spans log this error.
 
-    def name(execution: str, came: str) -> str:
+    def name(execution: str, traceparent: str) -> str:
         if spans is None:
             return ""
-        before = trace_context.read(came)
-        packed = before.packed if before is not None else b""
-        context = spans.decided(trace_context.of_execution(execution, packed))
+        caller = trace_context.parse_header(traceparent)
+        packed = caller.packed if caller is not None else b""
+        context = spans.decide_sampling(trace_context.execution_context(execution, packed))
         return context.trace.hex() if context.sampling is Sampling.YES else ""
 
     return name
 
 
-def configured(config: NodeConfig, environ: Mapping[str, str], *, role: str) -> Spans | None:
+def create_recorder(
+    config: NodeConfig, environ: Mapping[str, str], *, role: str
+) -> SpanRecorder | None:
     """Return an unstarted span recorder for this process, or None if tracing is disabled.
 
     Raises `InvalidConfig` if the settings are invalid or the `telemetry` extra is missing.
     """
-    is_told = any(map(environ.get, _PLACES))
-    collector = "" if is_told else config.telemetry.collector
+    has_endpoint_variable = any(map(environ.get, _ENDPOINT_VARIABLES))
+    collector = "" if has_endpoint_variable else config.telemetry.collector
     is_off = (
         environ.get("OTEL_SDK_DISABLED", "").lower() == "true"
         or environ.get("OTEL_TRACES_EXPORTER", "otlp") != "otlp"
     )
-    if is_off or not (collector or is_told):
+    if is_off or not (collector or has_endpoint_variable):
         return None
-    share, follows = sampling(environ, otherwise=config.telemetry.sample)
+    share, follows = sampling(environ, default=config.telemetry.sample)
     _check_installed()
     target = collector.rstrip("/") + _PATH if collector else None
-    return Spans(_opening(target, config, role), share=share, follows=follows)
+    return SpanRecorder(_exporter_factory(target, config, role), share=share, follows=follows)
 
 
-def sampling(environ: Mapping[str, str], *, otherwise: float) -> tuple[float, bool]:
+def sampling(environ: Mapping[str, str], *, default: float) -> tuple[float, bool]:
     """Return the sampling ratio and whether a caller's sampling decision takes precedence."""
     name = environ.get("OTEL_TRACES_SAMPLER", "")
     if not name:
-        return otherwise, True
-    kind = name.removeprefix(_FOLLOWS)
-    told = environ.get("OTEL_TRACES_SAMPLER_ARG", "") or "1"
+        return default, True
+    kind = name.removeprefix(_PARENT_BASED_PREFIX)
+    argument = environ.get("OTEL_TRACES_SAMPLER_ARG", "") or "1"
     try:
-        share = float(told) if kind == _BY_SHARE else _SHARES[kind]
+        share = float(argument) if kind == _RATIO_SAMPLER else _FIXED_RATIOS[kind]
     except KeyError:
-        known = ", ".join((*_SHARES, _BY_SHARE))
+        samplers = ", ".join((*_FIXED_RATIOS, _RATIO_SAMPLER))
         message = (
-            f"OTEL_TRACES_SAMPLER: unknown sampler {name}; use one of {known}, optionally "
-            f"prefixed with {_FOLLOWS}"
+            f"OTEL_TRACES_SAMPLER: unknown sampler {name}; use one of {samplers}, optionally "
+            f"prefixed with {_PARENT_BASED_PREFIX}"
         )
         raise InvalidConfig(message) from None
     except ValueError:
         share = -1.0
     if not 0 <= share <= 1:
-        message = f"OTEL_TRACES_SAMPLER_ARG: {told} is not a number between 0 and 1"
+        message = f"OTEL_TRACES_SAMPLER_ARG: {argument} is not a number between 0 and 1"
         raise InvalidConfig(message)
-    return share, name.startswith(_FOLLOWS)
+    return share, name.startswith(_PARENT_BASED_PREFIX)
 
 
 def _check_installed() -> None:
@@ -122,21 +126,24 @@ def _check_installed() -> None:
         raise InvalidConfig(message)
 
 
-def _opening(target: str | None, config: NodeConfig, role: str) -> Callable[[], Export]:
-    def opened() -> Export:
+def _exporter_factory(target: str | None, config: NodeConfig, role: str) -> Callable[[], Export]:
+    def open_exporter() -> Export:
         # The exporter's HTTP library warns about optional dependencies on import. The filters stay
         # in place, because restoring the old ones would drop any that other threads added
         # meanwhile.
-        for told in ("Unable to find acceptable character detection", "SOCKS support in urllib3"):
-            warnings.filterwarnings("ignore", message=told)
+        for warning in (
+            "Unable to find acceptable character detection",
+            "SOCKS support in urllib3",
+        ):
+            warnings.filterwarnings("ignore", message=warning)
         # Threads that concurrently import interdependent modules may see them half initialized.
-        with _IMPORTS:
+        with _IMPORT_LOCK:
             from opentelemetry.exporter.otlp.proto.http.trace_exporter import OTLPSpanExporter
             from opentelemetry.sdk.resources import OTELResourceDetector, Resource
             from opentelemetry.sdk.trace.export import SpanExportResult
 
             exporter = OTLPSpanExporter(endpoint=target)
-        own = {
+        defaults = {
             "service.name": "molecule",
             "service.namespace": config.cluster,
             "service.instance.id": f"{config.id}/{role}",
@@ -144,18 +151,18 @@ def _opening(target: str | None, config: NodeConfig, role: str) -> Callable[[], 
             "host.name": config.id,
         }
         # OTEL_SERVICE_NAME and OTEL_RESOURCE_ATTRIBUTES override the defaults.
-        resource = Resource.create(own).merge(OTELResourceDetector().detect())
+        resource = Resource.create(defaults).merge(OTELResourceDetector().detect())
 
         def export(spans: Sequence[Span]) -> bool:
-            made = [_made(span, resource) for span in spans]
-            return exporter.export(made) is SpanExportResult.SUCCESS
+            sdk_spans = [_to_sdk_span(span, resource) for span in spans]
+            return exporter.export(sdk_spans) is SpanExportResult.SUCCESS
 
         return export
 
-    return opened
+    return open_exporter
 
 
-def _made(span: Span, resource: "Resource") -> "ReadableSpan":
+def _to_sdk_span(span: Span, resource: "Resource") -> "ReadableSpan":
     from opentelemetry.sdk.trace import ReadableSpan
     from opentelemetry.sdk.util.instrumentation import InstrumentationScope
     from opentelemetry.trace import SpanContext, SpanKind, Status, StatusCode, TraceFlags
@@ -174,7 +181,7 @@ def _made(span: Span, resource: "Resource") -> "ReadableSpan":
         attributes,
         kind=SpanKind[span.kind.name],
         status=Status(StatusCode.ERROR, span.error) if span.error else Status(),
-        start_time=span.began_ns,
+        start_time=span.started_ns,
         end_time=span.ended_ns,
         instrumentation_scope=InstrumentationScope("molecule", molecule.__version__),
     )

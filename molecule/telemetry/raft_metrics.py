@@ -4,7 +4,7 @@ from typing import Final
 
 from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram
 
-SHORT: Final = (0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0)
+SHORT_BUCKETS: Final = (0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0)
 """Histogram buckets for operations that should be fast."""
 
 
@@ -20,19 +20,19 @@ class RaftMetrics:
         self._sync = Histogram(
             "molecule_journal_sync_seconds",
             "Duration of one journal sync.",
-            buckets=SHORT,
+            buckets=SHORT_BUCKETS,
             registry=registry,
         )
         self._commit = Histogram(
             "molecule_raft_commit_seconds",
             "Time from proposing a log entry to its commit, measured on the leader.",
-            buckets=SHORT,
+            buckets=SHORT_BUCKETS,
             registry=registry,
         )
         self._snapshot = Histogram(
             "molecule_raft_snapshot_seconds",
             "Time taken to write state changes to the snapshot.",
-            buckets=SHORT,
+            buckets=SHORT_BUCKETS,
             registry=registry,
         )
         self.snapshot_index = Gauge(

@@ -14,13 +14,13 @@ from typing import Final
 
 import structlog
 
-from molecule.model.trace_context import Sampling, TraceContext
+from molecule.model.encoding.trace_context import Sampling, TraceContext
 
 _log = structlog.get_logger()
 
 QUEUE_MAX: Final = 8_192
 _BATCH_MAX: Final = 512
-_EVERY_S: Final = 0.5
+_EXPORT_INTERVAL_S: Final = 0.5
 """The export interval. Spans that are still queued when the process is killed are lost."""
 
 Value = str | int | bool
@@ -43,7 +43,7 @@ class Span:
     context: TraceContext
     parent: bytes
     """The id of the parent span; empty for a root span."""
-    began_ns: int
+    started_ns: int
     ended_ns: int
     kind: Kind = Kind.INTERNAL
     attributes: Mapping[str, Value] = field(default_factory=dict)
@@ -55,7 +55,7 @@ Export = Callable[[Sequence[Span]], bool]
 """Sends spans and returns whether they were delivered. It may block, but must time out."""
 
 
-class Spans:
+class SpanRecorder:
     """Queues and exports the spans of one process. `open_export` runs in the export thread."""
 
     def __init__(
@@ -68,7 +68,7 @@ class Spans:
         self._open_export = open_export
         self._share = int(share * 2**64)
         self._follows = follows
-        self._waiting: deque[Span] = deque()
+        self._queue: deque[Span] = deque()
         self._lock = threading.Lock()
         self._dropped = 0
         self._wake = threading.Event()
@@ -79,7 +79,7 @@ class Spans:
         """Start the export thread."""
         self._thread.start()
 
-    def decided(self, context: TraceContext) -> TraceContext:
+    def decide_sampling(self, context: TraceContext) -> TraceContext:
         """Return `context` with a sampling decision.
 
         The decision depends only on the trace id, so every node reaches the same one.
@@ -92,11 +92,11 @@ class Spans:
 
     def end(self, span: Span) -> None:
         """Queue a finished span. If the queue is full, drop the span and count it."""
-        if len(self._waiting) >= QUEUE_MAX:
+        if len(self._queue) >= QUEUE_MAX:
             self._drop(1)
             return
-        self._waiting.append(span)
-        if len(self._waiting) >= _BATCH_MAX:
+        self._queue.append(span)
+        if len(self._queue) >= _BATCH_MAX:
             self._wake.set()
 
     def take_dropped(self) -> int:
@@ -121,18 +121,18 @@ class Spans:
             export = self._open_export()
         except Exception:  # noqa: BLE001  # error boundary, as in `_send`
             _log.exception("traces_not_sent")
-            export = _nowhere
+            export = _discard
         while True:
-            self._wake.wait(_EVERY_S)
+            self._wake.wait(_EXPORT_INTERVAL_S)
             self._wake.clear()
             is_last = self._is_closing
-            while self._waiting:
+            while self._queue:
                 self._send(export)
             if is_last:
                 return
 
     def _send(self, export: Export) -> None:
-        batch = [self._waiting.popleft() for _ in range(min(len(self._waiting), _BATCH_MAX))]
+        batch = [self._queue.popleft() for _ in range(min(len(self._queue), _BATCH_MAX))]
         try:
             is_sent = export(batch)
         # error boundary: library errors must not end the thread
@@ -142,7 +142,7 @@ class Spans:
             self._drop(len(batch))
 
 
-def _nowhere(_spans: Sequence[Span]) -> bool:
+def _discard(_spans: Sequence[Span]) -> bool:
     return False
 
 

@@ -55,9 +55,9 @@ class StorageMetrics:
             ("reason", "door"),
             registry=registry,
         )
-        self._before: tuple[float, int] | None = None
+        self._previous: tuple[float, int] | None = None
 
-    def disk(
+    def record_disk(
         self,
         path: str,
         *,
@@ -72,12 +72,12 @@ class StorageMetrics:
         self._free.labels(path).set(free_bytes)
         self._reserve.set(held_bytes)
         self._level.set(level)
-        if self._before is not None and now_s > self._before[0]:
-            grown = self._before[1] - free_bytes
-            self._growth.set(grown / (now_s - self._before[0]))
-        self._before = (now_s, free_bytes)
+        if self._previous is not None and now_s > self._previous[0]:
+            grown = self._previous[1] - free_bytes
+            self._growth.set(grown / (now_s - self._previous[0]))
+        self._previous = (now_s, free_bytes)
 
-    def kept(self, name: str, size_bytes: int) -> None:
+    def set_stored_bytes(self, name: str, size_bytes: int) -> None:
         """Set the stored size of a class of data."""
         self._bytes.labels(name).set(size_bytes)
 
@@ -85,6 +85,6 @@ class StorageMetrics:
         """Count executions whose data of one retention class was purged on this node."""
         self._purged.labels(name).inc(executions)
 
-    def refused(self, reason: str, door: str) -> None:
+    def refused(self, reason: str, entry_point: str) -> None:
         """Count a rejected submission."""
-        self._refused.labels(reason, door).inc()
+        self._refused.labels(reason, entry_point).inc()

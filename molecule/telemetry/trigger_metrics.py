@@ -6,13 +6,13 @@ from typing import Final
 
 from prometheus_client import CollectorRegistry, Counter
 
-from molecule.telemetry.labels import Names, Shown, total
+from molecule.telemetry.labels import LabelLimiter, SnapshotGauge, total
 
 _PROCESS: Final = ("process",)
 
 
 @dataclass(frozen=True, slots=True)
-class TriggerSeen:
+class TriggerSample:
     """The leader's view of one trigger."""
 
     process: str
@@ -32,15 +32,15 @@ class TriggerMetrics:
     A process has one trigger per environment, and the worst value among them is reported.
     """
 
-    def __init__(self, registry: CollectorRegistry, *, processes: Names) -> None:
+    def __init__(self, registry: CollectorRegistry, *, processes: LabelLimiter) -> None:
         self._processes = processes
 
-        def shown(name: str, text: str) -> Shown:
+        def gauge(name: str, text: str) -> SnapshotGauge:
             text = f"{text}; reported by the leader."
             name = f"molecule_trigger_{name}"
-            return Shown(name, text, _PROCESS, registry=registry, names=processes)
+            return SnapshotGauge(name, text, _PROCESS, registry=registry, names=processes)
 
-        self._states = Shown(
+        self._states = SnapshotGauge(
             "molecule_trigger_state",
             "Triggers by state: running, failing, starting, waiting (no node can run "
             "it), paused (by an operator), held (after a restore), listening or off; "
@@ -50,14 +50,14 @@ class TriggerMetrics:
             names=processes,
             fold=total,
         )
-        self._failures = shown(
+        self._failures = gauge(
             "failures", "Consecutive failures of a trigger, or 0 if it is healthy"
         )
-        self._lags = shown("lag_messages", "Messages waiting at a trigger's source")
-        self._lasting = shown(
+        self._lags = gauge("lag_messages", "Messages waiting at a trigger's source")
+        self._lag_durations = gauge(
             "lag_seconds", "How long a trigger's source has continuously had waiting messages"
         )
-        self._succeeded = Shown(
+        self._succeeded = SnapshotGauge(
             "molecule_trigger_last_success_timestamp_seconds",
             "Time when a trigger last completed a poll or had a submission accepted; "
             "reported by the leader.",
@@ -73,28 +73,28 @@ class TriggerMetrics:
             registry=registry,
         )
 
-    def show(self, triggers: Iterable[TriggerSeen]) -> None:
+    def update(self, triggers: Iterable[TriggerSample]) -> None:
         """Replace the values for all triggers. Followers pass no triggers."""
         states: dict[tuple[str, ...], float] = {}
         failures: dict[tuple[str, ...], float] = {}
         lags: dict[tuple[str, ...], float] = {}
-        lasting: dict[tuple[str, ...], float] = {}
+        lag_durations: dict[tuple[str, ...], float] = {}
         succeeded: dict[tuple[str, ...], float] = {}
-        for one in triggers:
-            name = (one.process,)
-            state = (one.process, one.state)
+        for trigger in triggers:
+            name = (trigger.process,)
+            state = (trigger.process, trigger.state)
             states[state] = states.get(state, 0) + 1
-            failures[name] = max(one.failures, failures.get(name, 0))
-            if one.lag is not None:
-                lags[name] = max(one.lag, lags.get(name, 0))
-                lasting[name] = max(one.lags_for_s, lasting.get(name, 0.0))
-            if one.succeeded_s:
-                succeeded[name] = min(one.succeeded_s, succeeded.get(name, one.succeeded_s))
-        self._states.show(states)
-        self._failures.show(failures)
-        self._lags.show(lags)
-        self._lasting.show(lasting)
-        self._succeeded.show(succeeded)
+            failures[name] = max(trigger.failures, failures.get(name, 0))
+            if trigger.lag is not None:
+                lags[name] = max(trigger.lag, lags.get(name, 0))
+                lag_durations[name] = max(trigger.lags_for_s, lag_durations.get(name, 0.0))
+            if trigger.succeeded_s:
+                succeeded[name] = min(trigger.succeeded_s, succeeded.get(name, trigger.succeeded_s))
+        self._states.replace(states)
+        self._failures.replace(failures)
+        self._lags.replace(lags)
+        self._lag_durations.replace(lag_durations)
+        self._succeeded.replace(succeeded)
 
     def moved(self, process: str) -> None:
         """Count a move of the process's trigger to a different node."""

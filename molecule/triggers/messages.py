@@ -18,9 +18,9 @@ from typing import Any, Final
 
 from molecule.component.config import Config
 from molecule.component.formats import records
+from molecule.component.formats.decompression import decompress
 from molecule.component.formats.layouts import read_layout
 from molecule.component.formats.reading import read_all
-from molecule.component.formats.unpacking import unpacked
 from molecule.component.spec import Field
 from molecule.component.triggering import (
     TRIGGER_PROPERTY,
@@ -33,9 +33,9 @@ from molecule.component.triggering import (
 )
 from molecule.expression.names import Names
 from molecule.model.document import Document
+from molecule.model.encoding.trace_context import HEADER
 from molecule.model.errors import StepError
-from molecule.model.ids import DocumentId
-from molecule.model.trace_context import HEADER
+from molecule.model.naming.ids import DocumentId
 
 FIELDS: Final = {
     "format": Field.choice("Format of the message body.", records.FORMATS, default="json"),
@@ -65,7 +65,7 @@ ACROSS_FAILOVER: Final = (
     "do not run again within `dedup_window`."
 )
 
-_PLAIN_BYTES_MAX: Final = 64 * 1024 * 1024
+_DECOMPRESSED_BYTES_MAX: Final = 64 * 1024 * 1024
 """Maximum size of a decompressed message."""
 KEPT_TOGETHER: Final = 50
 """Maximum number of dead letters in one log entry."""
@@ -74,7 +74,7 @@ PART_BYTES: Final = 8 * 1024 * 1024
 _KEY_LENGTH_MAX: Final = 100
 NEVER: Final = frozenset({"limit_exceeded", "invalid_input"})
 """Reason codes of rejections caused by the message itself, which no retry can fix."""
-_TURN_S: Final = 0.02
+_TIME_SLICE_S: Final = 0.02
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,10 +108,10 @@ class Intake:
         self._compression = config.text("compression")
         self._dedup = config.optional_expression("dedup")
         format_ = config.text("format")
-        self._declared = records.Declared(
+        self._declared = records.ReadOptions(
             format_,
             config.text("charset"),
-            record_bytes_max=_PLAIN_BYTES_MAX,
+            record_bytes_max=_DECOMPRESSED_BYTES_MAX,
             layout=read_layout(format_, config.anything("layout")),
         )
 
@@ -124,25 +124,25 @@ class Intake:
 
         Acknowledge the messages after this call returns.
         """
-        found = await asyncio.to_thread(self._documents, messages)
-        apart: list[BadRecord] = []
-        asked: list[_Asked] = []
+        parsed = await asyncio.to_thread(self._documents, messages)
+        dead_letters: list[BadRecord] = []
+        pending: list[_PendingSubmission] = []
         turns = Turns()
-        for message, documents in zip(messages, found, strict=True):
+        for message, documents in zip(messages, parsed, strict=True):
             await turns.give()
-            made = (
+            prepared = (
                 documents
                 if isinstance(documents, str)
                 else _submission(context, message, documents)
             )
-            if isinstance(made, str):
-                apart += self._kept(message, made)
+            if isinstance(prepared, str):
+                dead_letters += self._dead_letters(message, prepared)
             else:
-                asked.append(_Asked(message, made))
-        refused = await submit_each(context, [one.submission for one in asked])
-        for at, reason in refused.items():
-            apart += self._kept(asked[at].message, reason)
-        await _keep_apart(context, apart)
+                pending.append(_PendingSubmission(message, prepared))
+        refused = await submit_each(context, [entry.submission for entry in pending])
+        for index, reason in refused.items():
+            dead_letters += self._dead_letters(pending[index].message, reason)
+        await _write_dead_letters(context, dead_letters)
 
     def _documents(self, messages: Sequence[Message]) -> list[list[Document] | str]:
         """Return, for each message, its documents or the reason why it cannot be parsed."""
@@ -151,12 +151,12 @@ class Intake:
     def _read(self, message: Message) -> list[Document] | str:
         documents: list[Document] = []
         try:
-            plain = _plain(message.content, self._compression)
+            plain = _decompress(message.content, self._compression)
             for record in read_all((plain,), self._declared):
                 if isinstance(record, records.BadRecord):
                     return f"line {record.place}: {record.reason}"
                 documents.append(self._document(message, len(documents), record.value))
-        except records.Unreadable as error:
+        except records.UnreadableInput as error:
             return str(error)
         return documents or "the message contains no records"
 
@@ -170,7 +170,7 @@ class Intake:
     def _facts(self, message: Message) -> dict[str, Any]:
         return {"name": self._trigger, "message": {**message.facts, "id": message.id}}
 
-    def _kept(self, message: Message, reason: str) -> list[BadRecord]:
+    def _dead_letters(self, message: Message, reason: str) -> list[BadRecord]:
         place = f"{self._trigger} {message.id}"
         return letters(place, reason, message.content, self._facts(message))
 
@@ -183,13 +183,13 @@ class Turns:
     """
 
     def __init__(self) -> None:
-        self._began_s = time.perf_counter()
+        self._started_s = time.perf_counter()
 
     async def give(self) -> None:
         """Yield to other tasks if the current time slice is used up."""
-        if time.perf_counter() - self._began_s > _TURN_S:
+        if time.perf_counter() - self._started_s > _TIME_SLICE_S:
             await asyncio.sleep(0)
-            self._began_s = time.perf_counter()
+            self._started_s = time.perf_counter()
 
 
 def letters(place: str, reason: str, content: bytes, facts: Mapping[str, Any]) -> list[BadRecord]:
@@ -234,8 +234,8 @@ async def submit_each(
         # The rejection does not identify the submission, so bisect the batch.
         half = len(submissions) // 2
         refused = await submit_each(context, submissions[:half], group, in_vain)
-        behind = await submit_each(context, submissions[half:], group, in_vain)
-        return refused | {half + at: reason for at, reason in behind.items()}
+        second_half = await submit_each(context, submissions[half:], group, in_vain)
+        return refused | {half + index: reason for index, reason in second_half.items()}
     if in_vain is not None:
         in_vain += earlier
     return {}
@@ -275,19 +275,19 @@ def shown(value: Any) -> Any:
 
 
 @dataclass(frozen=True, slots=True)
-class _Asked:
+class _PendingSubmission:
     message: Message
     submission: TriggerSubmission
 
 
-def _plain(content: bytes, compression: str) -> bytes:
+def _decompress(content: bytes, compression: str) -> bytes:
     """Decompress `content`. Raises `Unreadable` if it is corrupt or exceeds the size limit."""
     plain = bytearray()
-    for chunk in unpacked((content,), compression):
+    for chunk in decompress((content,), compression):
         plain += chunk
-        if len(plain) > _PLAIN_BYTES_MAX:
-            raise records.Unreadable(
-                f"the decompressed message is larger than {_PLAIN_BYTES_MAX} bytes"
+        if len(plain) > _DECOMPRESSED_BYTES_MAX:
+            raise records.UnreadableInput(
+                f"the decompressed message is larger than {_DECOMPRESSED_BYTES_MAX} bytes"
             )
     return bytes(plain)
 
@@ -320,24 +320,24 @@ def _traceparent(message: Message) -> str:
     headers = message.facts.get("headers")
     if not isinstance(headers, Mapping):
         return ""
-    found = (value for name, value in headers.items() if str(name).lower() == HEADER)
-    return str(next(found, ""))
+    values = (value for name, value in headers.items() if str(name).lower() == HEADER)
+    return str(next(values, ""))
 
 
-async def _keep_apart(context: TriggerContext, apart: Sequence[BadRecord]) -> None:
+async def _write_dead_letters(context: TriggerContext, dead_letters: Sequence[BadRecord]) -> None:
     """Commit dead letters for the process. A retried command does not write them twice."""
-    if not apart:
+    if not dead_letters:
         return
     group = f"{context.environment}/{context.process}/messages"
-    known = await context.group(group)
-    through, rejected = known.through, known.rejected
-    for start in range(0, len(apart), KEPT_TOGETHER):
-        together = tuple(apart[start : start + KEPT_TOGETHER])
+    progress = await context.group(group)
+    through, rejected = progress.through, progress.rejected
+    for start in range(0, len(dead_letters), KEPT_TOGETHER):
+        batch = tuple(dead_letters[start : start + KEPT_TOGETHER])
         # `through` must increase, or the cluster treats the dead letters as already written. Use
         # the clock, because an abandoned command may still commit in the meantime.
         through = max(through + 1, context.now_ms())
-        rejected += len(together)
+        rejected += len(batch)
         record = GroupRecord(
-            group, "messages", through, closed=False, rejected=rejected, bad_records=together
+            group, "messages", through, closed=False, rejected=rejected, bad_records=batch
         )
         await context.submit((), record)

@@ -17,7 +17,7 @@ from molecule.component.config import Config
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TriggerContext
-from molecule.connectors.redis import Reader, Redis
+from molecule.connectors.redis.connector import Reader, Redis
 from molecule.expression.names import Names
 from molecule.model import instants
 from molecule.model.document import Document
@@ -25,9 +25,9 @@ from molecule.triggers.messages import ACROSS_FAILOVER, ERRORS, FIELDS, Intake, 
 from molecule.triggers.streams import FROM, GROUP, group_of
 
 _CONSUMER: Final = "molecule"
-_TOGETHER: Final = 100
+_BATCH_SIZE: Final = 100
 _WAIT_S: Final = 2
-_ANSWER_S: Final = 12.0
+_RESPONSE_TIMEOUT_S: Final = 12.0
 """Timeout of a read, which itself may block for `_WAIT_S`."""
 _QUICK_S: Final = 4.0
 """If a read is faster than this, a batch of twice the size would still arrive in time."""
@@ -71,10 +71,10 @@ class RedisStream:
         self._stream = config.text("stream")
         self._field = config.text("field").encode()
         self._group = config.optional_text("group")
-        self._begins_at = "0" if config.text("from") == "beginning" else "$"
+        self._start_id = "0" if config.text("from") == "beginning" else "$"
         self._ordering_key = self._stream if config.text("partitioned") == "stream" else ""
         self._intake = Intake(config, "redis")
-        self._together = _TOGETHER
+        self._batch_size = _BATCH_SIZE
         """The current batch size. It shrinks after a timeout, in case the response was too
         large.
         """
@@ -87,113 +87,115 @@ class RedisStream:
         """Read, submit and acknowledge entries until cancelled."""
         client: Redis = context.client
         group = group_of(context, self._group)
-        async with client.reading() as ask:
-            await self._make_group(ask, group)
-            await self._take_open(context, ask, group)
+        async with client.open_reader() as command:
+            await self._ensure_group(command, group)
+            await self._take_pending(context, command, group)
             while True:
-                found = await self._read(ask, group, ">")
-                if found and await self._is_open_before(ask, group, found[0][0]):
-                    await self._take_open(context, ask, group)
-                    found = ()
-                await self._take(context, ask, group, found or await self._abandoned(ask, group))
-                await self._tell_lag(context, ask, group)
+                entries = await self._read(command, group, ">")
+                if entries and await self._has_pending_before(command, group, entries[0][0]):
+                    await self._take_pending(context, command, group)
+                    entries = ()
+                await self._take(
+                    context, command, group, entries or await self._claim_abandoned(command, group)
+                )
+                await self._report_lag(context, command, group)
                 await context.wait(0)
 
-    async def _make_group(self, ask: Reader, group: str) -> None:
+    async def _ensure_group(self, command: Reader, group: str) -> None:
         try:
-            await ask("XGROUP", "CREATE", self._stream, group, self._begins_at, "MKSTREAM")
+            await command("XGROUP", "CREATE", self._stream, group, self._start_id, "MKSTREAM")
         except Exception as error:
             # BUSYGROUP means that the group already exists.
             if "BUSYGROUP" not in str(error):
                 raise
 
-    async def _read(self, ask: Reader, group: str, behind: str) -> Sequence[_Entry]:
+    async def _read(self, command: Reader, group: str, after_id: str) -> Sequence[_Entry]:
         """Read new entries if `after_id` is `>`, and otherwise the group's pending entries."""
-        began_s = _now_s()
+        started_s = _now_s()
         try:
-            answer = await ask(
-                *("XREADGROUP", "GROUP", group, _CONSUMER, "COUNT", self._together),
-                *("BLOCK", _WAIT_S * 1000, "STREAMS", self._stream, behind),
-                within_s=_ANSWER_S,
+            response = await command(
+                *("XREADGROUP", "GROUP", group, _CONSUMER, "COUNT", self._batch_size),
+                *("BLOCK", _WAIT_S * 1000, "STREAMS", self._stream, after_id),
+                within_s=_RESPONSE_TIMEOUT_S,
             )
         except TimeoutError:
             # Without a smaller batch, the restarted trigger would time out on the same entries.
-            self._together = max(1, self._together // 2)
+            self._batch_size = max(1, self._batch_size // 2)
             raise
-        if _now_s() - began_s < _QUICK_S:
-            self._together = min(_TOGETHER, 2 * self._together)
-        return answer[0][1] if answer else ()
+        if _now_s() - started_s < _QUICK_S:
+            self._batch_size = min(_BATCH_SIZE, 2 * self._batch_size)
+        return response[0][1] if response else ()
 
-    async def _take_open(self, context: TriggerContext, ask: Reader, group: str) -> None:
+    async def _take_pending(self, context: TriggerContext, command: Reader, group: str) -> None:
         """Submit all pending entries of the group in stream order."""
-        while await self._take(context, ask, group, await self._read(ask, group, "0")):
+        while await self._take(context, command, group, await self._read(command, group, "0")):
             pass
 
-    async def _is_open_before(self, ask: Reader, group: str, id_: bytes) -> bool:
+    async def _has_pending_before(self, command: Reader, group: str, id_: bytes) -> bool:
         """Return whether the group has a pending entry before `id_`.
 
         A frozen or partitioned predecessor may still have had a blocking read open on the server
         when this trigger started.
         """
-        first = (await ask("XPENDING", self._stream, group))[1]
-        return first is not None and _number(first) < _number(id_)
+        first = (await command("XPENDING", self._stream, group))[1]
+        return first is not None and _parse_id(first) < _parse_id(id_)
 
-    async def _abandoned(self, ask: Reader, group: str) -> Sequence[_Entry]:
+    async def _claim_abandoned(self, command: Reader, group: str) -> Sequence[_Entry]:
         """Claim and return the entries that other consumers have left pending for too long."""
-        answer = await ask(
+        response = await command(
             *("XAUTOCLAIM", self._stream, group, _CONSUMER, _ABANDONED_MS, "0"),
-            *("COUNT", self._together),
+            *("COUNT", self._batch_size),
         )
         # Before Redis 7, an entry that was deleted from the stream is returned as nil.
-        return [entry for entry in answer[1] if entry is not None]
+        return [entry for entry in response[1] if entry is not None]
 
     async def _take(
-        self, context: TriggerContext, ask: Reader, group: str, entries: Sequence[_Entry]
+        self, context: TriggerContext, command: Reader, group: str, entries: Sequence[_Entry]
     ) -> bool:
         """Submit and acknowledge the entries. Returns False if there were none."""
         if entries:
             await self._intake.take(context, [self._message(*entry) for entry in entries])
-            await ask("XACK", self._stream, group, *(id_ for id_, _ in entries))
+            await command("XACK", self._stream, group, *(id_ for id_, _ in entries))
         return bool(entries)
 
-    def _message(self, id_: bytes, written: Sequence[bytes] | None) -> Message:
+    def _message(self, id_: bytes, raw_fields: Sequence[bytes] | None) -> Message:
         """Convert an entry.
 
         One that was deleted before it was read is empty, and not valid input.
         """
-        pairs = written or ()
+        pairs = raw_fields or ()
         fields = dict(zip(pairs[::2], pairs[1::2], strict=True))
         content = fields.pop(self._field, None)
         if content is None:
-            content = orjson.dumps(_texts(fields)) if fields else b""
+            content = orjson.dumps(_decode_fields(fields)) if fields else b""
             fields = {}
-        place = id_.decode()
-        at_ms = int(place.partition("-")[0])
+        entry_id = id_.decode()
+        at_ms = int(entry_id.partition("-")[0])
         facts = {
             "stream": self._stream,
             "at": instants.shown(at_ms),
-            "headers": _texts(fields),
+            "headers": _decode_fields(fields),
         }
-        name = f"{self._stream}/{place}"
+        name = f"{self._stream}/{entry_id}"
         return Message(name, content, facts, self._ordering_key, came_at_ms=at_ms)
 
-    async def _tell_lag(self, context: TriggerContext, ask: Reader, group: str) -> None:
-        for found in await ask("XINFO", "GROUPS", self._stream):
-            told = dict(zip(found[::2], found[1::2], strict=True))
+    async def _report_lag(self, context: TriggerContext, command: Reader, group: str) -> None:
+        for pairs in await command("XINFO", "GROUPS", self._stream):
+            group_info = dict(zip(pairs[::2], pairs[1::2], strict=True))
             # The lag is unavailable before Redis 7, and after entries were deleted.
-            if told[b"name"] == group.encode() and told.get(b"lag") is not None:
-                context.tell_lag(told[b"lag"])
+            if group_info[b"name"] == group.encode() and group_info.get(b"lag") is not None:
+                context.tell_lag(group_info[b"lag"])
 
 
 def _now_s() -> float:
     return asyncio.get_running_loop().time()
 
 
-def _number(id_: bytes) -> tuple[int, int]:
+def _parse_id(id_: bytes) -> tuple[int, int]:
     """Parse an entry id into its two numbers, because ids do not sort as strings."""
     at_ms, _, serial = id_.partition(b"-")
     return int(at_ms), int(serial)
 
 
-def _texts(fields: dict[bytes, bytes]) -> dict[str, Any]:
+def _decode_fields(fields: dict[bytes, bytes]) -> dict[str, Any]:
     return {str(shown(name)): shown(value) for name, value in fields.items()}

@@ -15,9 +15,11 @@ GROUP: Final = Field.text(
     "Name of the consumer group. Default: derived from the environment and process names.",
     required=False,
 )
-_ODD: Final = re.compile(r"[^A-Za-z0-9_-]")
+_INVALID_CHARACTERS: Final = re.compile(r"[^A-Za-z0-9_-]")
 
 
 def group_of(context: TriggerContext, configured: str | None) -> str:
     """Return the configured consumer group, or the default name for this process."""
-    return configured or _ODD.sub("-", f"molecule-{context.environment}-{context.process}")
+    return configured or _INVALID_CHARACTERS.sub(
+        "-", f"molecule-{context.environment}-{context.process}"
+    )

@@ -27,49 +27,51 @@ class Label:
     name: str
     version: int
 
-    def bound_to(self, what: str) -> bytes:
+    def associated_data(self, purpose: str) -> bytes:
         """Return the AEAD associated data, which is unique to this label and `purpose`."""
-        told = ["molecule credential", what, self.environment, self.name, self.version]
-        return json.dumps(told).encode()
+        fields = ["molecule credential", purpose, self.environment, self.name, self.version]
+        return json.dumps(fields).encode()
 
 
-class BrokenSeal(Exception):
+class DecryptionFailed(Exception):
     """The ciphertext was encrypted with a different key or label, or has been modified."""
 
 
-def seal(value: str, label: Label, master_key: MasterKey) -> c.SealedValue:
+def encrypt(value: str, label: Label, master_key: MasterKey) -> c.SealedValue:
     """Encrypt `value` with a new data key and return the envelope."""
     data_key = os.urandom(KEY_BYTES)
     return c.SealedValue(
         master_key=master_key.id,
-        data_key=close(master_key.secret, data_key, label.bound_to("key")),
-        value=close(data_key, value.encode(), label.bound_to("value")),
+        data_key=encrypt_bytes(master_key.secret, data_key, label.associated_data("key")),
+        value=encrypt_bytes(data_key, value.encode(), label.associated_data("value")),
     )
 
 
-def unseal(sealed: c.SealedValue, label: Label, master_key: MasterKey) -> str:
+def decrypt(encrypted: c.SealedValue, label: Label, master_key: MasterKey) -> str:
     """Decrypt an envelope. Raises `DecryptionFailed` if authentication fails."""
-    data_key = open_(master_key.secret, sealed.data_key, label.bound_to("key"))
-    return open_(data_key, sealed.value, label.bound_to("value")).decode()
+    data_key = decrypt_bytes(master_key.secret, encrypted.data_key, label.associated_data("key"))
+    return decrypt_bytes(data_key, encrypted.value, label.associated_data("value")).decode()
 
 
-def wrap(data_key: bytes, label: Label, *, old: MasterKey, new: MasterKey) -> bytes:
+def rewrap(data_key: bytes, label: Label, *, old: MasterKey, new: MasterKey) -> bytes:
     """Re-encrypt a data key with a new master key, without decrypting the credential."""
-    return close(
-        new.secret, open_(old.secret, data_key, label.bound_to("key")), label.bound_to("key")
+    return encrypt_bytes(
+        new.secret,
+        decrypt_bytes(old.secret, data_key, label.associated_data("key")),
+        label.associated_data("key"),
     )
 
 
-def close(key: bytes, content: bytes, bound_to: bytes) -> bytes:
+def encrypt_bytes(key: bytes, content: bytes, associated_data: bytes) -> bytes:
     """Encrypt `content` with `key`, bound to `associated_data`, and prepend the nonce."""
     # Imported lazily: it costs each worker megabytes, and most workers never decrypt a credential.
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
     nonce = os.urandom(_NONCE_BYTES)
-    return nonce + AESGCM(key).encrypt(nonce, content, bound_to)
+    return nonce + AESGCM(key).encrypt(nonce, content, associated_data)
 
 
-def open_(key: bytes, sealed: bytes, bound_to: bytes) -> bytes:
+def decrypt_bytes(key: bytes, encrypted: bytes, associated_data: bytes) -> bytes:
     """Decrypt the output of `encrypt_bytes`.
 
     Raises `DecryptionFailed` if the key or associated data differs or the bytes were modified.
@@ -78,6 +80,8 @@ def open_(key: bytes, sealed: bytes, bound_to: bytes) -> bytes:
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
     try:
-        return AESGCM(key).decrypt(sealed[:_NONCE_BYTES], sealed[_NONCE_BYTES:], bound_to)
+        return AESGCM(key).decrypt(
+            encrypted[:_NONCE_BYTES], encrypted[_NONCE_BYTES:], associated_data
+        )
     except (InvalidTag, ValueError):
-        raise BrokenSeal from None
+        raise DecryptionFailed from None

@@ -18,7 +18,7 @@ from molecule.model.errors import CredentialUnavailable
 
 KEY_BYTES: Final = 32
 _ID_LENGTH: Final = 12
-_FILE: Final = "file:"
+_FILE_PREFIX: Final = "file:"
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,33 +38,35 @@ def read(reference: str) -> tuple[MasterKey, ...]:
 
     Returns at least one key. Raises `CredentialUnavailable` if the keys are missing or invalid.
     """
-    if reference.startswith(_FILE):
+    if reference.startswith(_FILE_PREFIX):
         try:
-            text = Path(reference.removeprefix(_FILE)).read_text(encoding="ascii")
+            text = Path(reference.removeprefix(_FILE_PREFIX)).read_text(encoding="ascii")
         except OSError as error:
-            raise _unusable(reference, error.strerror or "cannot be read") from None
+            raise _unusable_key_error(reference, error.strerror or "cannot be read") from None
         except ValueError:
-            raise _unusable(reference, "is not ASCII text") from None
+            raise _unusable_key_error(reference, "is not ASCII text") from None
     else:
         text = os.environ.get(reference.partition(":")[2], "")
-    keys = [_key(line, reference) for line in text.split()]
+    keys = [_parse_key(line, reference) for line in text.split()]
     if not keys:
-        raise _unusable(reference, "is empty")
+        raise _unusable_key_error(reference, "is empty")
     return tuple(keys)
 
 
-def _key(text: str, reference: str) -> MasterKey:
+def _parse_key(text: str, reference: str) -> MasterKey:
     plain = text.replace("-", "+").replace("_", "/").rstrip("=")
     try:
         secret = base64.b64decode(plain + "=" * (-len(plain) % 4), validate=True)
     except binascii.Error:
         secret = b""
     if len(secret) != KEY_BYTES:
-        raise _unusable(reference, f"contains an entry that is not {KEY_BYTES} bytes in base64")
+        raise _unusable_key_error(
+            reference, f"contains an entry that is not {KEY_BYTES} bytes in base64"
+        )
     return MasterKey(secret)
 
 
-def _unusable(reference: str, what: str) -> CredentialUnavailable:
+def _unusable_key_error(reference: str, problem: str) -> CredentialUnavailable:
     return CredentialUnavailable(
-        f"the master key {reference} {what}: give this node the same key as the other nodes"
+        f"the master key {reference} {problem}: give this node the same key as the other nodes"
     )

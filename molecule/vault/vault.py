@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from molecule.model.errors import CredentialUnavailable
 from molecule.vault import envelope, master_keys
-from molecule.vault.envelope import BrokenSeal, Label
+from molecule.vault.envelope import DecryptionFailed, Label
 from molecule.vault.master_keys import MasterKey
 from molecule.wire.v1 import commands_pb2 as c
 
@@ -23,34 +23,34 @@ class Vault:
         self._node = node
 
     @property
-    def sealing_key(self) -> str:
+    def encryption_key_id(self) -> str:
         """The id of the master key that is used for encryption."""
         return self._keys()[0].id
 
     def seal(self, value: str, *, environment: str, name: str, version: int) -> c.SealedValue:
         """Encrypt a credential's value under the current master key."""
-        return envelope.seal(value, Label(environment, name, version), self._keys()[0])
+        return envelope.encrypt(value, Label(environment, name, version), self._keys()[0])
 
-    def unseal(self, sealed: c.SealedValue, *, environment: str, name: str, version: int) -> str:
+    def unseal(self, encrypted: c.SealedValue, *, environment: str, name: str, version: int) -> str:
         """Decrypt a credential's value."""
-        master_key = self._with(sealed.master_key, self._keys(), name)
+        master_key = self._find_key(encrypted.master_key, self._keys(), name)
         try:
-            return envelope.unseal(sealed, Label(environment, name, version), master_key)
-        except BrokenSeal:
-            raise _broken(name, environment) from None
+            return envelope.decrypt(encrypted, Label(environment, name, version), master_key)
+        except DecryptionFailed:
+            raise _decryption_error(name, environment) from None
 
-    def wrap(
-        self, sealed: c.SealedValue, *, environment: str, name: str, version: int
+    def rewrap(
+        self, encrypted: c.SealedValue, *, environment: str, name: str, version: int
     ) -> c.SealedValue:
         """Re-encrypt the data key with the current master key, without decrypting the value."""
         keys = self._keys()
-        old = self._with(sealed.master_key, keys, name)
+        old = self._find_key(encrypted.master_key, keys, name)
         label = Label(environment, name, version)
         try:
-            data_key = envelope.wrap(sealed.data_key, label, old=old, new=keys[0])
-        except BrokenSeal:
-            raise _broken(name, environment) from None
-        return c.SealedValue(master_key=keys[0].id, data_key=data_key, value=sealed.value)
+            data_key = envelope.rewrap(encrypted.data_key, label, old=old, new=keys[0])
+        except DecryptionFailed:
+            raise _decryption_error(name, environment) from None
+        return c.SealedValue(master_key=keys[0].id, data_key=data_key, value=encrypted.value)
 
     def _keys(self) -> Sequence[MasterKey]:
         if self._reference is None:
@@ -60,18 +60,18 @@ class Vault:
             )
         return master_keys.read(self._reference)
 
-    def _with(self, key_id: str, keys: Sequence[MasterKey], name: str) -> MasterKey:
+    def _find_key(self, key_id: str, keys: Sequence[MasterKey], name: str) -> MasterKey:
         for key in keys:
             if key.id == key_id:
                 return key
-        there = ", ".join(key.id for key in keys)
+        available = ", ".join(key.id for key in keys)
         raise CredentialUnavailable(
             f"{name} is encrypted with master key {key_id}, but node {self._node} has "
-            f"only {there}: give it the same key as the other nodes"
+            f"only {available}: give it the same key as the other nodes"
         )
 
 
-def _broken(name: str, environment: str) -> CredentialUnavailable:
+def _decryption_error(name: str, environment: str) -> CredentialUnavailable:
     return CredentialUnavailable(
         f"{name} cannot be decrypted: the stored value is corrupt or was not encrypted "
         f"for this version of the credential in {environment}; set the credential again"

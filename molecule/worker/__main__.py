@@ -1,6 +1,6 @@
 """The entry point of a worker process, started only by the supervisor (`molecule.serve`)."""
 
-from molecule.telemetry import lean
+from molecule.telemetry import startup_tuning
 
 # isort: split
 import asyncio
@@ -22,36 +22,36 @@ from molecule.component import registry as registries
 from molecule.component.formats import reading
 from molecule.component.registry import Registry
 from molecule.config import Limits, NodeConfig
-from molecule.connectors.node_files import NODE
-from molecule.expression import engines
+from molecule.connectors.support.node_files import NODE
+from molecule.expression import engine_factory
 from molecule.model.errors import InvalidConfig, MoleculeError
 from molecule.rpc import errors
 from molecule.rpc.local_channel import local_channel
 from molecule.rpc.message_queue import MessageQueue
 from molecule.telemetry import logs, otlp
-from molecule.telemetry.spans import Spans
+from molecule.telemetry.spans import SpanRecorder
 from molecule.vault.vault import Vault
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.wire.v1.worker_pb2_grpc import WorkerHostStub
-from molecule.worker import kernel
-from molecule.worker.caches import Caches
-from molecule.worker.cluster_clock import ClusterClock
-from molecule.worker.counting import Counting
-from molecule.worker.credentials import Credentials
+from molecule.worker.attempts.runner import Services
 from molecule.worker.host import DryRun, WorkerHost
-from molecule.worker.kernel import Lease
-from molecule.worker.node_secrets import NodeSecrets
-from molecule.worker.packages import Packages
-from molecule.worker.processing import Processing
-from molecule.worker.redaction import RedactedStream, Redactor
-from molecule.worker.runner import Services
-from molecule.worker.stream import NodeStream
+from molecule.worker.monitoring.metrics import WorkerMetrics
+from molecule.worker.node_client import kernel_lease
+from molecule.worker.node_client.cluster_clock import ClusterClock
+from molecule.worker.node_client.kernel_lease import Lease
+from molecule.worker.node_client.node_stream import NodeStream
+from molecule.worker.runtime.memory_cache import Caches
+from molecule.worker.runtime.process_cache import ProcessCache
+from molecule.worker.runtime.step_executor import StepExecutor
+from molecule.worker.security.credential_store import Credentials
+from molecule.worker.security.node_secrets import NodeSecrets
+from molecule.worker.security.redaction import RedactedStream, Redactor
 
 _log = structlog.get_logger()
 
-_SPANS_S = 1.0
+_SPAN_FLUSH_S = 1.0
 """How long an exiting worker waits for its last spans to be exported."""
-_OBJECTS = 20_000
+_GC_THRESHOLD_OBJECTS = 20_000
 """The number of new objects that triggers garbage collection; an execution creates a few
 hundred.
 """
@@ -69,35 +69,39 @@ def _load_dry_run() -> DryRun:
     return dry_run.run
 
 
-async def _run(config: NodeConfig, worker: str, redactor: Redactor, spans: Spans | None) -> None:
+async def _run(
+    config: NodeConfig, worker: str, redactor: Redactor, spans: SpanRecorder | None
+) -> None:
     try:
         # Measure CPU time, so that a briefly frozen process does not exceed the expression time
         # limit.
-        expressions = engines.make("jlens", Limits(), worked_s=time.thread_time)
+        expressions = engine_factory.create_engine("jlens", Limits(), worked_s=time.thread_time)
         registry = registries.discover(expressions=expressions)
     except InvalidConfig as error:
         # Exit rather than fail every execution that needs the broken component.
         _log.error("components_refused", worker=worker, reason=error.message)
         raise
-    lean.settle(objects=_OBJECTS)
+    startup_tuning.freeze_heap(objects=_GC_THRESHOLD_OBJECTS)
     stream = NodeStream(MessageQueue(config.limits))
     lease = Lease()
     lease.arm()
     timing = config.effective_timing
     vault = Vault(config.master_key, node=config.id)
     NODE.keep(config)
-    packages = Packages(registry, config.limits, Credentials(vault, redactor, NodeSecrets(config)))
-    processing = Processing()
+    packages = ProcessCache(
+        registry, config.limits, Credentials(vault, redactor, NodeSecrets(config))
+    )
+    processing = StepExecutor()
     services = Services(
         calls=stream,
         lease=lease,
         clock=ClusterClock(),
         packages=packages,
-        processing=processing,
+        step_executor=processing,
         limits=config.limits,
         settle_ms=timing.lease_ms + timing.lease_margin_ms,
         caches=Caches(config.limits),
-        counting=Counting(stream.tell, node=config.id, spans=spans),
+        metrics=WorkerMetrics(stream.send, node=config.id, spans=spans),
     )
     host = WorkerHost(stream, services, registry, _dry_run)
     channel = local_channel(
@@ -111,9 +115,9 @@ async def _run(config: NodeConfig, worker: str, redactor: Redactor, spans: Spans
     async def open_stream(
         outgoing: AsyncIterator[Sequence[w.FromWorker]],
     ) -> AsyncIterator[Sequence[w.ToWorker]]:
-        said = (w.FromWorkerBatch(messages=messages) async for messages in outgoing)
-        with errors.translated():
-            async for batch in WorkerHostStub(channel).Work(said):
+        batches = (w.FromWorkerBatch(messages=messages) async for messages in outgoing)
+        with errors.translate_errors():
+            async for batch in WorkerHostStub(channel).Work(batches):
                 yield batch.messages
 
     hello = w.WorkerHello(worker=worker, pid=os.getpid(), software=molecule.__version__)
@@ -131,22 +135,22 @@ def main() -> int:
     faulthandler.enable()
     # Ctrl-C in a terminal reaches every process of a node, but the supervisor stops the workers.
     signal.signal(signal.SIGINT, signal.SIG_IGN)
-    kernel.die_with_parent(int(os.environ["MOLECULE_SUPERVISOR_PID"]))
+    kernel_lease.die_with_parent(int(os.environ["MOLECULE_SUPERVISOR_PID"]))
     config = NodeConfig.model_validate_json(os.environ["MOLECULE_NODE_CONFIG"])
     worker = os.environ["MOLECULE_WORKER"]
-    reading.MEMORY.know(os.environ)
+    reading.MEMORY_LIMIT.load_from_environment(os.environ)
     redactor = Redactor()
     # Wrap stderr before anything is logged, because libraries and tracebacks also write to it.
     sys.stderr = cast("TextIO", RedactedStream(sys.stderr, redactor))
     logs.configure(node=config.id, role="worker", level=config.log_level, form=config.log_format)
-    spans = otlp.of(config, os.environ, role=f"worker/{worker}")
+    spans = otlp.start_recorder(config, os.environ, role=f"worker/{worker}")
     try:
         uvloop.run(_run(config, worker, redactor, spans))
     except* MoleculeError as group:
         _log.info("worker_ends", worker=worker, reason=str(group.exceptions[0]))
     finally:
         if spans is not None:
-            spans.close(within_s=_SPANS_S)
+            spans.close(within_s=_SPAN_FLUSH_S)
     return 0
 
 

@@ -15,17 +15,19 @@ from typing import Final
 import structlog
 
 from molecule.component.registry import Registry
-from molecule.model import reasons
 from molecule.model.errors import MoleculeError
+from molecule.model.runtime import reason_codes
 from molecule.telemetry import logs
 from molecule.wire.v1 import worker_pb2 as w
-from molecule.worker import kernel, requests, volatile
-from molecule.worker.kernel import Fenced
-from molecule.worker.line import Line
-from molecule.worker.runner import ExecutionRunner, Services
-from molecule.worker.speaker import Speaker
-from molecule.worker.stream import NodeStream, OpenStream
-from molecule.worker.triggers import TriggerRunner
+from molecule.worker.attempts import volatile
+from molecule.worker.attempts.runner import ExecutionRunner, Services
+from molecule.worker.node_client import kernel_lease
+from molecule.worker.node_client.assignment_client import AssignmentClient
+from molecule.worker.node_client.attempt_channel import AttemptChannel
+from molecule.worker.node_client.kernel_lease import Fenced
+from molecule.worker.node_client.node_stream import NodeStream, OpenStream
+from molecule.worker.services import node_requests
+from molecule.worker.services.trigger_runner import TriggerRunner
 
 _log = structlog.get_logger()
 
@@ -40,7 +42,7 @@ class _Attempt:
     """An attempt that is running, or that has stopped and is sending its final acknowledgement."""
 
     runner: ExecutionRunner
-    line: Line
+    line: AttemptChannel
     task: asyncio.Task[None]
     is_ending: bool = False
 
@@ -62,11 +64,11 @@ class WorkerHost:
         self._services = services
         self._registry = registry
         self._executions: dict[str, _Attempt] = {}
-        self._last_words: dict[int, asyncio.Task[None]] = {}
+        self._final_acks: dict[int, asyncio.Task[None]] = {}
         """The tasks that acknowledge stopped attempts whose concurrency key is awaited, by fencing
         token.
         """
-        self._token_cut_off = 0
+        self._last_interrupted_token = 0
         """The highest fencing token of an attempt that ended in the middle of a step."""
         self._triggers: dict[tuple[str, str], tuple[TriggerRunner, asyncio.Task[None]]] = {}
         self._requests: dict[int, asyncio.Task[None]] = {}
@@ -78,22 +80,22 @@ class WorkerHost:
         """Run until the node process ends the stream or orders a shutdown."""
         async with self._group:
             tasks = [
-                self._group.create_task(self._carry(hello, open_stream)),
-                self._group.create_task(self._report()),
-                self._group.create_task(self._tidy_up()),
-                self._group.create_task(self._tell_counts()),
+                self._group.create_task(self._run_stream(hello, open_stream)),
+                self._group.create_task(self._status_loop()),
+                self._group.create_task(self._cleanup_loop()),
+                self._group.create_task(self._metrics_loop()),
             ]
             await self._ended.wait()
             for task in [*tasks, *self._tasks()]:
                 task.cancel()
 
-    def tell_status(self) -> None:
+    def send_status(self) -> None:
         """Send the running steps, trigger health and memory use to the node process."""
         running = [
             w.WorkerStatus.Running(
                 execution=execution,
                 token=attempt.runner.token,
-                step=attempt.runner.progress.step,
+                step=attempt.runner.running_steps.step,
             )
             for execution, attempt in self._executions.items()
         ]
@@ -102,46 +104,46 @@ class WorkerHost:
                 environment=environment,
                 process=process,
                 token=runner.token,
-                health=runner.faring.told(),
+                health=runner.health.snapshot(),
             )
             for (environment, process), (runner, _) in self._triggers.items()
         ]
         status = w.WorkerStatus(
-            resident_bytes=kernel.resident_bytes(),
+            resident_bytes=kernel_lease.resident_bytes(),
             running=running,
             complete=True,
             triggers=triggers,
         )
-        self._stream.tell(w.FromWorker(status=status))
+        self._stream.send(w.FromWorker(status=status))
 
-    def _tell_step(self, execution: str, token: int, step: str) -> Awaitable[object]:
+    def _report_step(self, execution: str, token: int, step: str) -> Awaitable[object]:
         running = [w.WorkerStatus.Running(execution=execution, token=token, step=step)]
-        status = w.WorkerStatus(resident_bytes=kernel.resident_bytes(), running=running)
-        return self._stream.ask(w.FromWorker(status=status))
+        status = w.WorkerStatus(resident_bytes=kernel_lease.resident_bytes(), running=running)
+        return self._stream.start_call(w.FromWorker(status=status))
 
-    async def _carry(self, hello: w.WorkerHello, open_stream: OpenStream) -> None:
+    async def _run_stream(self, hello: w.WorkerHello, open_stream: OpenStream) -> None:
         try:
             await self._stream.run(hello, open_stream, self.handle)
         finally:
             self._ended.set()
 
-    async def _report(self) -> None:
-        tells = False
+    async def _status_loop(self) -> None:
+        should_send = False
         while True:
             await asyncio.sleep(_STATUS_S)
             # While idle, every second report is enough as a sign of life.
-            tells = not tells or bool(self._executions)
-            if tells:
-                self.tell_status()
+            should_send = not should_send or bool(self._executions)
+            if should_send:
+                self.send_status()
 
-    async def _tell_counts(self) -> None:
-        counting = self._services.counting
+    async def _metrics_loop(self) -> None:
+        metrics = self._services.metrics
         while True:
             await asyncio.sleep(_COUNTS_S)
-            counting.look(self._services.packages)
-            counting.tell()
+            metrics.sample_clients(self._services.packages)
+            metrics.report()
 
-    async def _tidy_up(self) -> None:
+    async def _cleanup_loop(self) -> None:
         while True:
             await asyncio.sleep(_STATUS_S)
             await self._services.packages.close_unused()
@@ -151,11 +153,13 @@ class WorkerHost:
         match order.WhichOneof("kind"):
             case "lease":
                 self._services.lease.renew(order.lease.until_boottime_us)
-                self._services.clock.hear(order.lease.cluster_time_ms)
-                self._services.steered.clear()
-                told = {one.connection: one.held for one in order.lease.steered}
-                self._services.steered.update(told)
-                logs.heed({one.process: one.level for one in order.lease.log_levels})
+                self._services.clock.update(order.lease.cluster_time_ms)
+                self._services.overrides.clear()
+                overrides = {entry.connection: entry.held for entry in order.lease.steered}
+                self._services.overrides.update(overrides)
+                logs.set_process_levels(
+                    {entry.process: entry.level for entry in order.lease.log_levels}
+                )
                 held, self._held_back = self._held_back, []
                 for waiting in held:
                     self.handle(waiting)
@@ -164,108 +168,108 @@ class WorkerHost:
             case "run" | "run_trigger" if not self._services.lease.until_us:
                 self._held_back.append(order)
             case "request":
-                self._begin_request(order.request)
+                self._start_request(order.request)
             case "stop_request":
                 self._stop_request(order.stop_request.number)
             case "run":
-                self._begin(order.run)
+                self._start_execution(order.run)
             case "stop":
                 self._forget_held_back(order.stop)
                 if order.stop.key_waits:
-                    self._let_end(order.stop)
+                    self._stop_gracefully(order.stop)
                 else:
                     self._stop(order.stop)
             case "hand_back":
                 self._hand_back(order.hand_back)
             case "run_trigger":
-                self._begin_trigger(order.run_trigger)
+                self._start_trigger(order.run_trigger)
             case "stop_trigger":
                 self._forget_held_back(order.stop_trigger)
                 self._stop_trigger(order.stop_trigger)
             case "ended":
-                self._services.counting.ended_elsewhere(order.ended)
+                self._services.metrics.ended_elsewhere(order.ended)
             case "shutdown":
                 self._ended.set()
             case unknown:
                 _log.warning("order_unknown", kind=unknown)
 
-    def _begin(self, order: w.RunExecution) -> None:
-        known = self._executions.get(order.execution)
-        if known is not None:
-            if known.runner.token >= order.token:
+    def _start_execution(self, order: w.RunExecution) -> None:
+        current = self._executions.get(order.execution)
+        if current is not None:
+            if current.runner.token >= order.token:
                 return
             self._cancel(order.execution)
-        line = Line(self._services.calls)
-        runner = ExecutionRunner(order, replace(self._services, calls=line), self._tell_step)
+        channel = AttemptChannel(self._services.calls)
+        runner = ExecutionRunner(order, replace(self._services, calls=channel), self._report_step)
         task = self._group.create_task(self._run(order.execution, runner))
-        self._executions[order.execution] = _Attempt(runner, line, task)
+        self._executions[order.execution] = _Attempt(runner, channel, task)
 
     async def _run(self, execution: str, runner: ExecutionRunner) -> None:
         try:
             await runner.run()
         finally:
-            if runner.progress.step or runner.has_left_doubt:
-                self._token_cut_off = max(self._token_cut_off, runner.token)
-            runner.progress.over()
-            known = self._executions.get(execution)
-            if known is not None and known.runner is runner and not known.is_ending:
+            if runner.running_steps.step or runner.has_left_doubt:
+                self._last_interrupted_token = max(self._last_interrupted_token, runner.token)
+            runner.running_steps.mark_ended()
+            current = self._executions.get(execution)
+            if current is not None and current.runner is runner and not current.is_ending:
                 del self._executions[execution]
 
     def _stop(self, order: w.StopExecution) -> None:
-        known = self._executions.get(order.execution)
-        if known is not None and known.runner.token <= order.token:
+        current = self._executions.get(order.execution)
+        if current is not None and current.runner.token <= order.token:
             self._cancel(order.execution)
 
-    def _let_end(self, order: w.StopExecution) -> None:
+    def _stop_gracefully(self, order: w.StopExecution) -> None:
         """Stop an execution that was ended externally and whose concurrency key others await.
 
         Nothing new starts, running steps may finish, and then the stop is acknowledged.
         """
-        if order.token in self._last_words:
+        if order.token in self._final_acks:
             return
-        known = self._executions.get(order.execution)
-        if known is not None and known.runner.token != order.token:
+        current = self._executions.get(order.execution)
+        if current is not None and current.runner.token != order.token:
             return
         # A cancelled attempt may have left a request in flight at its target. Send no
         # acknowledgement: the node sees that it no longer runs, and reports it like a worker crash.
-        if known is None and order.token <= self._token_cut_off:
+        if current is None and order.token <= self._last_interrupted_token:
             return
-        if known is not None:
-            known.is_ending = True
-            known.line.cut()
-            known.runner.hand_back(at_once=False)
-        task = self._group.create_task(self._end(order, known))
-        self._last_words[order.token] = task
-        task.add_done_callback(lambda _: self._last_words.pop(order.token, None))
+        if current is not None:
+            current.is_ending = True
+            current.line.mute()
+            current.runner.hand_back(at_once=False)
+        task = self._group.create_task(self._acknowledge_stop(order, current))
+        self._final_acks[order.token] = task
+        task.add_done_callback(lambda _: self._final_acks.pop(order.token, None))
 
-    async def _end(self, order: w.StopExecution, attempt: _Attempt | None) -> None:
-        reason = reasons.STOPPED
+    async def _acknowledge_stop(self, order: w.StopExecution, attempt: _Attempt | None) -> None:
+        reason = reason_codes.STOPPED
         try:
             if attempt is not None:
                 within_s = self._services.limits.worker_late_step_ms_max / 1_000
                 with contextlib.suppress(TimeoutError):
-                    await asyncio.wait_for(attempt.runner.progress.quiet(), within_s)
+                    await asyncio.wait_for(attempt.runner.running_steps.wait_until_idle(), within_s)
                 attempt.task.cancel()
                 await asyncio.wait([attempt.task])
-                if attempt.runner.progress.step:
+                if attempt.runner.running_steps.step:
                     return
                 if attempt.runner.has_left_doubt:
-                    reason = reasons.IN_DOUBT
+                    reason = reason_codes.IN_DOUBT
             services = self._services
-            speaker = Speaker(services.calls, order.execution, order.token, services.limits)
+            client = AssignmentClient(services.calls, order.execution, order.token, services.limits)
             with contextlib.suppress(Fenced, MoleculeError):
-                await speaker.hand_back(None, reason=reason)
+                await client.hand_back(None, reason=reason)
         finally:
             if attempt is not None and self._executions.get(order.execution) is attempt:
                 del self._executions[order.execution]
 
     def _hand_back(self, order: w.HandBack) -> None:
-        known = self._executions.get(order.execution)
-        if known is None or known.runner.token != order.token or known.is_ending:
+        current = self._executions.get(order.execution)
+        if current is None or current.runner.token != order.token or current.is_ending:
             return
-        known.runner.hand_back(at_once=order.at_once)
+        current.runner.hand_back(at_once=order.at_once)
         if order.at_once:
-            known.task.cancel()
+            current.task.cancel()
 
     def _forget_held_back(self, order: w.StopExecution | w.StopTrigger) -> None:
         """Discard a held-back run order with the same (unique) fencing token as a stop order."""
@@ -280,25 +284,25 @@ class WorkerHost:
         attempt.runner.stop()
         attempt.task.cancel()
 
-    def _begin_trigger(self, order: w.RunTrigger) -> None:
+    def _start_trigger(self, order: w.RunTrigger) -> None:
         name = (order.environment, order.process)
-        known = self._triggers.get(name)
-        if known is not None:
-            if known[0].token >= order.token:
+        current = self._triggers.get(name)
+        if current is not None:
+            if current[0].token >= order.token:
                 return
-            known[1].cancel()
+            current[1].cancel()
         services = self._services
         runner = TriggerRunner(order, services)
         self._triggers[name] = (runner, self._group.create_task(runner.run()))
 
     def _stop_trigger(self, order: w.StopTrigger) -> None:
         name = (order.environment, order.process)
-        known = self._triggers.get(name)
-        if known is not None and known[0].token <= order.token:
+        current = self._triggers.get(name)
+        if current is not None and current[0].token <= order.token:
             del self._triggers[name]
-            known[1].cancel()
+            current[1].cancel()
 
-    def _begin_request(self, request: w.WorkerRequest) -> None:
+    def _start_request(self, request: w.WorkerRequest) -> None:
         task = self._group.create_task(self._answer(request))
         self._requests[request.number] = task
         task.add_done_callback(lambda _: self._requests.pop(request.number, None))
@@ -313,22 +317,22 @@ class WorkerHost:
         if request.WhichOneof("kind") == "volatile":
             await volatile.run(request.volatile, services, self._reply_to(request.number))
             return
-        reply = await requests.answer(
+        reply = await node_requests.handle_request(
             request, services.packages, self._registry, services.limits, dry_run=self._dry_run
         )
         self._reply_to(request.number)(reply)
 
-    def _reply_to(self, number: int) -> volatile.Say:
+    def _reply_to(self, number: int) -> volatile.SendReply:
         redactor = self._services.packages.credentials.redactor
 
-        def say(reply: w.WorkerReply) -> None:
+        def send_reply(reply: w.WorkerReply) -> None:
             reply.number = number
             reply.message = redactor.text(reply.message)
-            self._stream.tell(w.FromWorker(reply=reply))
+            self._stream.send(w.FromWorker(reply=reply))
 
-        return say
+        return send_reply
 
     def _tasks(self) -> list[asyncio.Task[None]]:
         running = [attempt.task for attempt in self._executions.values()]
         triggers = [task for _, task in self._triggers.values()]
-        return [*running, *triggers, *self._requests.values(), *self._last_words.values()]
+        return [*running, *triggers, *self._requests.values(), *self._final_acks.values()]

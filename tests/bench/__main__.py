@@ -122,7 +122,7 @@ def main() -> int:
         kills=asked.kills,
         pending=asked.pending or (6_000 if asked.quick else 100_000),
     )
-    names = asked.only or [*WORKLOADS, ALONE]
+    names = asked.reject_unknown or [*WORKLOADS, ALONE]
     before = machine.load_average()
     try:
         asyncio.run(measure(names, runs=asked.runs, scale=scale, figures=figures))

@@ -13,22 +13,22 @@ import time
 from dataclasses import asdict
 from pathlib import Path
 
-from molecule.telemetry import lean  # before all else of ours, as a worker has it
+from molecule.telemetry import startup_tuning  # before all else of ours, as a worker has it
 
 # isort: split
 from molecule.component import registry as registries
 from molecule.config import Limits
 from molecule.definition import package
-from molecule.model import payload
 from molecule.model.document import Document
-from molecule.model.ids import DocumentId
+from molecule.model.encoding import payload
+from molecule.model.naming.ids import DocumentId
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
-from molecule.worker.cluster_clock import ClusterClock
-from molecule.worker.kernel import Lease, boottime_us, resident_bytes
-from molecule.worker.packages import Packages
-from molecule.worker.processing import Processing
-from molecule.worker.runner import ExecutionRunner, Services
+from molecule.worker.attempts.runner import ExecutionRunner, Services
+from molecule.worker.node_client.cluster_clock import ClusterClock
+from molecule.worker.node_client.kernel_lease import Lease, boottime_us, resident_bytes
+from molecule.worker.runtime.process_cache import ProcessCache
+from molecule.worker.runtime.step_executor import StepExecutor
 from tests.bench.job import KILLED, Task, Took
 
 _ENVIRONMENT = "bench"
@@ -56,19 +56,19 @@ class _NodeSide:
                 place = self._folder / message.document_get.reference.digest
                 return w.CallAnswer(done=True, content=await asyncio.to_thread(place.read_bytes))
             case _:
-                return self._word(message.word)
+                return self._apply(message.word)
 
     def _word(self, word: w.Word) -> w.CallAnswer:
         for command in word.commands:
             if command.HasField("record_checkpoint"):
                 self._commit(command.record_checkpoint)
             elif command.HasField("end_attempt"):
-                self._took.state = command.end_attempt.state
-                self._took.error = command.end_attempt.error
-        self._took.words += 1
-        if self._took.words % 100 == 0:
-            self._took.memory_mb.append(memory_mb())
-        if self._took.words == self._words_max:
+                self._durations.state = command.end_attempt.state
+                self._durations.error = command.end_attempt.error
+        self._durations.keywords += 1
+        if self._durations.keywords % 100 == 0:
+            self._durations.memory_mb.append(memory_mb())
+        if self._durations.keywords == self._words_max:
             os._exit(KILLED)
         return w.CallAnswer(done=True, outcomes=[w.WordOutcome(applied=True)] * len(word.commands))
 
@@ -96,7 +96,7 @@ async def run(task: Task) -> Took:
     built = package.build(files, _ENVIRONMENT, registry, limits)
     if built.findings:
         raise SystemExit("\n".join(map(str, built.findings)))
-    packages, processing = Packages(registry, limits), Processing()
+    packages, processing = ProcessCache(registry, limits), StepExecutor()
     packages.put(f"environment:{_ENVIRONMENT}", built.environment_settings)
     version = next(each for each in built.versions if each.process == task.process)
     packages.put(version.version, version.package)
@@ -122,7 +122,7 @@ async def run(task: Task) -> Took:
             order.position = kept.position.inline
     del documents
     task.input.clear()
-    lean.settle(objects=_OBJECTS)
+    startup_tuning.freeze_heap(objects=_OBJECTS)
     services = Services(node, lease, ClusterClock(), packages, processing, limits, settle_ms=10)
     took.began_mb, began = memory_mb(), time.process_time()
     await ExecutionRunner(order, services).run()

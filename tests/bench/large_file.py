@@ -11,8 +11,8 @@ from collections import Counter
 from dataclasses import dataclass
 from typing import Any, Final
 
-from molecule.cli.waiting import until
-from molecule.model.execution import PARKED, TERMINAL
+from molecule.cli.client.polling import poll_until
+from molecule.model.runtime.execution_states import PARKED, TERMINAL
 from tests.bench import machine
 from tests.bench.documents import write_flights
 from tests.bench.figures import Figures, Goal, Scale
@@ -87,7 +87,7 @@ async def w7(site: Site, figures: Figures, scale: Scale) -> None:
             shown = await _show(site, node, execution)
             return shown if shown["state"] in TERMINAL | PARKED else None
 
-        shown = await until(ended, what="the end of the file", within_s=_WITHIN_S, pause_s=1.0)
+        shown = await poll_until(ended, what="the end of the file", within_s=_WITHIN_S, pause_s=1.0)
     finally:
         watch.cancel()
     if shown["state"] != "COMPLETED":

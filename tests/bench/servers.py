@@ -13,8 +13,8 @@ from typing import Any, Final
 
 import psutil
 
-from molecule.cli.waiting import until
-from molecule.model.execution import PARKED, TERMINAL
+from molecule.cli.client.polling import poll_until
+from molecule.model.runtime.execution_states import PARKED, TERMINAL
 from tests.bench import machine
 from tests.bench.figures import Figures, Goal, Scale
 from tests.bench.site import Disturbed, Site, Used
@@ -167,7 +167,7 @@ async def _run(site: Site) -> float:
         shown: dict[str, Any] = (await site.get(node, f"/api/v1/executions/{execution}")).json()
         return shown if shown["state"] in TERMINAL | PARKED else None
 
-    shown = await until(ended, what="the end of the file", within_s=_WITHIN_S, pause_s=0.05)
+    shown = await poll_until(ended, what="the end of the file", within_s=_WITHIN_S, pause_s=0.05)
     if shown["state"] != "COMPLETED":
         raise Disturbed(f"the file ended as {shown['state']}: {shown}")
     return time.perf_counter() - began
@@ -196,4 +196,4 @@ async def _completed(site: Site, count: int) -> None:
     async def look() -> bool | None:
         return (await site.counts())["COMPLETED"] >= count or None
 
-    await until(look, what=f"{count} executions", within_s=_WITHIN_S, pause_s=0.05)
+    await poll_until(look, what=f"{count} executions", within_s=_WITHIN_S, pause_s=0.05)

@@ -17,10 +17,10 @@ from typing import Any, Self
 
 import httpx2
 
-from molecule.cli import local_files, local_process
-from molecule.cli.local import LocalCluster
-from molecule.cli.local_files import Layout, NodePlace
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
+from molecule.cli.local import cluster_folder, process_sessions
+from molecule.cli.local.cluster_folder import Layout, LocalNode
+from molecule.cli.local.local_cluster import LocalCluster
 from tests.bench import machine, processes
 from tests.bench.load import Found, Job
 from tests.bench.target import Target
@@ -70,7 +70,7 @@ class Site:
     async def __aenter__(self) -> Self:
         extend(self.folder / "extension")
         await self.target.start()
-        place = local_files.make((self.folder / "cluster").resolve(), Layout(nodes=_NODES))
+        place = cluster_folder.create((self.folder / "cluster").resolve(), Layout(nodes=_NODES))
         self.local = LocalCluster(place)
         self._client = self.local.client(timeout_s=90.0)
         self.nodes = {node.id: node for node in place.nodes}
@@ -89,8 +89,8 @@ class Site:
         for node in self.nodes.values():
             mark = self.local.mark(node)
             if mark is not None:
-                local_process.signal_all(mark, signal.SIGKILL)
-                await local_process.until_gone(mark, within_s=20)
+                process_sessions.signal_all(mark, signal.SIGKILL)
+                await process_sessions.wait_until_exited(mark, within_s=20)
         await self._client.aclose()
         await self.target.stop()
 
@@ -114,13 +114,13 @@ class Site:
         mark = self.local.mark(self.nodes[node])
         if mark is None:
             raise Disturbed(f"{node} does not run")
-        local_process.signal_all(mark, signal.SIGKILL)
+        process_sessions.signal_all(mark, signal.SIGKILL)
 
     async def until_gone(self, node: str) -> None:
         """Wait until no process of a killed node is left."""
         mark = self.local.mark(self.nodes[node])
         if mark is not None:
-            await local_process.until_gone(mark, within_s=20)
+            await process_sessions.wait_until_exited(mark, within_s=20)
 
     async def until_calm(self) -> None:
         """Start what was killed, and wait until it takes work and nothing is assigned any more."""
@@ -133,7 +133,7 @@ class Site:
             counts = status["counts"]
             return True if counts["ASSIGNED"] == 0 else None
 
-        await until(look, what="a calm cluster", within_s=60)
+        await poll_until(look, what="a calm cluster", within_s=60)
 
     def kill_role(self, node: str, role: str) -> None:
         """`kill -9` of one process of a node."""
@@ -146,7 +146,7 @@ class Site:
         found = {}
         for node in nodes or tuple(self.nodes):
             mark = self.local.mark(self.nodes[node])
-            members = local_process.members(mark) if mark is not None else []
+            members = process_sessions.members(mark) if mark is not None else []
             found.update({each.pid: machine.role_of(each.command) for each in members})
         return found
 
@@ -163,7 +163,7 @@ class Site:
                     return str(status["leader"])
             return None
 
-        return await until(look, what="a leader", within_s=60)
+        return await poll_until(look, what="a leader", within_s=60)
 
     async def followers(self) -> list[str]:
         """All the others."""
@@ -172,7 +172,7 @@ class Site:
 
     # ---- asking
 
-    async def status(self, node: NodePlace) -> dict[str, Any]:
+    async def status(self, node: LocalNode) -> dict[str, Any]:
         """The cluster in numbers."""
         answer = await self._client.get(f"{node.url}/api/v1/cluster")
         if not answer.is_success:

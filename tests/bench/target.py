@@ -9,8 +9,8 @@ from collections import defaultdict
 
 from aiohttp import web
 
-from molecule.cli.local_files import HOST
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
+from molecule.cli.local.cluster_folder import HOST
 
 
 class Target:
@@ -26,7 +26,9 @@ class Target:
     async def start(self) -> None:
         """Listen on a free port; `url` is set then."""
         app = web.Application()
-        app.add_routes([web.get("/held/{name}", self._held), web.post("/doubt/{key}", self._doubt)])
+        app.add_routes(
+            [web.get("/held/{name}", self._held), web.post("/doubt/{key}", self._report_file_error)]
+        )
         self._runner = web.AppRunner(app, handler_cancellation=True, shutdown_timeout=1)
         await self._runner.setup()
         await web.TCPSite(self._runner, HOST, 0).start()
@@ -50,7 +52,7 @@ class Target:
             return True if all(len(self.arrived[name]) >= count for name in names) else None
 
         what = f"{count} calls of each of {len(names)} names"
-        await until(look, what=what, within_s=within_s, pause_s=0.005)
+        await poll_until(look, what=what, within_s=within_s, pause_s=0.005)
         return max(self.arrived[name][count - 1] for name in names)
 
     async def _held(self, request: web.Request) -> web.Response:

@@ -16,13 +16,13 @@ from typing import Any, Final, Self
 
 import httpx2
 
-from chaos.runner.links import Links
-from molecule.cli import local_files, local_process
-from molecule.cli.local import LocalCluster
-from molecule.cli.local_files import ClusterPlace, Layout, NodePlace
-from molecule.cli.local_process import Member, ProcessMark
-from molecule.cli.waiting import until
-from molecule.model.execution import PARKED, TERMINAL
+from chaos.runner.network_proxy import Links
+from molecule.cli.client.polling import poll_until
+from molecule.cli.local import cluster_folder, process_sessions
+from molecule.cli.local.cluster_folder import ClusterFolder, Layout, LocalNode
+from molecule.cli.local.local_cluster import LocalCluster
+from molecule.cli.local.process_sessions import ProcessIdentity, SessionMember
+from molecule.model.runtime.execution_states import PARKED, TERMINAL
 from tests.cluster import processes
 from tests.cluster.patience import insisted, until_shown
 from tests.cluster.recorder import Recorder
@@ -63,9 +63,9 @@ class Cluster:
         layout = self._layout
         if self._links is not None:
             layout = replace(layout, peers=await self._links.listen())
-        place = local_files.make((self._folder / "cluster").resolve(), layout)
+        place = cluster_folder.create((self._folder / "cluster").resolve(), layout)
         if self._links is not None:
-            self._links.lead_to({node.id: node.rpc for node in place.nodes})
+            self._links.forward_to({node.id: node.rpc for node in place.nodes})
         self.local = self.opened(place)
         self._client = self.local.client(timeout_s=90.0)
         try:
@@ -76,7 +76,7 @@ class Cluster:
             raise
         return self
 
-    def opened(self, place: ClusterPlace) -> LocalCluster:
+    def opened(self, place: ClusterFolder) -> LocalCluster:
         """How nodes are started; others start them otherwise."""
         return LocalCluster(place)
 
@@ -88,8 +88,8 @@ class Cluster:
         for node in self.local.place.nodes:
             mark = self.local.mark(node)
             if mark is not None:
-                local_process.signal_all(mark, signal.SIGKILL)
-                await local_process.until_gone(mark, within_s=60)
+                process_sessions.signal_all(mark, signal.SIGKILL)
+                await process_sessions.wait_until_exited(mark, within_s=60)
         await self._client.aclose()
         if self._links is not None:
             await self._links.close()
@@ -104,21 +104,23 @@ class Cluster:
 
     async def get(self, path: str, *, at: str = "", **query: str) -> httpx2.Response:
         """One GET at one node, or at the first that answers at all."""
-        return await self._at(at, lambda url: self._client.get(f"{url}{path}", params=query))
+        return await self._run_on_node(
+            at, lambda url: self._client.get(f"{url}{path}", params=query)
+        )
 
     async def post(
         self, path: str, body: object, *, at: str = "", key: str = "", **query: str
     ) -> httpx2.Response:
         """One POST at one node, or at the first that answers at all."""
         headers = {"idempotency-key": key} if key else {}
-        return await self._at(
+        return await self._run_on_node(
             at,
             lambda url: self._client.post(f"{url}{path}", json=body, headers=headers, params=query),
         )
 
     async def put(self, path: str, body: object, *, at: str = "") -> httpx2.Response:
         """One PUT at one node, or at the first that answers at all."""
-        return await self._at(at, lambda url: self._client.put(f"{url}{path}", json=body))
+        return await self._run_on_node(at, lambda url: self._client.put(f"{url}{path}", json=body))
 
     async def submit(
         self, process: str, name: str, *, at: str = "", wait: str = "", **fields: Any
@@ -282,7 +284,7 @@ class Cluster:
         for place in self.local.place.nodes:
             mark = self.local.mark(place)
             if mark is not None:
-                local_process.signal_all(mark, signal.SIGCONT)
+                process_sessions.signal_all(mark, signal.SIGCONT)
             self.local.start(place)
         async with asyncio.TaskGroup() as group:
             for place in self.local.place.nodes:
@@ -301,9 +303,9 @@ class Cluster:
         """`kill -9` of every process of these nodes."""
         marks = [self._mark(node) for node in nodes]
         for mark in marks:
-            local_process.signal_all(mark, signal.SIGKILL)
+            process_sessions.signal_all(mark, signal.SIGKILL)
         for mark in marks:
-            await local_process.until_gone(mark, within_s=60)
+            await process_sessions.wait_until_exited(mark, within_s=60)
 
     def freeze(self, node: str, *roles: str) -> None:
         """SIGSTOP a whole node, or only its processes of these roles."""
@@ -319,20 +321,20 @@ class Cluster:
         os.kill(victim.pid, signal.SIGKILL)
         return victim.pid
 
-    async def member(self, node: str, role: str, *, other_than: int = 0) -> Member:
+    async def member(self, node: str, role: str, *, other_than: int = 0) -> SessionMember:
         """A process of a node by its role; waits until there is one."""
 
-        async def look() -> Member | None:
+        async def look() -> SessionMember | None:
             found = [each for each in self.members(node, role) if each.pid != other_than]
             return found[0] if found else None
 
-        return await until(look, what=f"the {role} of {node}", within_s=60)
+        return await poll_until(look, what=f"the {role} of {node}", within_s=60)
 
-    def members(self, node: str, role: str) -> list[Member]:
+    def members(self, node: str, role: str) -> list[SessionMember]:
         """All processes of a node with this role."""
         return [
             member
-            for member in local_process.members(self._mark(node))
+            for member in process_sessions.members(self._mark(node))
             if _MODULES[role] in member.command.split()
         ]
 
@@ -351,7 +353,7 @@ class Cluster:
         assert self._links is not None
         for other in NODES:
             if other != node:
-                self._links.cut_way(other, node)
+                self._links.cut_direction(other, node)
 
     def heal(self) -> None:
         """Undo every cut."""
@@ -370,7 +372,7 @@ class Cluster:
         )
         await self.deployed(files, processes.ENVIRONMENT)
 
-    def place(self, node: str) -> NodePlace:
+    def place(self, node: str) -> LocalNode:
         """Files of a node."""
         return self.local.node(node)
 
@@ -383,17 +385,17 @@ class Cluster:
         mark = self.local.mark(self.local.node(node))
         return mark is not None and any(
             member.state != "T" and _MODULES["node"] in member.command.split()
-            for member in local_process.members(mark)
+            for member in process_sessions.members(mark)
         )
 
-    def _mark(self, node: str) -> ProcessMark:
+    def _mark(self, node: str) -> ProcessIdentity:
         mark = self.local.mark(self.local.node(node))
         assert mark is not None, f"{node} does not run"
         return mark
 
     def _signal(self, node: str, roles: Sequence[str], number: signal.Signals) -> None:
         if not roles:
-            local_process.signal_all(self._mark(node), number)
+            process_sessions.signal_all(self._mark(node), number)
         for role in roles:
             for member in self.members(node, role):
                 os.kill(member.pid, number)

@@ -7,10 +7,11 @@ from typing import Any
 
 import httpx2
 
-from molecule.cli import joining, local, local_files
-from molecule.cli.joining import JoinToken
-from molecule.cli.local import LocalCluster
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
+from molecule.cli.install import node_enrollment
+from molecule.cli.install.node_enrollment import JoinToken
+from molecule.cli.local import cluster_folder, local_cluster
+from molecule.cli.local.local_cluster import LocalCluster
 from molecule.model.errors import QuorumAtRisk
 from tests.cluster.cluster import MOVED_WITHIN_S, NODES, Cluster
 from tests.cluster.patience import insisted, settled, until_shown
@@ -28,15 +29,15 @@ class Growing(Cluster):
     async def join(self, node: str, *, at: str) -> None:
         """A new node in this folder joins through the node `at`; returns when it votes."""
         await self.let_in(node, at=at)
-        self.local = await local.started(self.local.place.folder, node)
+        self.local = await local_cluster.start_joined_node(self.local.place.folder, node)
 
     async def let_in(self, node: str, *, at: str) -> None:
         """A new node in this folder has all that it needs to join, and is not started yet."""
         token = JoinToken.parse(await self.token())
         folder = self.local.place.folder
-        place = local_files.next_node(folder, node=node, host="127.0.0.1", first_port=None)
+        place = cluster_folder.next_node(folder, node=node, host="127.0.0.1", first_port=None)
         await asyncio.to_thread(
-            joining.obtain, self.place(at).http, token, node=place, folder=folder
+            node_enrollment.enroll_node, self.place(at).http, token, node=place, folder=folder
         )
 
     async def leave(self, node: str, *, dead: bool = False) -> httpx2.Response:
@@ -51,7 +52,7 @@ class Growing(Cluster):
         answer = await _safe(leave)
         if answer.is_success:
             await self.local.stop(self.local.node(node))
-            local_files.forget(self.local.place.folder, node)
+            cluster_folder.remove_from_node_list(self.local.place.folder, node)
             self.local = LocalCluster.at(self.local.place.folder)
         return answer
 
@@ -73,7 +74,7 @@ class Growing(Cluster):
             shown = await self.get(f"/api/v1/nodes/{node}")
             return (shown.is_success and bool(shown.json()["up"])) or None
 
-        await until(look, what=f"{node} to be registered", within_s=MOVED_WITHIN_S)
+        await poll_until(look, what=f"{node} to be registered", within_s=MOVED_WITHIN_S)
 
     async def becomes_lost(self, node: str) -> None:
         """Wait until the cluster says so."""
@@ -82,7 +83,7 @@ class Growing(Cluster):
             shown = await self.get(f"/api/v1/nodes/{node}")
             return (shown.is_success and not shown.json()["up"]) or None
 
-        await until(look, what=f"{node} to be lost", within_s=MOVED_WITHIN_S)
+        await poll_until(look, what=f"{node} to be lost", within_s=MOVED_WITHIN_S)
 
 
 async def drain(cluster: Cluster, node: str, *, timeout_ms: int = 60_000) -> None:
@@ -98,7 +99,7 @@ async def drained(cluster: Cluster, node: str) -> None:
     async def look() -> bool | None:
         return (await cluster.read(f"nodes/{node}", fresh="true"))["drained"] or None
 
-    await until(look, what=f"{node} to be drained", within_s=MOVED_WITHIN_S)
+    await poll_until(look, what=f"{node} to be drained", within_s=MOVED_WITHIN_S)
 
 
 async def knows_that_it_drains(cluster: Cluster, node: str) -> None:
@@ -107,7 +108,7 @@ async def knows_that_it_drains(cluster: Cluster, node: str) -> None:
     async def look() -> bool | None:
         return (await cluster.get("/readyz", at=node)).json()["draining"] or None
 
-    await until(look, what=f"{node} to know that it is draining", within_s=MOVED_WITHIN_S)
+    await poll_until(look, what=f"{node} to know that it is draining", within_s=MOVED_WITHIN_S)
 
 
 async def _safe(ask: Callable[[], Awaitable[httpx2.Response]]) -> httpx2.Response:

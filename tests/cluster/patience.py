@@ -5,7 +5,7 @@ from typing import Any, TypeVar
 
 import httpx2
 
-from molecule.cli.waiting import NotInTime, until
+from molecule.cli.client.polling import PollTimeout, poll_until
 
 Found = TypeVar("Found")
 
@@ -18,8 +18,8 @@ async def until_shown(
 ) -> Found:
     """The first answer of `look` that is not None; an AssertionError that shows `last()`."""
     try:
-        return await until(look, what=what, within_s=within_s, pause_s=0.2)
-    except NotInTime as error:
+        return await poll_until(look, what=what, within_s=within_s, pause_s=0.2)
+    except PollTimeout as error:
         raise AssertionError(f"{error}; last seen: {last()}") from error
 
 

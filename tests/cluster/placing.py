@@ -6,7 +6,7 @@ import signal
 
 import psutil
 
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
 from tests.cluster.cluster import NODES, Cluster
 from tests.cluster.recorder import Hold
 
@@ -76,4 +76,4 @@ async def workers_end(cluster: Cluster, node: str, pids: set[int]) -> None:
     async def look() -> bool | None:
         return pids.isdisjoint(member.pid for member in cluster.members(node, "worker")) or None
 
-    await until(look, what=f"the end of workers {pids} of {node}", within_s=120)
+    await poll_until(look, what=f"the end of workers {pids} of {node}", within_s=120)

@@ -15,8 +15,8 @@ from typing import Any
 
 from aiohttp import web
 
-from molecule.cli.local_files import HOST, free_ports
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
+from molecule.cli.local.cluster_folder import HOST, free_ports
 
 
 @dataclass
@@ -36,7 +36,9 @@ class Hold:
         async def look() -> bool | None:
             return True if len(set(self.waiting)) >= count else None
 
-        await until(look, what=f"{count} calls of {self.prefix} at the target", within_s=within_s)
+        await poll_until(
+            look, what=f"{count} calls of {self.prefix} at the target", within_s=within_s
+        )
 
 
 @dataclass
@@ -164,7 +166,7 @@ class Recorder:
 
     def _note(self, name: str, key: str, done: asyncio.Event | None = None) -> None:
         self.effects.append((name, key))
-        self.heard_at.append(time.monotonic())
+        self.last_received_at.append(time.monotonic())
         if done is not None:
             done.set()
 

@@ -11,8 +11,8 @@ from typing import Any, Final
 import httpx2
 import pytest
 
-from molecule.cli import alert_rules
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
+from molecule.cli.commands import prometheus_rules
 from tests.cluster.cluster import Cluster
 from tests.cluster.patience import insisted, until_shown
 from tests.connectors.programs import running
@@ -96,7 +96,7 @@ def manager(receiver: int, folder: Path, port: int) -> Sequence[str]:
 
 def prometheus(cluster: Cluster, manager_port: int, folder: Path, port: int) -> Sequence[str]:
     place = cluster.local.place
-    (folder / "rules.yml").write_text(alert_rules.written(faster=FASTER), encoding="utf-8")
+    (folder / "rules.yml").write_text(prometheus_rules.rules_yaml(faster=FASTER), encoding="utf-8")
     nodes = [node.url.removeprefix("https://") for node in place.nodes]
     scrape = {
         "job_name": "molecule",
@@ -154,5 +154,5 @@ async def test_the_loss_of_a_node_reaches_who_is_on_call_and_so_does_its_return(
         (one,) = [one for one in page.json()["items"] if one["id"] == tried.json()["id"]]
         return one if one["told"] == "resolved" else None
 
-    told = await until(was_told, what="the test to be told and over", within_s=120)
+    told = await poll_until(was_told, what="the test to be told and over", within_s=120)
     assert (told["text"], told["severity"]) == ("does it arrive?", "page")

@@ -10,10 +10,10 @@ from typing import Any, cast
 
 import pytest
 
-from chaos.faults import disk
-from chaos.runner.site import Site
-from molecule.cli.waiting import until
-from molecule.model.execution import TERMINAL
+from chaos.faults import fsync_faults
+from chaos.runner.cluster_under_test import ClusterUnderTest
+from molecule.cli.client.polling import poll_until
+from molecule.model.runtime.execution_states import TERMINAL
 from tests.cluster.cluster import Cluster
 from tests.cluster.patience import until_shown
 
@@ -94,7 +94,7 @@ async def test_the_doctor_finds_what_is_wrong_with_and_without_a_leader(cluster:
         answer = await cluster.get("/readyz", at=leader)
         return True if not answer.json()["leader"] else None
 
-    await until(nobody_leads, what="the last voter to lead no more", within_s=120)
+    await poll_until(nobody_leads, what="the last voter to lead no more", within_s=120)
     code, alone = await examined(cluster)
     assert code == 1
     assert "nobody leads" in alone["leader"]["told"]
@@ -139,13 +139,15 @@ async def test_a_support_bundle_holds_no_payload_and_no_secret(
 
 
 async def test_a_leader_whose_disk_is_slow_hands_over_and_says_why(cluster: Cluster) -> None:
-    if because := disk.why_not():
+    if because := fsync_faults.unavailable_reason():
         pytest.skip(because)
     leader = await cluster.leader()
     change, mark = "delay_enter=300000", "(DELAYED)"
-    slow = disk.Syncs("sync_slow", (leader,), unseats=True, change=change, mark=mark, seconds=0)
+    slow = fsync_faults.SyncFault(
+        "sync_slow", (leader,), unseats=True, change=change, mark=mark, seconds=0
+    )
     # Of a site it only asks for the processes of a node.
-    await slow.begin(cast("Site", cluster))
+    await slow.begin(cast("ClusterUnderTest", cluster))
     name = cluster.name("slow")
     # On a busy machine its disk may have been slow before, or it was emptied.
     since = str((await cluster.status(fresh="true"))["time_ms"])
@@ -165,7 +167,7 @@ async def test_a_leader_whose_disk_is_slow_hands_over_and_says_why(cluster: Clus
         return (bool(told) and not leads_still) or None
 
     try:
-        await until(hands_over, what=f"{leader} to say so and to hand over", within_s=240)
+        await poll_until(hands_over, what=f"{leader} to say so and to hand over", within_s=240)
     finally:
         await slow.let_go()
     assert "its syncs took" in told["reason"]

@@ -7,7 +7,7 @@ import aiomqtt
 import pytest
 import pytest_asyncio
 
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
 from tests.cluster import processes
 from tests.cluster.cluster import Cluster
 from tests.connectors import mosquitto_server
@@ -33,7 +33,7 @@ async def taking(cluster: Cluster, *, other_than: str = "") -> dict[str, Any]:
         is_taking = has_come_through and shown["trigger_node"] != other_than
         return shown if is_taking else None
 
-    return await until(look, what="a trigger that takes messages", within_s=120)
+    return await poll_until(look, what="a trigger that takes messages", within_s=120)
 
 
 async def test_the_node_that_takes_messages_dies_and_each_runs_once(
@@ -68,14 +68,14 @@ async def test_the_node_that_takes_messages_dies_and_each_runs_once(
     async def all_told() -> bool | None:
         return True if cluster.recorder.counts(name) == dict.fromkeys(names, 1) else None
 
-    await until(all_told, what="each message at the target, once", within_s=120)
+    await poll_until(all_told, what="each message at the target, once", within_s=120)
 
     async def kept() -> list[dict[str, Any]] | None:
         listed = await cluster.get("/api/v1/deadletters", process="gates")
         items: list[dict[str, Any]] = listed.json()["items"]
         return items or None
 
-    letters = await until(kept, what="the message that is no JSON", within_s=120)
+    letters = await poll_until(kept, what="the message that is no JSON", within_s=120)
     assert "not JSON" in letters[0]["error"]
     assert (await taking(cluster, other_than=node))["trigger_state"] == "running"
     await cluster.conserved()

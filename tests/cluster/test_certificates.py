@@ -9,13 +9,15 @@ from pathlib import Path
 
 import pytest
 
-from molecule.cli import ca, ca_files, ca_status, context
-from molecule.cli.ca_status import Answers
-from molecule.cli.calls import Answer, Call
-from molecule.cli.calls import Cluster as Clients
-from molecule.cli.failures import Failure
-from molecule.cli.options import Shared
-from molecule.cli.waiting import until
+from molecule.cli.client import context
+from molecule.cli.client.api_client import ApiRequest, ApiResponse
+from molecule.cli.client.api_client import ClusterClient as Clients
+from molecule.cli.client.failures import Failure
+from molecule.cli.client.options import CommonOptions
+from molecule.cli.client.polling import poll_until
+from molecule.cli.install import ca, certificate_status
+from molecule.cli.install.certificate_status import CertificateReports
+from molecule.cli.local import ca_files
 from molecule.rpc import certificates
 from tests.cluster.cluster import NODES, Cluster
 from tests.cluster.patience import until_shown
@@ -27,14 +29,14 @@ class Certificates:
     """The files of a cluster, and what people do with them: the commands, in this process."""
 
     def __init__(self, cluster: Cluster) -> None:
-        self.folder = cluster.local.place.folder
+        self.folder = cluster.local.files.folder
         self.key = self.folder / "ca.key"
-        self.shared = Shared(context=self.folder / "context.json")
+        self.shared = CommonOptions(context=self.folder / "context.json")
         self._cluster = cluster
 
     def age(self, days: int) -> None:
         """All nodes have certificates that were made so long ago."""
-        authority = ca_files.authority(self.folder / "ca.pem", self.key)
+        authority = ca_files.load_ca(self.folder / "ca.pem", self.key)
         begun, hosts = datetime.now(UTC) - timedelta(days=days), ["127.0.0.1", "localhost"]
         for node in NODES:
             at = self._cluster.place(node).folder
@@ -77,12 +79,12 @@ class Certificates:
                 return None
             return True
 
-        await until(look, what="the next step of `ca rotate`", within_s=120)
+        await poll_until(look, what="the next step of `ca rotate`", within_s=120)
 
-    async def told(self, *, expired_too: bool) -> Answers:
+    async def told(self, *, expired_too: bool) -> CertificateReports:
         """What nodes answer to `ca status`."""
         known = context.load(self.folder / "context.json")
-        return await asyncio.to_thread(ca_status.ask, known, expired_too=expired_too)
+        return await asyncio.to_thread(certificate_status.collect, known, expired_too=expired_too)
 
     async def issue(self, node: str) -> None:
         """`ca issue --offline` for a node in its place."""
@@ -105,12 +107,14 @@ async def test_certificates_are_renewed_under_load_and_all_expired_ones_brought_
     for node in NODES:
         cluster.local.start(cluster.place(node))
 
-    async def look() -> Answers | None:
+    async def look() -> CertificateReports | None:
         answers = await held.told(expired_too=True)
-        expired = [row for row in ca_status.rows(answers) if row["state"] == "expired"]
+        expired = [row for row in certificate_status.rows(answers) if row["state"] == "expired"]
         return answers if len(expired) == 2 * len(NODES) else None
 
-    advice = ca_status.advice(await until(look, what="three nodes that tell it", within_s=120))
+    advice = certificate_status.advice(
+        await poll_until(look, what="three nodes that tell it", within_s=120)
+    )
     told = {line.partition(";")[0] for line in advice}
     assert {f"{node}: certificates_expired" for node in NODES} <= told, advice
     refused = await held.told(expired_too=False)
@@ -175,21 +179,21 @@ async def looked_at_in_recovery(cluster: Cluster, execution: str) -> None:
                 assert line, "it ended"
         known = context.load(Path(line.split()[-1].decode()))
 
-        def ask(call: Call) -> Answer:
+        def ask(call: ApiRequest) -> ApiResponse:
             with Clients(known) as client:
                 return client.ask(call)
 
         async def look() -> str | None:
-            shown = Call("show it", "GET", f"/api/v1/executions/{execution}")
+            shown = ApiRequest("show it", "GET", f"/api/v1/executions/{execution}")
             try:
                 return str((await asyncio.to_thread(ask, shown)).value["state"])
             except Failure:
                 return None
 
-        assert await until(look, what="an answer in recovery", within_s=120) == "COMPLETED"
+        assert await poll_until(look, what="an answer in recovery", within_s=120) == "COMPLETED"
         body = {"process": "once", "input": {"name": "never"}}
         with pytest.raises(Failure) as refused:
-            await asyncio.to_thread(ask, Call("it", "POST", "/api/v1/executions", body=body))
+            await asyncio.to_thread(ask, ApiRequest("it", "POST", "/api/v1/executions", body=body))
         assert refused.value.problem == "read_only", refused.value.text()
     finally:
         process.send_signal(signal.SIGTERM)

@@ -4,7 +4,7 @@ from typing import Any, Final
 
 import pytest
 
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
 from tests.cluster.cluster import MOVED_WITHIN_S, NODES, Cluster
 from tests.cluster.patience import insisted
 
@@ -29,7 +29,7 @@ async def alarmed(cluster: Cluster, alarm: str) -> None:
     async def look() -> bool | None:
         return True if (await metrics(cluster, await cluster.leader())).get(name, 0) >= 1 else None
 
-    await until(look, what=f"alarm {alarm} at the leader", within_s=MOVED_WITHIN_S)
+    await poll_until(look, what=f"alarm {alarm} at the leader", within_s=MOVED_WITHIN_S)
 
 
 def offset_of(node: str) -> str:
@@ -61,7 +61,7 @@ async def test_a_node_whose_clock_is_an_hour_ahead_alarms_and_does_not_lead(
         offset_s = (await metrics(cluster, await cluster.leader())).get(offset_of(off), 0.0)
         return offset_s > HOUR_MS / 1000 - 60 or None
 
-    await until(is_told, what=f"how far {off} is off", within_s=MOVED_WITHIN_S)
+    await poll_until(is_told, what=f"how far {off} is off", within_s=MOVED_WITHIN_S)
     await cluster.leader(other_than=off)
     written = len(cluster.log(off))
 
@@ -73,7 +73,7 @@ async def test_a_node_whose_clock_is_an_hour_ahead_alarms_and_does_not_lead(
         return None
 
     what = f"{off} to lead and to decline"
-    await until(has_declined, what=what, within_s=MOVED_WITHIN_S, pause_s=5.0)
+    await poll_until(has_declined, what=what, within_s=MOVED_WITHIN_S, pause_s=5.0)
     right = await cluster.leader(other_than=off)
     # The hour of the one that led for a moment is nobody's time.
     after_ms = await accepted_at_ms(cluster, f"{name}.after")

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 from aiohttp import web
 
-from molecule.cli.local_files import HOST
+from molecule.cli.local.cluster_folder import HOST
 from tests.cluster.cluster import NODES, Cluster
 from tests.cluster.patience import insisted
 

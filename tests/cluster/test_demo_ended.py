@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
 
 _CTRL_C = b"\x03"
 _WITHIN_S = 240.0
@@ -69,7 +69,7 @@ class Terminal:
             assert self.demo.poll() is None
             return all(mark.exists() for mark in marks) or None
 
-        await until(look, what="the nodes of the demo", within_s=_WITHIN_S)
+        await poll_until(look, what="the nodes of the demo", within_s=_WITHIN_S)
 
     async def ended(self) -> int:
         async def look() -> int | None:
@@ -77,7 +77,7 @@ class Terminal:
             # None is what is waited for; 0 is an answer, too.
             return None if code is None else 1_000 + code
 
-        return await until(look, what="the end of the demo", within_s=_WITHIN_S) - 1_000
+        return await poll_until(look, what="the end of the demo", within_s=_WITHIN_S) - 1_000
 
 
 @pytest.fixture

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
 from tests.cluster.cluster import NODES, Cluster
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
@@ -36,7 +36,7 @@ async def test_nothing_is_sent_and_every_node_shows_it_as_a_dry_run(cluster: Clu
     assert (await cluster.status(fresh="true"))["conservation"]["accepted"] == before
 
     for at in NODES:
-        shown = await until(
+        shown = await poll_until(
             partial(record, cluster, told["execution"], at), what="its record", within_s=120
         )
         assert shown["durability"] == "dry run"

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
 from tests.cluster.cluster import NODES, Cluster
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
@@ -22,7 +22,7 @@ async def put_away(cluster: Cluster, path: Path) -> None:
     async def look() -> bool | None:
         return True if (cluster.inbox / path).exists() else None
 
-    await until(look, what=f"{path} in the inbox", within_s=120)
+    await poll_until(look, what=f"{path} in the inbox", within_s=120)
 
 
 async def watcher(cluster: Cluster) -> str:
@@ -33,7 +33,7 @@ async def watcher(cluster: Cluster) -> str:
         found: list[dict[str, Any]] = listed.json()["items"]
         return next(each["trigger_node"] for each in found if each["process"] == "files") or None
 
-    return await until(look, what="a node that watches", within_s=120)
+    return await poll_until(look, what="a node that watches", within_s=120)
 
 
 async def test_every_record_becomes_one_execution(cluster: Cluster) -> None:
@@ -71,7 +71,7 @@ async def shown_everywhere(cluster: Cluster, state: str) -> dict[str, Any]:
         is_shown = {each["trigger_state"] for each in found} == {state}
         return found[-1] if is_shown and has_begun else None
 
-    return await until(look, what=f"a {state} trigger at every node", within_s=120)
+    return await poll_until(look, what=f"a {state} trigger at every node", within_s=120)
 
 
 async def test_a_trigger_that_fails_says_so_at_every_node(cluster: Cluster) -> None:
@@ -110,7 +110,9 @@ async def fails_without_an_entry(cluster: Cluster) -> None:
             index, failures = now, deployed["trigger_failures"]
         return deployed["trigger_failures"] >= failures + 2 or None
 
-    await until(look, what="failures that are no entries of the log", within_s=120, pause_s=0.5)
+    await poll_until(
+        look, what="failures that are no entries of the log", within_s=120, pause_s=0.5
+    )
 
 
 async def test_bad_rows_are_kept_apart_and_the_rest_goes_on(cluster: Cluster) -> None:
@@ -122,14 +124,14 @@ async def test_bad_rows_are_kept_apart_and_the_rest_goes_on(cluster: Cluster) ->
     async def all_told() -> bool | None:
         return True if cluster.recorder.counts(name) == dict.fromkeys(good, 1) else None
 
-    await until(all_told, what="the good rows at the target", within_s=120)
+    await poll_until(all_told, what="the good rows at the target", within_s=120)
 
     async def kept() -> list[dict[str, Any]] | None:
         # What is searched is written shortly after it was committed.
         listed = await cluster.get("/api/v1/deadletters", process="files")
         return [each for each in listed.json()["items"] if f"{name}.csv" in each["error"]] or None
 
-    letters = await until(kept, what="the bad row among the dead letters", within_s=120)
+    letters = await poll_until(kept, what="the bad row among the dead letters", within_s=120)
     assert len(letters) == 1, letters
     assert "4" in letters[0]["error"], "it names the line"
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
 from tests.cluster.cluster import MOVED_WITHIN_S, Cluster
 from tests.cluster.placing import held_at, workers_end
 
@@ -42,4 +42,4 @@ async def test_a_frozen_leader_is_replaced_and_follows_after_waking(cluster: Clu
         # What it shows first may be what it knew before it was frozen.
         return (await cluster.status(at=leader))["epoch"] >= after["epoch"] or None
 
-    await until(follows, what=f"{leader} to follow", within_s=MOVED_WITHIN_S)
+    await poll_until(follows, what=f"{leader} to follow", within_s=MOVED_WITHIN_S)

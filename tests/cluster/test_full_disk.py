@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 import pytest_asyncio
 
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
 from tests.cluster import processes
 from tests.cluster.cluster import NODES, Cluster
 from tests.cluster.patience import insisted
@@ -86,7 +86,7 @@ async def _becomes(cluster: Cluster, level: str) -> None:
         answers = [await cluster.get("/api/v1/retention", at=node) for node in NODES]
         return all(answer.json().get("level") == level for answer in answers) or None
 
-    await until(look, what=f"the level {level}", within_s=120)
+    await poll_until(look, what=f"the level {level}", within_s=120)
 
 
 @pytest.mark.parametrize("full", [NODES[:1], NODES], ids=["one voter", "all voters"])

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
 from tests.cluster.cluster import NODES, Cluster
 from tests.cluster.patience import insisted, until_shown
 
@@ -37,7 +37,7 @@ async def test_a_target_that_is_down_is_waited_for_without_slots_and_told_once_e
         is_tried = shown["breaker"]["opened_times"] >= 3
         return shown if is_tried and shown["waiting"] == KEYS else None
 
-    await until(waits_in_vain, what="every first of its key to wait", within_s=120)
+    await poll_until(waits_in_vain, what="every first of its key to wait", within_s=120)
     # All at one moment, for now and then one of them is let through to try.
     listed = await cluster.get("/api/v1/executions", process="fragile", limit="500")
     shown = [one for one in listed.json()["items"] if one["id"] in executions[:KEYS]]
@@ -63,7 +63,7 @@ async def test_a_breaker_goes_on_under_another_leader(cluster: Cluster) -> None:
     async def is_open() -> bool | None:
         return (await connection(cluster, "fragile"))["waiting"] >= 3 or None
 
-    await until(is_open, what="the breaker to open", within_s=120)
+    await poll_until(is_open, what="the breaker to open", within_s=120)
     await cluster.kill(await cluster.leader())
     await cluster.leader()
     await cluster.fragile.come_back()
@@ -78,7 +78,7 @@ async def test_calls_beyond_the_rate_wait_and_all_are_made_once(cluster: Cluster
     executions = await cluster.accepted_many("paced", names)
     await cluster.all_completed(executions, within_s=120)
     assert cluster.fragile.counts(name) == dict.fromkeys(names, 1)
-    heard_at = cluster.fragile.heard_at[begun:]
+    heard_at = cluster.fragile.last_received_at[begun:]
     # On a very busy machine they come so slowly by themselves that none has to wait.
     is_slow = heard_at[-1] - heard_at[0] > len(names) / 4
     assert is_slow or (await connection(cluster, "paced"))["waited_ms"] > 0
@@ -98,13 +98,13 @@ async def test_a_target_hears_no_more_than_the_rate_through_a_change_of_leader(
     async def is_half_way() -> bool | None:
         return len(cluster.fragile.effects) - begun >= len(names) // 2 or None
 
-    await until(is_half_way, what="half of the calls", within_s=120)
+    await poll_until(is_half_way, what="half of the calls", within_s=120)
     await cluster.kill(await cluster.leader())
     await cluster.all_completed(executions, within_s=120)
     assert cluster.fragile.counts(name) == dict.fromkeys(names, 1)
     # Calls that come evenly, four in a second, need so long; a busy machine only makes it longer.
     # Not counted from the first one: were that late, all others would seem early.
-    assert cluster.fragile.heard_at[-1] - began_s > (len(names) - 4) / 4 * 0.8
+    assert cluster.fragile.last_received_at[-1] - began_s > (len(names) - 4) / 4 * 0.8
     await cluster.start_all()
 
 
@@ -121,7 +121,7 @@ async def test_no_more_calls_are_under_way_than_may_be_at_once(cluster: Cluster)
         async def others_wait() -> bool | None:
             return (await connection(cluster, "narrow"))["waiting"] == 4 or None
 
-        await until(others_wait, what="the others to wait without slots", within_s=120)
+        await poll_until(others_wait, what="the others to wait without slots", within_s=120)
         assert len(held.waiting) == 2
         shown = await connection(cluster, "narrow")
         assert shown["at_once"] == {"limit": 2, "under_way": 2}

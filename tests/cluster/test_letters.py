@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
 from tests.cluster.cluster import Cluster
 from tests.cluster.processes import repairing
 
@@ -17,7 +17,7 @@ async def letters_of(cluster: Cluster, execution: str) -> list[dict[str, Any]]:
         listed = await cluster.get("/api/v1/deadletters", execution=execution, fresh="true")
         return listed.json()["items"] or None
 
-    return await until(look, what=f"dead letters of {execution}", within_s=120)
+    return await poll_until(look, what=f"dead letters of {execution}", within_s=120)
 
 
 async def test_a_mended_document_goes_on_where_it_failed(cluster: Cluster) -> None:

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
 from tests.cluster import processes
 from tests.cluster.cluster import Cluster
 from tests.cluster.patience import insisted
@@ -44,7 +44,7 @@ async def test_an_incident_with_its_leader_killed_in_the_middle(cluster: Cluster
     async def all_stand() -> bool | None:
         return (await states(cluster, "patient", "PENDING")) == RUNNING or None
 
-    await until(all_stand, what="all to be given back", within_s=120)
+    await poll_until(all_stand, what="all to be given back", within_s=120)
     begun = sum(cluster.recorder.counts(name).values())
     assert RUNNING <= begun < 10 * RUNNING, "they stopped before their ends"
 
@@ -62,7 +62,7 @@ async def test_an_incident_with_its_leader_killed_in_the_middle(cluster: Cluster
         told: dict[str, Any] = answer.json()
         return told if told["state"] == "done" else None
 
-    told = await until(is_done, what="the next leader to end the action", within_s=120)
+    told = await poll_until(is_done, what="the next leader to end the action", within_s=120)
     assert (told["done"], told["refused"]) == (MANY, 0)
     assert await states(cluster, "nothing", "PENDING") == 0
     assert sum(cluster.recorder.counts(name).values()) == begun, "frozen under any leader"
@@ -95,7 +95,7 @@ async def test_a_schedule_fires_by_hand_and_a_closed_cluster_says_until_when(
             keys = [one["idempotency_key"] for one in page["items"]]
             return any("/by-hand/" in key for key in keys) or None
 
-        await until(fired, what="the execution that was asked for", within_s=120)
+        await poll_until(fired, what="the execution that was asked for", within_s=120)
         told = await pull(cluster, "triggers/fired/ticks/pause")
         assert told["state"] == "paused"
 

@@ -9,10 +9,10 @@ from contextlib import ExitStack
 
 import pytest
 
-from chaos.runner.links import Links
-from chaos.runner.senders import Senders
-from molecule.cli.local_files import HOST
-from molecule.cli.waiting import until
+from chaos.runner.network_proxy import Links
+from chaos.runner.socket_owners import SocketOwners
+from molecule.cli.client.polling import poll_until
+from molecule.cli.local.cluster_folder import HOST
 
 PATIENCE_S = 30.0
 
@@ -24,7 +24,7 @@ def ends() -> Iterator[tuple[Links, socket.socket, socket.socket]]:
     with ExitStack() as opened, asyncio.Runner() as runner:
         listening = opened.enter_context(socket.create_server((HOST, 0)))
         dialled = runner.run(links.listen())
-        links.lead_to({node: f"{HOST}:{listening.getsockname()[1]}" for node in ("n1", "n2")})
+        links.forward_to({node: f"{HOST}:{listening.getsockname()[1]}" for node in ("n1", "n2")})
         host, _, port = dialled["n1"]["n2"].rpartition(":")
         here = opened.enter_context(socket.create_connection((host, int(port)), PATIENCE_S))
         listening.settimeout(PATIENCE_S)
@@ -89,21 +89,21 @@ def test_a_caller_is_cut_with_its_own_node_whichever_relay_it_dials(
 ) -> None:
     links, _, _ = ends
     host, _, port = links.address("n2").rpartition(":")
-    links.ask_who_dials(Senders(lambda: {os.getpid(): "n1"}).name)
+    links.identify_callers_with(SocketOwners(lambda: {os.getpid(): "n1"}).name)
     links.cut("n1", "n2")
 
     async def look() -> int | None:
         return links.held("n1", "n2") or None
 
     with socket.create_connection((host, int(port)), PATIENCE_S):
-        assert asyncio.run(until(look, what="a caller", within_s=PATIENCE_S)) == 1
+        assert asyncio.run(poll_until(look, what="a caller", within_s=PATIENCE_S)) == 1
 
 
 def test_a_caller_that_is_no_node_is_hung_up_on(
     ends: tuple[Links, socket.socket, socket.socket],
 ) -> None:
     links, here, _ = ends
-    links.ask_who_dials(Senders(dict).name)
+    links.identify_callers_with(SocketOwners(dict).name)
 
     with socket.create_connection(here.getpeername(), PATIENCE_S) as stranger:
         assert is_dropped(stranger)

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from molecule.cli.local import LocalError
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
+from molecule.cli.local.local_cluster import LocalClusterError
 from tests.cluster.cluster import Cluster
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
@@ -52,8 +52,8 @@ async def test_two_nodes_finish_all_work_and_an_emptied_voter_is_refused(
     async def is_refused() -> bool | None:
         return "emptied" in cluster.log(victim)[-3000:] or None
 
-    await until(is_refused, what="the refusal of a voter that was emptied", within_s=120)
-    with pytest.raises(LocalError):
+    await poll_until(is_refused, what="the refusal of a voter that was emptied", within_s=120)
+    with pytest.raises(LocalClusterError):
         await cluster.local.ready(place, within_s=5)
     answer = await cluster.submit("nothing", cluster.name("two"), at=others[0], wait="60s")
     assert answer.json()["state"] == "COMPLETED"

@@ -9,10 +9,11 @@ from pathlib import Path
 import pytest
 import pytest_asyncio
 
-from molecule.cli import joining, local, local_files
-from molecule.cli.failures import Failure
-from molecule.cli.joining import JoinToken
-from molecule.cli.waiting import until
+from molecule.cli.client.failures import Failure
+from molecule.cli.client.polling import poll_until
+from molecule.cli.install import node_enrollment
+from molecule.cli.install.node_enrollment import JoinToken
+from molecule.cli.local import cluster_folder, local_cluster
 from tests.cluster import patience
 from tests.cluster.cluster import MOVED_WITHIN_S
 from tests.cluster.members import Growing
@@ -98,8 +99,8 @@ async def test_a_newcomer_finds_a_leader_that_came_after_it_was_let_in(alone: Gr
         await cluster.post("/api/v1/cluster/transfer", {"to": "n2"}, at="n1")
         return (await cluster.status(at="n1"))["leader"] == "n2" or None
 
-    await until(n2_leads, what="n2 to lead", within_s=MOVED_WITHIN_S)
-    cluster.local = await local.started(cluster.local.place.folder, "n3")
+    await poll_until(n2_leads, what="n2 to lead", within_s=MOVED_WITHIN_S)
+    cluster.local = await local_cluster.start_joined_node(cluster.local.place.folder, "n3")
 
     assert await voters(cluster) == ["n1", "n2", "n3"]
 
@@ -147,9 +148,11 @@ async def test_a_newcomer_with_a_wrong_token_address_or_name_is_told_so(
 
     async def refused(token: JoinToken, *, node: str = "n7", at: str = address) -> str:
         folder = tmp_path / "elsewhere"
-        place = local_files.next_node(folder, node=node, host="127.0.0.1", first_port=None)
+        place = cluster_folder.next_node(folder, node=node, host="127.0.0.1", first_port=None)
         with pytest.raises(Failure) as failed:
-            await asyncio.to_thread(joining.obtain, at, token, node=place, folder=folder)
+            await asyncio.to_thread(
+                node_enrollment.enroll_node, at, token, node=place, folder=folder
+            )
         assert not place.folder.exists()
         return f"{failed.value} {failed.value.why}"
 

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
 from tests.cluster.cluster import Cluster
 from tests.cluster.patience import insisted
 
@@ -65,7 +65,7 @@ async def test_what_is_to_be_told_outlives_the_leader_and_is_told_during_mainten
             told = (cluster.fragile.count(name) for name in (desk, pager))
             return (cluster.fragile.count(ops) > tests and all(told)) or None
 
-        await until(heard, what="all routes to be told", within_s=120)
+        await poll_until(heard, what="all routes to be told", within_s=120)
     finally:
         await insisted(lambda: cluster.post("/api/v1/cluster/maintenance", {"mode": "off"}))
         await cluster.start_all()

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 import pytest_asyncio
 
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
 from tests.cluster import troubles
 from tests.cluster.cluster import NODES, Cluster
 from tests.cluster.patience import insisted
@@ -120,7 +120,7 @@ async def test_cancel_ends_a_worker_of_its_own_whatever_it_is_busy_with(
         found = {each.pid for each in cluster.members(held["node"], "worker")}
         return bool(found - before[held["node"]]) or None
 
-    await until(has_its_own, what="a worker of its own", within_s=120)
+    await poll_until(has_its_own, what="a worker of its own", within_s=120)
     answer = await cluster.post(f"/api/v1/executions/{execution}/cancel", {})
     assert answer.json()["state"] == "CANCELLED"
     await shared_only(cluster, held["node"])
@@ -182,7 +182,7 @@ async def moved(cluster: Cluster, execution: str, times: int) -> list[str]:
         found = [f"{row['node']} {row['facts']}" for row in rows if row["kind"] == "pending"]
         return found if len(found) >= times else None
 
-    return await until(look, what=f"{times} moves in the timeline", within_s=120)
+    return await poll_until(look, what=f"{times} moves in the timeline", within_s=120)
 
 
 async def shared_only(cluster: Cluster, node: str) -> None:
@@ -191,4 +191,4 @@ async def shared_only(cluster: Cluster, node: str) -> None:
     async def look() -> bool | None:
         return len(cluster.members(node, "worker")) <= 1 or None
 
-    await until(look, what=f"{node} has shared workers only", within_s=120)
+    await poll_until(look, what=f"{node} has shared workers only", within_s=120)

@@ -15,9 +15,9 @@ import pytest
 import pytest_asyncio
 import yaml
 
-from molecule.cli import local_files, local_process
-from molecule.cli.local_files import NodePlace
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
+from molecule.cli.local import cluster_folder, process_sessions
+from molecule.cli.local.cluster_folder import LocalNode
 from molecule.rpc import certificates
 from tests.cluster.cluster import NODES, Cluster
 
@@ -98,15 +98,15 @@ def flip(file: Path, *, offset: int) -> None:
     file.write_bytes(content)
 
 
-async def refused(cluster: Cluster, place: NodePlace) -> str:
+async def refused(cluster: Cluster, place: LocalNode) -> str:
     """Start a node, wait until it gave up, and return what it said."""
     before = len(place.log.read_text()) if place.log.exists() else 0
     command = [sys.executable, "-m", "molecule", "serve", "--config", str(place.config)]
-    mark = local_process.start(command, log=place.log, environ=os.environ)
+    mark = process_sessions.start(command, log=place.log, environ=os.environ)
     try:
-        await local_process.until_gone(mark, within_s=120)
+        await process_sessions.wait_until_exited(mark, within_s=120)
     finally:
-        await local_process.stop(mark, grace_s=5)
+        await process_sessions.stop(mark, grace_s=5)
     return place.log.read_text(errors="replace")[before:]
 
 
@@ -128,7 +128,7 @@ async def test_a_second_node_with_the_same_identity_and_another_folder_is_refuse
     cluster: Cluster, tmp_path: Path
 ) -> None:
     first = cluster.place(await cluster.follower())
-    ports = local_files.free_ports(2, first=None)
+    ports = cluster_folder.free_ports(2, first=None)
     double = with_settings(
         first,
         tmp_path,
@@ -145,7 +145,7 @@ async def test_a_second_node_with_the_same_identity_and_another_folder_is_refuse
 @pytest_asyncio.fixture(scope="module", loop_scope="session")
 async def spare(
     shared: Cluster, tmp_path_factory: pytest.TempPathFactory
-) -> tuple[NodePlace, Path]:
+) -> tuple[LocalNode, Path]:
     """A follower, stopped once for all who look at a start of it, and a copy of its folder."""
     await shared.start_all()
     place = shared.place(await shared.follower())
@@ -156,7 +156,7 @@ async def spare(
 
 
 @pytest.fixture
-def stopped(spare: tuple[NodePlace, Path]) -> Iterator[NodePlace]:
+def stopped(spare: tuple[LocalNode, Path]) -> Iterator[LocalNode]:
     """That follower; its folder is put back afterwards."""
     place, kept = spare
     yield place
@@ -165,7 +165,7 @@ def stopped(spare: tuple[NodePlace, Path]) -> Iterator[NodePlace]:
 
 
 @pytest.fixture
-def rest(shared: Cluster, stopped: NodePlace) -> Cluster:
+def rest(shared: Cluster, stopped: LocalNode) -> Cluster:
     """The cluster as its other nodes are."""
     assert shared.local.mark(stopped) is None, "somebody started it"
     return shared
@@ -175,7 +175,7 @@ def rest(shared: Cluster, stopped: NodePlace) -> Cluster:
     ("damage", "word"), DAMAGES, ids=lambda each: getattr(each, "__name__", "")
 )
 async def test_a_data_folder_is_refused_with_its_reason(
-    rest: Cluster, stopped: NodePlace, damage: Callable[[Path], None], word: str
+    rest: Cluster, stopped: LocalNode, damage: Callable[[Path], None], word: str
 ) -> None:
     damage(stopped.data)
     said = await refused(rest, stopped)
@@ -188,7 +188,7 @@ async def test_a_data_folder_is_refused_with_its_reason(
             await rest.local.ready(node, within_s=120)
 
 
-async def test_a_port_in_use_is_named(rest: Cluster, stopped: NodePlace, tmp_path: Path) -> None:
+async def test_a_port_in_use_is_named(rest: Cluster, stopped: LocalNode, tmp_path: Path) -> None:
     others = [node for node in rest.local.place.nodes if node.id != stopped.id]
     taken = with_settings(stopped, tmp_path, http=others[0].http, data=str(stopped.data))
     said = await refused(rest, taken)
@@ -197,7 +197,7 @@ async def test_a_port_in_use_is_named(rest: Cluster, stopped: NodePlace, tmp_pat
 
 
 async def test_a_missing_certificate_is_named(
-    rest: Cluster, stopped: NodePlace, tmp_path: Path
+    rest: Cluster, stopped: LocalNode, tmp_path: Path
 ) -> None:
     (stopped.folder / "node.pem").unlink()
     said = await refused(rest, stopped)
@@ -206,7 +206,7 @@ async def test_a_missing_certificate_is_named(
 
 
 async def test_a_certificate_of_another_authority_is_refused(
-    rest: Cluster, stopped: NodePlace
+    rest: Cluster, stopped: LocalNode
 ) -> None:
     stranger = certificates.create_authority("local")
     pair = certificates.issue_node(
@@ -219,7 +219,7 @@ async def test_a_certificate_of_another_authority_is_refused(
 
 
 async def test_a_node_of_another_authority_is_not_listened_to(
-    rest: Cluster, stopped: NodePlace, tmp_path: Path
+    rest: Cluster, stopped: LocalNode, tmp_path: Path
 ) -> None:
     stranger = certificates.create_authority("local")
     pair = certificates.issue_node(
@@ -238,7 +238,7 @@ async def test_a_node_of_another_authority_is_not_listened_to(
         },
     )
     command = [sys.executable, "-m", "molecule", "serve", "--config", str(rogue.config)]
-    mark = local_process.start(command, log=rogue.log, environ=os.environ)
+    mark = process_sessions.start(command, log=rogue.log, environ=os.environ)
     try:
         before = await rest.status(fresh="true")
         await works(rest)
@@ -247,13 +247,13 @@ async def test_a_node_of_another_authority_is_not_listened_to(
             said = rogue.log.read_text(errors="replace") if rogue.log.exists() else ""
             return True if "ertificate" in said or "CERTIFICATE" in said else None
 
-        await until(noticed, what="a word about certificates in its log", within_s=120)
+        await poll_until(noticed, what="a word about certificates in its log", within_s=120)
         after = await rest.status(fresh="true")
         if after["epoch"] != before["epoch"]:
             # A busy machine holds elections by itself; a stranger would go on causing them.
             await no_election(rest)
     finally:
-        await local_process.stop(mark, grace_s=10)
+        await process_sessions.stop(mark, grace_s=10)
     assert sum(node["up"] for node in after["nodes"]) == 2
 
 
@@ -266,11 +266,11 @@ async def no_election(cluster: Cluster) -> None:
         before, epoch = epoch, (await cluster.status(fresh="true"))["epoch"]
         return epoch == before or None
 
-    await until(look, what="a time without elections", within_s=120, pause_s=8.0)
+    await poll_until(look, what="a time without elections", within_s=120, pause_s=8.0)
 
 
 async def test_faults_of_a_configuration_are_told_all_at_once(
-    rest: Cluster, stopped: NodePlace, tmp_path: Path
+    rest: Cluster, stopped: LocalNode, tmp_path: Path
 ) -> None:
     wrong = with_settings(stopped, tmp_path, slots="many", colour="blue", timing_profile="lazy")
     said = await refused(rest, wrong)
@@ -278,7 +278,7 @@ async def test_faults_of_a_configuration_are_told_all_at_once(
     assert "Traceback" not in said
 
 
-def with_settings(place: NodePlace, folder: Path, **changes: Any) -> NodePlace:
+def with_settings(place: LocalNode, folder: Path, **changes: Any) -> LocalNode:
     """A configuration file elsewhere, equal but for these settings."""
     settings = yaml.safe_load(place.config.read_text())
     for files in ("tls", "http_tls"):
@@ -286,7 +286,7 @@ def with_settings(place: NodePlace, folder: Path, **changes: Any) -> NodePlace:
             name: str((place.folder / path).resolve()) for name, path in settings[files].items()
         }
     settings["admin_token_file"] = str((place.folder / settings["admin_token_file"]).resolve())
-    changed = NodePlace(place.id, folder / "config", http=place.http, rpc=place.rpc)
+    changed = LocalNode(place.id, folder / "config", http=place.http, rpc=place.rpc)
     changed.folder.mkdir()
     changed.config.write_text(yaml.safe_dump(settings | changes))
     return changed

@@ -11,8 +11,8 @@ from typing import Any
 
 import pytest
 
+from molecule.cli.client.polling import poll_until
 from molecule.cli.main import main
-from molecule.cli.waiting import until
 from tests.cluster.cluster import NODES, Cluster
 from tests.cluster.members import Growing
 from tests.cluster.patience import insisted
@@ -53,7 +53,7 @@ async def backed_up(cluster: Cluster, before: str) -> str:
         is_new = last["name"] not in ("", before) and last["verified_at_ms"]
         return str(last["name"]) if is_new else None
 
-    return await until(look, what="a backup", within_s=120)
+    return await poll_until(look, what="a backup", within_s=120)
 
 
 async def kill_all(cluster: Cluster) -> None:
@@ -102,7 +102,7 @@ async def is_refused(cluster: Cluster, node: str) -> None:
     async def look() -> bool | None:
         return f"restored without {node}" in cluster.log(node)[-5000:] or None
 
-    await until(look, what=f"{node} to be refused", within_s=120)
+    await poll_until(look, what=f"{node} to be refused", within_s=120)
     await cluster.kill(node)
 
 
@@ -114,7 +114,7 @@ async def archived(cluster: Cluster, execution: str) -> None:
         last = (await cluster.get(_BACKUP)).json()
         return last["log_archived_until_ms"] >= accepted_at_ms or None
 
-    await until(look, what="the log to be archived", within_s=120)
+    await poll_until(look, what="the log to be archived", within_s=120)
 
 
 async def test_an_hour_old_backup_is_restored_while_the_targets_go_on(

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
 from tests.cluster import processes
 from tests.cluster.cluster import Cluster
 
@@ -43,7 +43,7 @@ async def test_the_node_that_takes_rows_dies_and_each_runs_once(
             is_taking = shown["trigger_last_success_at_ms"] and shown["trigger_node"] != other_than
             return shown["trigger_node"] if is_taking else None
 
-        return await until(look, what="a trigger that takes rows", within_s=120)
+        return await poll_until(look, what="a trigger that takes rows", within_s=120)
 
     node = await taking()
     name = cluster.name("row")
@@ -58,12 +58,12 @@ async def test_the_node_that_takes_rows_dies_and_each_runs_once(
     async def all_told() -> bool | None:
         return True if cluster.recorder.counts(name) == dict.fromkeys(names, 1) else None
 
-    await until(all_told, what="each change at the target, once", within_s=120)
+    await poll_until(all_told, what="each change at the target, once", within_s=120)
     await taking(other_than=node)
 
     async def all_gone() -> bool | None:
         with closing(sqlite3.connect(path, timeout=30)) as store:
             return store.execute("SELECT 1 FROM changes").fetchone() is None or None
 
-    await until(all_gone, what="an empty change table", within_s=120)
+    await poll_until(all_gone, what="an empty change table", within_s=120)
     await cluster.conserved()

@@ -5,7 +5,7 @@ from datetime import datetime
 
 import pytest
 
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
 from tests.cluster import processes
 from tests.cluster.cluster import Cluster
 
@@ -23,7 +23,7 @@ async def ticked(cluster: Cluster, count: int) -> None:
     async def look() -> bool | None:
         return True if len(cluster.recorder.counts("ticking.")) >= count else None
 
-    await until(look, what=f"{count} ticks at the target", within_s=120)
+    await poll_until(look, what=f"{count} ticks at the target", within_s=120)
 
 
 async def runs_the_trigger(cluster: Cluster) -> str:
@@ -32,7 +32,7 @@ async def runs_the_trigger(cluster: Cluster) -> str:
         found = listed.json()["items"]
         return next(each["trigger_node"] for each in found if each["process"] == "ticks") or None
 
-    return await until(look, what="a node that runs the schedule", within_s=120)
+    return await poll_until(look, what="a node that runs the schedule", within_s=120)
 
 
 async def test_no_time_is_left_out_or_fires_twice(cluster: Cluster) -> None:

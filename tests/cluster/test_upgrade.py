@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from molecule.cluster.state import RULES_VERSION
+from molecule.cluster.state.cluster_state import RULES_VERSION
 from tests.cluster.cluster import NODES
 from tests.cluster.patience import insisted, settled, until_shown
 from tests.cluster.processes import ENVIRONMENT

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
 from molecule.model.errors import Unavailable
 from tests.cluster import processes
 from tests.cluster.cluster import NODES, Cluster
@@ -82,7 +82,7 @@ async def test_one_of_the_sample_is_in_the_history_of_every_node_and_outlives_it
         return answer.json() if answer.is_success else None
 
     with cluster.recorder.hold(name):
-        told = await until(late, what="one that runs out of time", within_s=120)
+        told = await poll_until(late, what="one that runs out of time", within_s=120)
     assert (told["state"], told["error"]["code"]) == ("FAILED", "deadline_exceeded"), told
     execution = str(told["execution"])
     other = next(each for each in NODES if each != node)
@@ -91,7 +91,7 @@ async def test_one_of_the_sample_is_in_the_history_of_every_node_and_outlives_it
         found = await cluster.get(f"/api/v1/executions/{execution}", at=other)
         return dict(found.json()) if found.is_success else None
 
-    shown = await until(recorded, what=f"the record of {execution}", within_s=120)
+    shown = await poll_until(recorded, what=f"the record of {execution}", within_s=120)
     assert (shown["durability"], shown["state"]) == ("volatile", "FAILED")
     await cluster.kill(node)
     assert (await cluster.show(execution, at=other)) == shown
@@ -109,7 +109,7 @@ async def test_a_worker_dies_in_the_middle_and_the_caller_gets_its_one_answer(
         asked = asyncio.create_task(look(cluster, name, node))
         await hold.reached()
         kill_caller(cluster, hold)
-        await until(_seen(hold.waiting, 2), what="the second try", within_s=120)
+        await poll_until(_seen(hold.waiting, 2), what="the second try", within_s=120)
     told = await asked
     assert told["state"] == "COMPLETED"
     assert [document["value"] for document in told["documents"]] == [{"name": name}]
@@ -128,7 +128,7 @@ async def test_the_node_that_runs_it_dies_and_the_caller_gets_its_one_answer(
             ran, _ = caller(cluster, hold)
             assert ran != node
             await cluster.kill(ran)
-            await until(_seen(hold.waiting, 2), what="the second try", within_s=120)
+            await poll_until(_seen(hold.waiting, 2), what="the second try", within_s=120)
         assert (await asked)["state"] == "COMPLETED"
     finally:
         await cluster.start_all()
@@ -140,7 +140,7 @@ async def test_what_kills_every_worker_is_given_up_after_a_few(cluster: Cluster)
     with cluster.recorder.hold(name) as hold:
         asked = asyncio.create_task(look(cluster, name, node))
         for tries in range(1, TRIES + 1):
-            await until(_seen(hold.waiting, tries), what=f"try {tries}", within_s=120)
+            await poll_until(_seen(hold.waiting, tries), what=f"try {tries}", within_s=120)
             kill_caller(cluster, hold)
         told = await asked
     assert (told["state"], told["error"]["code"]) == ("FAILED", "crash"), told
@@ -162,7 +162,7 @@ async def test_the_caller_of_a_listener_is_answered_before_the_end_and_never_twi
             found = await cluster.get(f"/api/v1/executions/{execution}")
             return dict(found.json()) if found.is_success else None
 
-        shown = await until(recorded, what=f"the record of {execution}", within_s=120)
+        shown = await poll_until(recorded, what=f"the record of {execution}", within_s=120)
     # It was told already, so it is not tried again.
     assert (shown["state"], shown["error_code"], shown["attempts"]) == ("FAILED", "lost", 1)
     assert len(hold.waiting) == 1
@@ -187,7 +187,7 @@ async def test_a_node_that_is_cut_off_runs_none_after_its_lease(cluster: Cluster
         assert answer.headers["retry-after"]
         return True
 
-    await until(refused, what=f"{node} to refuse", within_s=120)
+    await poll_until(refused, what=f"{node} to refuse", within_s=120)
     answer = await cluster.submit("quick", cluster.name("majority"), at=other, wait="60s")
     assert answer.json()["state"] == "COMPLETED", answer.text
     cluster.heal()

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 import pytest_asyncio
 
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
 from tests.cluster import processes
 from tests.cluster.cluster import MOVED_WITHIN_S, NODES, Cluster
 from tests.cluster.members import make_whole
@@ -150,20 +150,20 @@ async def test_why_and_post_mortem_are_the_same_everywhere_and_after_a_restart(
     moved = [each for each in told if each["question"] == "moved"]
     # Another node that was silent for too long may have had it meanwhile.
     moves = [each for each in moved if each["facts"]["node"] == before.node]
-    assert len(moves) == 1, (told, await shared.timeline(before.there[0], at=before.node))
+    assert len(moves) == 1, (told, await shared.timeline(before.outbound[0], at=before.node))
     assert moves[0]["index"] > 0
     loss = next(one for one in before.postmortems if one["id"] == moves[0]["facts"]["postmortem"])
     assert loss["node"] == before.node
     assert loss["index"] == moves[0]["index"]
     # Other tests may have left it something to do, too.
-    assert {one["execution"] for one in loss["executions"]} >= set(before.there)
+    assert {one["execution"] for one in loss["executions"]} >= set(before.outbound)
     assert loss["moved"] == len(loss["executions"])
     assert loss["led"]
     assert loss["without_leader_ms"] > 0
     assert all(answers == told for answers in before.told.values())
 
     for node in NODES:
-        assert await decided(shared, before.there[0], node) == told
+        assert await decided(shared, before.outbound[0], node) == told
         again = [one for one in await postmortems(shared, node) if one["id"] == loss["id"]]
         assert again == [loss]
 
@@ -204,7 +204,7 @@ async def test_a_voter_without_a_majority_says_so(cluster: Cluster) -> None:
         asked = [each for each in answer.json()["answers"] if each["question"] == "no_leader"]
         return str(asked[0]["text"]) if asked else None
 
-    said = await until(look, what="the answer of one left alone", within_s=MOVED_WITHIN_S)
+    said = await poll_until(look, what="the answer of one left alone", within_s=MOVED_WITHIN_S)
     old = await cluster.get(f"/api/v1/executions/{execution}", at=left)
     assert int(old.headers["molecule-age-ms"]) > 0
     assert "without a majority nothing is accepted" in said
@@ -213,5 +213,7 @@ async def test_a_voter_without_a_majority_says_so(cluster: Cluster) -> None:
         told = (await cluster.get("/readyz", at=left)).json()
         return None if told["ready"] else told["reasons"]
 
-    reasons = await until(unready, what="a probe that sends no callers", within_s=MOVED_WITHIN_S)
+    reasons = await poll_until(
+        unready, what="a probe that sends no callers", within_s=MOVED_WITHIN_S
+    )
     assert reasons == ["no node leads at the moment"]

@@ -3,10 +3,10 @@
 import sys
 from pathlib import Path
 
-from molecule.cli import local, local_process
-from molecule.cli.local import LocalCluster
-from molecule.cli.local_files import ClusterPlace, NodePlace
-from molecule.cli.local_process import ProcessMark
+from molecule.cli.local import local_cluster, process_sessions
+from molecule.cli.local.cluster_folder import ClusterFolder, LocalNode
+from molecule.cli.local.local_cluster import LocalCluster
+from molecule.cli.local.process_sessions import ProcessIdentity
 from tests.cluster.cluster import Cluster
 from tests.upgrade import releases
 
@@ -14,12 +14,12 @@ from tests.upgrade import releases
 class Versions(LocalCluster):
     """Starts a node with the release that `runs` names for it; with today's source without one."""
 
-    def __init__(self, place: ClusterPlace, sources: Path) -> None:
+    def __init__(self, place: ClusterFolder, sources: Path) -> None:
         super().__init__(place)
         self._sources = sources
         self.runs: dict[str, str] = {}
 
-    def start(self, node: NodePlace) -> ProcessMark:
+    def start(self, node: LocalNode) -> ProcessIdentity:
         """The same, by the command line of that release: it reads the configuration itself."""
         running = self.mark(node)
         if node.id not in self.runs:
@@ -28,8 +28,8 @@ class Versions(LocalCluster):
             return running
         source = releases.unpacked(self.runs[node.id], self._sources)
         command = [sys.executable, "-m", "molecule", "serve", "--config", str(node.config)]
-        mark = local_process.start(command, log=node.log, environ=releases.environ(source))
-        local.remember(node, mark)
+        mark = process_sessions.start(command, log=node.log, environ=releases.environ(source))
+        local_cluster.write_pid_file(node, mark)
         return mark
 
 
@@ -40,7 +40,7 @@ class Mixed(Cluster):
         super().__init__(folder)
         self._release = release
 
-    def opened(self, place: ClusterPlace) -> LocalCluster:
+    def opened(self, place: ClusterFolder) -> LocalCluster:
         """All nodes with that release."""
         self.versions = Versions(place, self._folder / "sources")
         self.versions.runs = {node.id: self._release for node in place.nodes}

@@ -11,17 +11,17 @@ from molecule.component.contract import CallContext, StepContext, Table
 from molecule.component.registry import Registry, discover
 from molecule.component.spec import ConnectorSpec
 from molecule.config import Limits
-from molecule.definition.calls import Processes
-from molecule.definition.definition import StepNode
-from molecule.definition.findings import Findings
-from molecule.definition.parse import parse_process
-from molecule.definition.reading import Reader
-from molecule.definition.tables import read_table
-from molecule.definition.yaml_guard import load
+from molecule.definition.process.model import StepNode
+from molecule.definition.process.parser import parse_process
+from molecule.definition.process.subprocess_calls import ProcessIndex
+from molecule.definition.resources.lookup_tables import read_table
+from molecule.definition.syntax.findings import Findings
+from molecule.definition.syntax.safe_yaml import load
+from molecule.definition.syntax.value_reader import ValueReader
 from molecule.expression.names import Names
 from molecule.model.document import Document, DocumentRef
 from molecule.model.errors import StaleToken
-from molecule.model.ids import DocumentId, EffectKey
+from molecule.model.naming.ids import DocumentId, EffectKey
 
 REGISTRY: Registry = discover()
 """With what is installed beside: so the contract is tried on components of others, too."""
@@ -37,7 +37,7 @@ def a_context(names: Names | None = None, tables: Mapping[str, str] | None = Non
 
 
 def a_table(name: str, text: str) -> Table:
-    findings = Findings(f"{name}.csv", bound=9)
+    findings = Findings(f"{name}.csv", limit=9)
     table = read_table(name, text.encode(), findings)
     assert table is not None, findings.all
     return table
@@ -60,7 +60,7 @@ def a_step(
         for name, body in (processes or {}).items()
     }
     parsed = parse_process(
-        text.encode(), "p.yaml", registry, Limits(), processes=Processes(called, Limits())
+        text.encode(), "p.yaml", registry, Limits(), processes=ProcessIndex(called, Limits())
     )
     assert parsed.definition is not None, [str(finding) for finding in parsed.findings]
     return parsed.definition.steps[0]
@@ -70,12 +70,12 @@ def a_client(type_: str, settings: str, secrets: Mapping[str, str] | None = None
     """A connector made from its settings, not opened."""
     component = REGISTRY.connector(type_)
     assert isinstance(component.spec, ConnectorSpec)
-    findings = Findings("c.yaml", bound=9)
+    findings = Findings("c.yaml", limit=9)
     root = load(settings.encode(), findings, Limits())
     config: Config | None = None
     if root is not None:
-        reader = Reader(findings, REGISTRY.expressions, Limits())
-        reader.unknown_fields(root, component.spec.fields, "")
+        reader = ValueReader(findings, REGISTRY.expressions, Limits())
+        reader.reject_unknown_fields(root, component.spec.fields, "")
         config = reader.config(root, component.spec.fields, "")
     assert config is not None, findings.all
     assert findings.all == []

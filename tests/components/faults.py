@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 
 from molecule.config import Limits
-from molecule.definition.parse import parse_process
+from molecule.definition.process.parser import parse_process
 from tests.components.calls import REGISTRY
 
 

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from molecule.component.contract import Table
-from molecule.component.queueing import Waiting
+from molecule.component.queue_clients import QueuedItem
 from molecule.component.triggering import (
     Door,
     GroupProgress,
@@ -19,7 +19,7 @@ from molecule.component.triggering import (
     TriggerSubmission,
 )
 from molecule.model.document import Document
-from molecule.model.payload import encode_value
+from molecule.model.encoding.payload import encode_value
 
 
 class Died(Exception):
@@ -44,7 +44,7 @@ class Cluster:
     accepts_max: int = 1_000
     finished: bool = False
     """True: executions are terminal as soon as they are accepted."""
-    queues: dict[str, dict[int, Waiting]] = field(default_factory=dict)
+    queues: dict[str, dict[int, QueuedItem]] = field(default_factory=dict)
     fire: int = 0
     """An order to fire that nobody has carried out."""
     round: int = 0
@@ -166,7 +166,7 @@ class Context:
         self.cluster.settle(group)
         self._maybe_die()
 
-    async def waiting(self, queue: str) -> Sequence[Waiting]:
+    async def waiting(self, queue: str) -> Sequence[QueuedItem]:
         self._maybe_die()
         return list(self.cluster.queues[queue].values())
 

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from molecule.model.document import Document
-from molecule.model.ids import DocumentId
+from molecule.model.naming.ids import DocumentId
 from tests.components.calls import a_context, a_step
 
 

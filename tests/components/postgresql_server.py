@@ -18,7 +18,7 @@ from typing import Any
 import psutil
 import pytest
 
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
 from tests.connectors import programs as servers
 from tests.connectors.programs import require_account
 
@@ -62,7 +62,7 @@ class Server:
             # Who interrupts a run ends that, and the run its servers.
             start_new_session=True,
         )
-        await until(self._answers, what="PostgreSQL answers", within_s=servers.WITHIN_S)
+        await poll_until(self._answers, what="PostgreSQL answers", within_s=servers.WITHIN_S)
 
     async def kill(self) -> None:
         """As a power cut would: no goodbye to anybody."""

@@ -6,9 +6,9 @@ from typing import Any
 import pytest
 
 from molecule.component.contract import CallContext
-from molecule.connectors.mqtt import Outgoing
+from molecule.connectors.mqtt.connector import OutgoingMessage
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.triggers.amqp import message_of
+from molecule.triggers.brokers.amqp import to_message
 from tests.components.calls import a_client, a_context, a_document, a_step, performed
 
 
@@ -22,10 +22,10 @@ def delivered(tag: int, **fields: Any) -> Any:
 
 def test_equal_messages_without_an_id_are_messages_of_their_own() -> None:
     names = {
-        message_of(delivered(tag), queue="q", line=line).id for tag in (1, 2) for line in ("a", "b")
+        to_message(delivered(tag), queue="q", line=line).id for tag in (1, 2) for line in ("a", "b")
     }
     assert len(names) == 4
-    assert message_of(delivered(1, message_id="m7"), queue="q", line="a").id == "m7"
+    assert to_message(delivered(1, message_id="m7"), queue="q", line="a").id == "m7"
 
 
 @pytest.mark.parametrize(
@@ -60,10 +60,10 @@ def test_what_a_message_cannot_carry_is_a_fault_of_the_document(fields: str, tol
 
 async def test_a_message_that_expires_within_a_second_expires() -> None:
     """MQTT counts whole seconds, and brokers keep one with none of them for ever."""
-    sent: list[Outgoing] = []
+    sent: list[OutgoingMessage] = []
 
     class Broker:
-        async def publish(self, message: Outgoing, _call: CallContext) -> None:
+        async def publish(self, message: OutgoingMessage, _call: CallContext) -> None:
             sent.append(message)
 
     config = "{type: mqtt.publish, connection: b, topic: t, expires: 300ms}"

@@ -6,9 +6,9 @@ import pytest
 
 from molecule.component.contract import Emit
 from molecule.config import Limits
-from molecule.definition.calls import Processes
 from molecule.definition.package import build, open_package
-from molecule.definition.parse import parse_process
+from molecule.definition.process.parser import parse_process
+from molecule.definition.process.subprocess_calls import ProcessIndex
 from tests.components.calls import REGISTRY, a_context, a_document, a_step
 
 HEAD = "molecule: 1\nprocess: {name}\n"
@@ -26,7 +26,7 @@ def faults_of(text: str, processes: Mapping[str, str] | None = None) -> list[str
     files["processes/p.yaml"] = text.encode()
     bounds = Limits()
     parsed = parse_process(
-        text.encode(), "processes/p.yaml", REGISTRY, bounds, processes=Processes(files, bounds)
+        text.encode(), "processes/p.yaml", REGISTRY, bounds, processes=ProcessIndex(files, bounds)
     )
     return [str(finding) for finding in parsed.findings]
 

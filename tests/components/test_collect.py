@@ -6,10 +6,10 @@ from typing import Any
 import pytest
 
 from molecule.component.contract import CallContext, Reply
-from molecule.component.queueing import Added
+from molecule.component.queue_clients import CollectedDocument
 from molecule.model.document import Document
 from molecule.model.errors import StepError
-from molecule.model.ids import DocumentId, EffectKey
+from molecule.model.naming.ids import DocumentId, EffectKey
 from tests.components.calls import a_context, a_document, a_step
 
 CONFIG = "{type: collect, by: order, max: parts, until: last = true, timeout: 5s}"
@@ -20,9 +20,9 @@ class Lists:
 
     def __init__(self, execution: str = "") -> None:
         self.execution = execution
-        self.added: list[Added] = []
+        self.added: list[CollectedDocument] = []
 
-    async def collect(self, added: Added, *, effect_key: EffectKey) -> str:
+    async def collect(self, added: CollectedDocument, *, effect_key: EffectKey) -> str:
         assert effect_key == "e/s/d"
         self.added.append(added)
         return self.execution
@@ -41,7 +41,7 @@ def test_a_document_goes_into_its_list_with_its_properties_and_ends_here() -> No
     reply = perform(lists, document)
     assert (reply.ends, reply.detail) == (True, "add to 7")
     kept = Document(DocumentId("0"), document.value, properties={"note": "x", "collected": "step"})
-    assert lists.added == [Added(kept, "step", "7", 3, False, 5_000)]
+    assert lists.added == [CollectedDocument(kept, "step", "7", 3, False, 5_000)]
 
 
 def test_who_brings_the_last_one_hears_which_execution_goes_on() -> None:

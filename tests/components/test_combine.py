@@ -6,7 +6,7 @@ import pytest
 
 from molecule.model.document import Document
 from molecule.model.errors import StepError
-from molecule.model.ids import DocumentId
+from molecule.model.naming.ids import DocumentId
 from tests.components.calls import a_context, a_step
 
 

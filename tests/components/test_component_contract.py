@@ -8,17 +8,17 @@ from typing import Any
 
 import pytest
 
-from molecule.component import whole
+from molecule.component import document_lists
 from molecule.component.contract import Emit, ListStep, Operation, Pause, Step, StepContext
 from molecule.component.registry import Component
 from molecule.component.spec import ConnectorSpec, Example, FieldKind, Spec
 from molecule.config import Limits
-from molecule.definition.definition import StepNode
-from molecule.definition.parse import parse_process
+from molecule.definition.process.model import StepNode
+from molecule.definition.process.parser import parse_process
 from molecule.model.document import Document
 from molecule.model.effect import Effect
+from molecule.model.encoding.payload import decode_value, encode_value
 from molecule.model.errors import StepError
-from molecule.model.payload import decode_value, encode_value
 from tests.components.calls import REGISTRY, a_client, a_context, a_document, a_step
 
 ALL = list(REGISTRY.components())
@@ -86,7 +86,7 @@ def test_example_of_a_step_gives_what_it_says(component: Component) -> None:
     gave: list[tuple[str | None, Any]]
     if component.kind == "operation":
         if step.spec.per == "list":
-            documents = [a_document(whole.joined(documents))]
+            documents = [a_document(document_lists.pack_documents(documents))]
         gave = [_request(step.component, document, context) for document in documents]
     else:
         gave = _emitted(step, documents, context, shown)

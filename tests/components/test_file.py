@@ -8,9 +8,10 @@ from typing import Any
 import pytest
 
 from molecule.component.formats import reading
-from molecule.connectors import file_read, file_write
-from molecule.connectors.file import File
-from molecule.engine.documents import reference_of
+from molecule.connectors.file import read as file_read
+from molecule.connectors.file import write
+from molecule.connectors.file.connector import File
+from molecule.engine.state.document_lists import reference_of
 from molecule.model.document import DocumentRef, Stored
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StaleToken, StepError
@@ -55,7 +56,7 @@ async def test_a_thread_of_an_earlier_try_that_wakes_up_late_spoils_nothing(tmp_
         def __call__(self) -> None:
             # It has opened its file, and gets no further.
             with pytest.raises(TypeError):
-                file_write._put(client, "late/UA1.json", None, a_call().effect_key)  # type: ignore[arg-type]
+                write._write_temporary(client, "late/UA1.json", None, a_call().effect_key)  # type: ignore[arg-type]
 
     await perform(tmp_path, WRITE, {"name": "UA1"}, fence=Late())
     assert (tmp_path / "late/UA1.json").read_bytes() == b'{"name":"UA1"}'
@@ -120,7 +121,7 @@ async def test_a_packed_bomb_is_an_error_before_it_fills_the_memory(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, format_: str, line: bytes
 ) -> None:
     monkeypatch.setattr(
-        reading.MEMORY, "bytes_max", 6_000_000
+        reading.MEMORY_LIMIT, "bytes_max", 6_000_000
     )  # such documents take 700 bytes each
     (tmp_path / "a").write_bytes(gzip.compress(line * 10_000))
     config = f"{{type: file.read, connection: i, path: a, format: {format_}, compression: gzip}}"
@@ -233,7 +234,7 @@ async def test_two_files_of_one_effect_key_keep_their_contents(tmp_path: Path) -
         """While the first one is about to get its name, the second one is written."""
 
         def __call__(self) -> None:
-            file_write._put(client, "late/UA2.json", b"another", "order-7")
+            write._write_temporary(client, "late/UA2.json", b"another", "order-7")
 
     await step.perform(client, request, a_call("order-7", fence=Beside()))
     assert (tmp_path / "late/UA1.json").read_bytes() == b'{"name":"UA1"}'

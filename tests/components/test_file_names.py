@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from molecule.connectors import file_folders
+from molecule.connectors.file import directories
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StaleToken, StepError
 from tests.components.calls import Fence, a_client, a_step, performed
@@ -164,7 +164,7 @@ async def test_a_file_that_appears_at_the_last_moment_is_not_replaced(
     tmp_path: Path, in_one_go: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     if not in_one_go:
-        monkeypatch.setattr(file_folders, "_has_renamed", lambda *_: False)
+        monkeypatch.setattr(directories, "_try_renameat2", lambda *_: False)
 
     class Rival(Fence):
         def __call__(self) -> None:
@@ -187,7 +187,7 @@ async def test_a_worker_killed_in_the_middle_of_a_move_loses_nothing(
 ) -> None:
     """On a file system that cannot rename without replacing: there a move has a middle."""
     (tmp_path / "a.csv").write_text("x")
-    monkeypatch.setattr(file_folders, "_has_renamed", lambda *_: False)
+    monkeypatch.setattr(directories, "_try_renameat2", lambda *_: False)
     if not attributes:
         monkeypatch.setattr(os, "setxattr", without_attributes)
 
@@ -209,7 +209,7 @@ async def test_a_target_on_another_disk_is_permanent(
     def elsewhere(*_: object) -> None:
         raise OSError(errno.EXDEV, "Invalid cross-device link")
 
-    monkeypatch.setattr(file_folders, "_has_renamed", elsewhere)
+    monkeypatch.setattr(directories, "_try_renameat2", elsewhere)
     (tmp_path / "a.csv").write_text("x")
     with pytest.raises(StepError, match="cross-device") as raised:
         await perform(tmp_path, MOVE)

@@ -16,7 +16,7 @@ from molecule.component.triggering import (
     Trigger,
 )
 from molecule.config import Limits
-from molecule.definition.parse import parse_process
+from molecule.definition.process.parser import parse_process
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.errors import NotFound

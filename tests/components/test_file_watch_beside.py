@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 
 from molecule.component.triggering import GroupRecord, SubmissionRefused, TriggerSubmission
-from molecule.triggers import watching
-from molecule.triggers.watched_files import Found, Look
-from molecule.triggers.watched_local import LocalFolder
+from molecule.triggers.watch import file_trigger
+from molecule.triggers.watch.folder_scanner import FileVersion, StableFile
+from molecule.triggers.watch.local_folder import LocalFolder
 from tests.components.files import Cluster
 from tests.components.test_file_watch import a_trigger, live, names
 
@@ -101,17 +101,17 @@ async def test_with_thousands_under_way_none_is_compared_with_each_that_waits(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Ten thousand of them and fifty thousand files behind held up all of a worker for a minute."""
-    monkeypatch.setattr(watching, "_FILES_OPEN_MAX", 10)
+    monkeypatch.setattr(file_trigger, "_FILES_OPEN_MAX", 10)
     for number in range(100):
         (tmp_path / f"flights-{number:03}.csv").write_text(f"a\n{number}\n")
     looks: list[str] = []
-    slot: Any = Found.__dict__["name"]
+    slot: Any = StableFile.__dict__["name"]
 
-    def look(file: Found) -> str:
+    def look(file: StableFile) -> str:
         looks.append(slot.__get__(file))
         return looks[-1]
 
-    monkeypatch.setattr(Found, "name", property(look, slot.__set__))
+    monkeypatch.setattr(StableFile, "name", property(look, slot.__set__))
     cluster = Cluster()
     await live(tmp_path, cluster, a_trigger(per="event"), rounds=3)
     assert len(cluster.executions) == 10
@@ -125,7 +125,7 @@ async def test_a_file_that_cannot_be_moved_holds_up_no_others(
         (tmp_path / f"flights-{number:03}.csv").write_text(f"a\n{number}\n")
     move = LocalFolder.move
 
-    async def moves(folder: LocalFolder, name: str, to: str, look: Look) -> None:
+    async def moves(folder: LocalFolder, name: str, to: str, look: FileVersion) -> None:
         if name == "flights-000.csv":
             raise PermissionError(errno.EPERM, "it belongs to somebody else", name)
         await move(folder, name, to, look)

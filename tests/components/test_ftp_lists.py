@@ -2,7 +2,7 @@
 
 import pytest
 
-from molecule.connectors.ftp_lists import entries
+from molecule.connectors.remote.ftp_listing import parse_listing
 
 LINES = {
     "-rw-r--r--   1 u g 4 Feb 29 2024 a b.csv": ("a b.csv", True),
@@ -22,12 +22,12 @@ LINES = {
 
 @pytest.mark.parametrize(("line", "entry"), LINES.items())
 def test_a_line_of_one_server_or_another(line: str, entry: tuple[str, bool]) -> None:
-    assert entries(["total 42\r\n", f"{line}\r\n", "\r\n"]) == [entry]
+    assert parse_listing(["total 42\r\n", f"{line}\r\n", "\r\n"]) == [entry]
 
 
 def test_what_nobody_understands_is_no_empty_folder() -> None:
     odd = "QSYS  77824 02/23/26 15:09:55 *STMF a.csv"
     with pytest.raises(OSError, match="in an unknown way: 'QSYS"):
-        entries(["total 1\r\n", odd])
-    assert entries(["total 0\r\n"]) == entries([]) == []
-    assert entries([odd, next(iter(LINES))]) == [("a b.csv", True)]
+        parse_listing(["total 1\r\n", odd])
+    assert parse_listing(["total 0\r\n"]) == parse_listing([]) == []
+    assert parse_listing([odd, next(iter(LINES))]) == [("a b.csv", True)]

@@ -8,10 +8,10 @@ from typing import Any, cast
 import pytest
 from aioftp import Code
 
-from molecule.connectors import ftp
-from molecule.connectors.remote_files import Login, Session
-from molecule.connectors.sql import Sql
-from molecule.connectors.sql_postgresql import Postgresql
+from molecule.connectors.remote import ftp
+from molecule.connectors.remote.connector import Login, Session
+from molecule.connectors.sql.connector import Sql
+from molecule.connectors.sql.dialects.postgresql import Postgresql
 from molecule.model.errors import InvalidConfig, StepError
 from tests.components.calls import a_client
 from tests.components.invented_server import serving
@@ -77,9 +77,9 @@ async def test_content_that_came_before_the_encryption_is_no_part_of_a_file(
     # For this module alone: a library that is loaded meanwhile would keep it for good.
     its_own = SimpleNamespace(**{**vars(asyncio), "open_connection": connected})
     monkeypatch.setattr(ftp, "asyncio", its_own)
-    monkeypatch.setattr(ftp._Session, "_data_port", port)
-    monkeypatch.setattr(ftp._Resumed, "of", lambda _: None)
-    session = ftp._Session(cast("Any", wire), "files.example.com", tells_facts=True)
+    monkeypatch.setattr(ftp._FtpSession, "_data_port", port)
+    monkeypatch.setattr(ftp._ResumingContext, "resuming", lambda _: None)
+    session = ftp._FtpSession(cast("Any", wire), "files.example.com", supports_mlst=True)
     with pytest.raises(ConnectionError, match="before the encryption began"):
         assert [chunk async for chunk in session.read("/upload/a.csv")] == []
     assert wire.ended

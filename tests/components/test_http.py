@@ -10,10 +10,10 @@ import pytest
 from aiohttp import web
 
 from molecule.component.contract import Request
-from molecule.connectors.http import Http
+from molecule.connectors.http.connector import Http
 from molecule.model.effect import Effect, ErrorClass
+from molecule.model.encoding.payload import decode_value, encode_value
 from molecule.model.errors import StaleToken, StepError
-from molecule.model.payload import decode_value, encode_value
 from tests.components.calls import Fence, a_call, a_client, a_context, a_document, a_step, let_pass
 
 POST = "{type: http.request, connection: desk, method: POST, path: /late}"

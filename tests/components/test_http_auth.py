@@ -13,9 +13,9 @@ from typing import Any
 import pytest
 from aiohttp import web
 
-from molecule.component.listening import Came
-from molecule.component.signatures import Signature
-from molecule.connectors.http import Http
+from molecule.component.hmac_signatures import Signature
+from molecule.component.listener_protocols import RawRequest
+from molecule.connectors.http.connector import Http
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError, Unauthenticated
 from molecule.rpc import certificates
@@ -39,7 +39,7 @@ class Site:
     said: dict[str, Any] = field(default_factory=lambda: {"expires_in": "3600"})
     takes_back: bool = False
     """No token that it gives holds for a moment."""
-    came: list[Came] = field(default_factory=list)
+    came: list[RawRequest] = field(default_factory=list)
     hold: asyncio.Event = field(default_factory=asyncio.Event)
 
     async def token(self, request: web.Request) -> web.Response:
@@ -62,7 +62,7 @@ class Site:
 
     async def heard(self, request: web.Request) -> web.Response:
         headers = {name.lower(): text for name, text in request.headers.items()}
-        self.came.append(Came(headers, await request.read()))
+        self.came.append(RawRequest(headers, await request.read()))
         return web.json_response({})
 
 
@@ -152,7 +152,7 @@ async def test_a_token_is_renewed_ahead_and_serves_to_its_end_while_that_fails()
         tokens = desk._tokens
         assert tokens is not None
         assert tokens._token is not None
-        assert tokens._token.ends_at - tokens._token.renew_at == pytest.approx(60)
+        assert tokens._token.expires_at - tokens._token.renew_at == pytest.approx(60)
         now = asyncio.get_running_loop().time()
         tokens._token = replace(tokens._token, renew_at=now)
         site.status = 503
@@ -243,7 +243,7 @@ async def test_method_and_path_can_be_signed() -> None:
     (came,) = site.came
     signature = Signature("x-signature", signed=signed)
     for path in ("/heard?a=b%20c", "/heard?a=d"):
-        asked = Came({**came.headers, ":method": "POST", ":path": path}, came.body)
+        asked = RawRequest({**came.headers, ":method": "POST", ":path": path}, came.body)
         with nullcontext() if "b%20c" in path else pytest.raises(Unauthenticated):
             signature.check(asked, [b"a/secret+word"], now_ms=0, tolerance_ms=0)
 

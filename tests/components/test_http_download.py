@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 from aiohttp import web
 
-from molecule.connectors import http_download
-from molecule.connectors.partial_files import PartialFile
+from molecule.connectors.file.partial_download import PartialFile
+from molecule.connectors.http import download
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StaleToken, StepError
 from tests.components.calls import Fence, a_client, performed
@@ -80,14 +80,14 @@ class Shelf:
 @pytest.fixture
 async def shelf(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Shelf]:
     found = Shelf()
-    loop, add = asyncio.get_running_loop(), PartialFile.add
+    loop, add = asyncio.get_running_loop(), PartialFile.append
 
     def heard(self: PartialFile, content: bytes) -> None:
         add(self, content)
         loop.call_soon_threadsafe(found.hear, self.size_bytes)
 
-    monkeypatch.setattr(PartialFile, "add", heard)
-    monkeypatch.setattr(http_download, "_GATHERED_BYTES", 1)
+    monkeypatch.setattr(PartialFile, "append", heard)
+    monkeypatch.setattr(download, "_BUFFER_BYTES", 1)
     app = web.Application()
     app.router.add_get("/{rest:.*}", found.answer)
     runner = web.AppRunner(app, shutdown_timeout=0.1)
@@ -133,14 +133,14 @@ async def test_a_large_answer_is_never_in_memory_as_a_whole(
     shelf: Shelf, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     sizes = []
-    add = PartialFile.add
+    add = PartialFile.append
 
     def measured(self: PartialFile, content: bytes) -> None:
         sizes.append(len(content))
         add(self, content)
 
-    monkeypatch.setattr(PartialFile, "add", measured)
-    monkeypatch.setattr(http_download, "_GATHERED_BYTES", 100_000)
+    monkeypatch.setattr(PartialFile, "append", measured)
+    monkeypatch.setattr(download, "_BUFFER_BYTES", 100_000)
     shelf.content = CONTENT * 40
     await fetch(shelf, tmp_path)
     assert sum(sizes) == len(shelf.content)

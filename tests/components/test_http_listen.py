@@ -5,14 +5,14 @@ import hmac
 
 import pytest
 
-from molecule.component.listening import Came, ListeningTrigger
+from molecule.component.listener_protocols import ListeningTrigger, RawRequest
 from molecule.component.triggering import TRIGGER_PROPERTY
-from molecule.definition.definition import ProcessDefinition
+from molecule.definition.process.model import ProcessDefinition
 from molecule.expression.names import Names
-from molecule.model import http_path
 from molecule.model.document import Document
 from molecule.model.errors import StepError, Unauthenticated
-from molecule.model.ids import DocumentId
+from molecule.model.naming import http_path
+from molecule.model.naming.ids import DocumentId
 from tests.unit.definition.builders import parse, sound, told
 
 
@@ -90,7 +90,7 @@ def knows(trigger: str, headers: dict[str, str], body: bytes = b"{}") -> bool:
     component = a_definition(trigger).trigger.component
     assert isinstance(component, ListeningTrigger)
     try:
-        component.check_caller(Came(headers, body), [b"new", b"p:w"], now_ms=0)
+        component.check_caller(RawRequest(headers, body), [b"new", b"p:w"], now_ms=0)
     except Unauthenticated:
         return False
     return True
@@ -132,4 +132,4 @@ def test_match_gives_the_parameters_and_takes_no_empty_ones() -> None:
     assert http_path.match("/o/{id}", ["o", "7"]) == {"id": "7"}
     assert http_path.match("/o/{id}", ["o", ""]) is None
     assert http_path.match("/o/{id}", ["o", "7", "8"]) is None
-    assert http_path.shape("/o/{id}") == http_path.shape("/o/{order}")
+    assert http_path.canonical_form("/o/{id}") == http_path.canonical_form("/o/{order}")

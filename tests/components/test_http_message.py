@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 
 from molecule.component.contract import Request
-from molecule.connectors import http_message
-from molecule.connectors.http_message import parsed, refused
-from molecule.engine import failures
+from molecule.connectors.http import messages
+from molecule.connectors.http.messages import parse_body, status_error
+from molecule.engine.protocol import failures
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from tests.components.calls import Fence, a_call, a_client, a_context, a_document, a_step, performed
@@ -36,8 +36,8 @@ from tests.components.invented_server import serving
 def test_a_refusal_tells_for_how_long_the_target_wants_to_be_left_alone(
     headers: dict[str, str], after_ms: int
 ) -> None:
-    error = refused(Request("GET /late", {"method": "GET"}), 429, headers, b"")
-    assert failures.of_error(error).after_ms == after_ms
+    error = status_error(Request("GET /late", {"method": "GET"}), 429, headers, b"")
+    assert failures.from_error(error).after_ms == after_ms
 
 
 async def test_headers_of_an_old_server_are_texts_that_a_document_can_hold() -> None:
@@ -76,9 +76,9 @@ async def test_a_delete_that_finds_nothing_is_done_only_where_it_may_have_happen
 
 def test_a_charset_that_no_text_can_have_spoils_no_answer_to_a_write() -> None:
     headers = {"content-type": "text/plain; charset=undefined"}
-    assert parsed(b"taken", headers, strict=False) == "taken"
+    assert parse_body(b"taken", headers, strict=False) == "taken"
     with pytest.raises(StepError, match="not the undefined text"):
-        parsed(b"taken", headers, strict=True)
+        parse_body(b"taken", headers, strict=True)
 
 
 @pytest.mark.parametrize(
@@ -118,14 +118,14 @@ async def test_a_large_answer_is_read_beside_the_loop_which_renews_the_lease(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     threads: list[int] = []
-    read_there = http_message.parsed
+    read_there = messages.parse_body
 
     def reading(*given: Any, **more: Any) -> Any:
         threads.append(threading.get_ident())
         return read_there(*given, **more)
 
-    monkeypatch.setattr(http_message, "parsed", reading)
+    monkeypatch.setattr(messages, "parse_body", reading)
     large = b"[" + b"7," * 1_000_000 + b"7]"
     headers = {"content-type": "application/json"}
-    assert len(await http_message.read(large, headers)) == 1_000_001
+    assert len(await messages.parse_body_async(large, headers)) == 1_000_001
     assert threads != [threading.get_ident()]

@@ -8,7 +8,7 @@ from molecule.component.contract import StepContext
 from molecule.expression.names import Names
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
-from molecule.steps import join
+from molecule.steps.lists import join
 from tests.components.calls import a_context, a_document, a_step, a_table
 from tests.components.lists import handed_on
 
@@ -91,13 +91,13 @@ def test_a_document_without_fields_cannot_be_completed() -> None:
 
 
 def test_rows_of_a_table_are_looked_through_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    looked, by_key = list[int](), join._by_key
+    looked, by_key = list[int](), join._index_by_key
 
     def counted(*given: Any) -> Any:
         looked.append(1)
         return by_key(*given)
 
-    monkeypatch.setattr(join, "_by_key", counted)
+    monkeypatch.setattr(join, "_index_by_key", counted)
     step = a_step("{type: join, table: t, by: x, on: v, set: {k: k}}").component
     first, other = (a_context(tables={"t": f"k,v\n{key},b\n"}) for key in "pq")
     for context, key, count in ((first, "p", 1), (first, "p", 1), (other, "q", 2)):

@@ -9,10 +9,10 @@ import pytest
 from molecule.component.contract import CallContext, KeyAnswer, Reply, TableChange
 from molecule.config import Limits
 from molecule.model.effect import Effect, ErrorClass
+from molecule.model.encoding.payload import encode_value
 from molecule.model.errors import StepError
-from molecule.model.ids import EffectKey
-from molecule.model.payload import encode_value
-from molecule.worker.caches import Caches
+from molecule.model.naming.ids import EffectKey
+from molecule.worker.runtime.memory_cache import Caches
 from tests.components.calls import a_context, a_document, a_step
 
 
@@ -136,10 +136,10 @@ class Sets:
             self.threads.append(threading.current_thread() is threading.main_thread())
             return encode(value)
 
-        monkeypatch.setattr("molecule.steps.diff.payload.encode_value", noted)
+        monkeypatch.setattr("molecule.steps.lists.diff.payload.encode_value", noted)
 
-    async def compare(self, step: str, brought: bytes, *, effect_key: EffectKey) -> bytes:
-        del step, brought, effect_key
+    async def compare(self, step: str, new_set: bytes, *, effect_key: EffectKey) -> bytes:
+        del step, new_set, effect_key
         return self.last
 
 

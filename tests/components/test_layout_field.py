@@ -11,9 +11,9 @@ import openpyxl
 import pytest
 
 from molecule.component.formats.reading import read
-from molecule.component.formats.records import Read
+from molecule.component.formats.records import ReadResult
 from molecule.model.errors import StepError
-from molecule.triggers import watching
+from molecule.triggers.watch import file_trigger
 from tests.components.calls import a_call, a_client, a_context, a_document, a_step
 from tests.components.faults import faults_of
 from tests.components.files import Cluster, Context, Idle
@@ -76,7 +76,7 @@ async def test_one_thread_reads_a_watched_file_to_its_end(
     threads = []
     release = threading.Event()
 
-    def watched(*given: Any) -> Iterator[Read]:
+    def watched(*given: Any) -> Iterator[ReadResult]:
         for record in read(*given):
             threads.append(threading.get_ident())
             yield record
@@ -89,7 +89,7 @@ async def test_one_thread_reads_a_watched_file_to_its_end(
             return await super().submit(*given)
 
     waiting: list[asyncio.Task[bool]] = []
-    monkeypatch.setattr(watching, "read", watched)
+    monkeypatch.setattr(file_trigger, "read", watched)
     try:
         with contextlib.suppress(ExceptionGroup, Idle):
             await a_trigger().run(Busy(Cluster(), a_client("file", f"{{root: {tmp_path}}}")))

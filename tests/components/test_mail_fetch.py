@@ -5,8 +5,8 @@ from typing import Any, Self
 
 import pytest
 
-from molecule.connectors import mail_message
-from molecule.connectors.mailbox import Mailed
+from molecule.connectors.mail import mime
+from molecule.connectors.mail.imap import FetchedMail
 from tests.components.calls import performed
 
 
@@ -28,8 +28,8 @@ class Post:
     async def search(self, *_: str) -> list[int]:
         return [1]
 
-    async def fetch(self, uids: list[int], **_: int) -> list[Mailed]:
-        return [Mailed(uid, 2, b"\r\nhi") for uid in uids]
+    async def fetch(self, uids: list[int], **_: int) -> list[FetchedMail]:
+        return [FetchedMail(uid, 2, b"\r\nhi") for uid in uids]
 
 
 async def test_a_mail_that_takes_long_to_read_holds_up_nobody(
@@ -42,7 +42,7 @@ async def test_a_mail_that_takes_long_to_read_holds_up_nobody(
         readers.append(threading.current_thread())
         return {"text": content.decode()}
 
-    monkeypatch.setattr(mail_message, "read", read)
+    monkeypatch.setattr(mime, "parse", read)
     await performed(Post(), "{type: mail.fetch, connection: post}", {})
     assert len(readers) == 1
     assert readers[0] is not threading.main_thread()

@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 
-from molecule.component.formats.records import Unreadable
-from molecule.connectors.mail_message import read
+from molecule.component.formats.records import UnreadableInput
+from molecule.connectors.mail.mime import parse
 from molecule.model.effect import ErrorClass
+from molecule.model.encoding.payload import encode_value
 from molecule.model.errors import StepError
-from molecule.model.payload import encode_value
 from tests.components.calls import a_context, a_document, a_step
 
 GIVEN = {
@@ -48,7 +48,7 @@ def test_what_is_written_is_read_again() -> None:
     more = ", text: \"a ü\\nb\", html: '<b>ü</b>', cc: [c@example.com, d@example.com]"
     more += f", attachments: {files}"
     body = prepared(more, head=SEND.replace("subject: s", "subject: '${subject}'"))
-    found = read(body["content"])
+    found = parse(body["content"])
     assert found["from"] == {"name": "", "address": "shop@example.com"}
     assert found["to"] == [{"name": "Änne", "address": "anne@example.com"}]
     assert [one["address"] for one in found["cc"]] == ["c@example.com", "d@example.com"]
@@ -65,7 +65,7 @@ def test_what_is_written_is_read_again() -> None:
 def test_a_whole_document_may_go_along() -> None:
     head = SEND.replace("'${who}'", "ann@example.com")
     body = prepared(", attachments: [{name: a.csv, media_type: text/csv}]", b"a;b\n", head)
-    (file,) = read(body["content"])["attachments"]
+    (file,) = parse(body["content"])["attachments"]
     assert file == {"name": "a.csv", "media_type": "text/csv", "content": b"a;b\n"}
 
 
@@ -129,7 +129,7 @@ def test_a_line_end_in_an_encoded_word_adds_no_header(hidden: str, where: str) -
 def test_spaces_and_signs_of_any_language_are_text(subject: str) -> None:
     body = prepared(head=SEND.replace("subject: s", f"subject: '{subject}'"))
     # Reading makes each kind of space a plain one.
-    assert read(body["content"])["subject"].split() == subject.split()
+    assert parse(body["content"])["subject"].split() == subject.split()
 
 
 def test_a_text_that_is_looked_for_in_a_mailbox_is_no_command() -> None:
@@ -153,7 +153,7 @@ def test_a_text_that_is_looked_for_in_a_mailbox_is_no_command() -> None:
 def test_what_strangers_write_is_read_as_far_as_it_goes(
     content: bytes, told: dict[str, Any]
 ) -> None:
-    found = read(content)
+    found = parse(content)
     assert found.items() >= told.items()
     assert encode_value(found)
 
@@ -170,8 +170,8 @@ def test_what_strangers_write_is_read_as_far_as_it_goes(
 @pytest.mark.usefixtures("shallow")
 def test_a_mail_that_nobody_can_read_in_time_is_refused(content: bytes, told: str) -> None:
     """Else it would stand in front of all others for ever."""
-    with pytest.raises(Unreadable, match=told):
-        read(content + b"\r\n\r\nhi")
+    with pytest.raises(UnreadableInput, match=told):
+        parse(content + b"\r\n\r\nhi")
 
 
 @pytest.mark.parametrize(
@@ -184,24 +184,24 @@ def test_a_mail_that_nobody_can_read_in_time_is_refused(content: bytes, told: st
 )
 @pytest.mark.usefixtures("shallow")
 def test_a_header_that_is_made_to_hold_up_who_reads_it_is_refused(head: bytes) -> None:
-    with pytest.raises(Unreadable, match="no mail that can be read"):
-        read(head + b"\r\n\r\nhello")
+    with pytest.raises(UnreadableInput, match="no mail that can be read"):
+        parse(head + b"\r\n\r\nhello")
 
 
 def test_a_mail_of_very_many_parts_is_refused() -> None:
     head = b'Content-Type: multipart/mixed; boundary="b"\r\n\r\n'
-    with pytest.raises(Unreadable, match="more than 1000 parts"):
-        read(head + b"--b\r\n\r\nx\r\n" * 1_001 + b"--b--\r\n")
+    with pytest.raises(UnreadableInput, match="more than 1000 parts"):
+        parse(head + b"--b\r\n\r\nx\r\n" * 1_001 + b"--b--\r\n")
 
 
 def test_a_mail_inside_of_a_mail_is_an_attachment() -> None:
     inner = b"Subject: inner\r\n\r\nhi"
     head = b'Content-Type: multipart/mixed; boundary="b"\r\n\r\n'
     parts = b"--b\r\n\r\nouter\r\n--b\r\nContent-Type: message/rfc822\r\n\r\n" + inner
-    found = read(head + parts + b"\r\n--b--\r\n")
+    found = parse(head + parts + b"\r\n--b--\r\n")
     (file,) = found["attachments"]
     assert (found["text"], file["media_type"]) == ("outer", "message/rfc822")
-    assert read(file["content"])["subject"] == "inner"
+    assert parse(file["content"])["subject"] == "inner"
 
 
 def test_a_mail_to_very_many_people_is_read() -> None:
@@ -210,7 +210,7 @@ def test_a_mail_to_very_many_people_is_read() -> None:
     people.append("=?utf-8?q?M=C3=BCller=2C_J=C3=B6rg?= <joerg@example.com>")
     people.append("Zoë <zoë@example.com>")
     content = ",\r\n ".join(people)
-    found = read(f"To: {content}\r\n\r\nhi".encode())["to"]
+    found = parse(f"To: {content}\r\n\r\nhi".encode())["to"]
     assert len(found) == 1_002
     assert found[0] == {"name": "Miller, Ann (Gate 0)", "address": "ann.miller.0@example.com"}
     assert found[-2] == {"name": "Müller, Jörg", "address": "joerg@example.com"}

@@ -20,11 +20,11 @@ from molecule.component.triggering import (
     TriggerSubmission,
 )
 from molecule.config import Limits
-from molecule.definition.built import Environment, ProcessDoor
-from molecule.definition.parse import parse_process
+from molecule.definition.process.parser import parse_process
+from molecule.definition.resources.build_results import Environment, ProcessStamper
 from molecule.expression.names import Names
 from molecule.model.document import Document
-from molecule.model.ids import VersionId
+from molecule.model.naming.ids import VersionId
 from molecule.triggers import messages
 from molecule.triggers.messages import FIELDS, Intake, Message, shown
 from tests.components.files import Cluster, Context, Died
@@ -67,7 +67,7 @@ async def take(cluster: Cluster, *messages: Message, dies_at: int = -1, **fields
     component: Broker = definition.trigger.component
     place = Environment("dev")
     version = VersionId("v")
-    door = ProcessDoor(definition.options, place, definition.name, version, Limits(), component)
+    door = ProcessStamper(definition.options, place, definition.name, version, Limits(), component)
     await component.intake.take(Context(cluster, None, door=door, dies_at=dies_at), messages)
 
 
@@ -115,7 +115,7 @@ async def test_a_packed_bomb_is_a_dead_letter_before_it_fills_the_memory(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """Else each worker that gets it dies of it, and the broker gives it to the next one."""
-    monkeypatch.setattr(reading.MEMORY, "bytes_max", 6_000_000)
+    monkeypatch.setattr(reading.MEMORY_LIMIT, "bytes_max", 6_000_000)
     cluster = Cluster()
     bomb = a_message(gzip.compress(b"{}\n" * 10_000))
     await take(cluster, bomb, compression="gzip", format="json_lines")
@@ -159,7 +159,7 @@ async def test_others_go_on_between_two_messages_whose_expressions_take_long(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """Else the worker is taken for stuck, and so is the next one that gets them."""
-    monkeypatch.setattr(messages, "_TURN_S", -1)
+    monkeypatch.setattr(messages, "_TIME_SLICE_S", -1)
     turns, seen = 0, []
 
     async def others() -> None:
@@ -172,7 +172,7 @@ async def test_others_go_on_between_two_messages_whose_expressions_take_long(
         seen.append(turns)
         return Stamp()
 
-    monkeypatch.setattr(ProcessDoor, "stamp", stamp)
+    monkeypatch.setattr(ProcessStamper, "stamp", stamp)
     task = asyncio.create_task(others())
     await take(Cluster(), *(a_message(id_=str(n)) for n in range(5)))
     task.cancel()

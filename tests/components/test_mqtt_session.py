@@ -4,8 +4,8 @@ import pytest
 from paho.mqtt.client import MQTTMessage
 from structlog.testing import capture_logs
 
-from molecule.connectors.opened import mqtt_session
-from molecule.connectors.opened.mqtt_session import Session
+from molecule.connectors.mqtt import _session
+from molecule.connectors.mqtt._session import Session
 
 
 def a_message(number: int, qos: int) -> MQTTMessage:
@@ -17,8 +17,8 @@ def a_message(number: int, qos: int) -> MQTTMessage:
 async def test_more_than_there_is_room_for_is_dropped_at_qos_0_alone(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(mqtt_session, "_AT_ONCE_BYTES_MAX", 10_000)
-    session = Session("127.0.0.1", 1, trust=None)
+    monkeypatch.setattr(_session, "_INBOX_BYTES_MAX", 10_000)
+    session = Session("127.0.0.1", 1, tls_context=None)
 
     def come(count: int, qos: int) -> int:
         before = session.arrived.qsize()
@@ -36,8 +36,8 @@ async def test_more_than_there_is_room_for_is_dropped_at_qos_0_alone(
 async def test_that_messages_are_dropped_is_said_once_and_not_for_each_that_leaves(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(mqtt_session, "_AT_ONCE_BYTES_MAX", 10_000)
-    session = Session("127.0.0.1", 1, trust=None)
+    monkeypatch.setattr(_session, "_INBOX_BYTES_MAX", 10_000)
+    session = Session("127.0.0.1", 1, tls_context=None)
     with capture_logs() as lines:
         for number in range(50):
             for qos in (0, 0, 1):

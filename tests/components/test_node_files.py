@@ -11,16 +11,16 @@ from typing import Any
 import pytest
 
 from molecule.config import NodeConfig, Peer, TlsFiles
-from molecule.connectors import node_files
-from molecule.connectors.node_files import NODE, REFUSED
-from molecule.model.backups import BackupSettings
+from molecule.connectors.support import node_files
+from molecule.connectors.support.node_files import NODE, REFUSED
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, NotFound, StepError
-from molecule.model.members_file import FILE as MEMBERS
-from molecule.raft.generation import CURRENT, LOCK
-from molecule.raft.identity import FILE as IDENTITY
-from molecule.triggers.watched_files import Look
-from molecule.triggers.watched_local import LocalFolder
+from molecule.model.naming.members_file import FILE as MEMBERS
+from molecule.model.settings.backup_settings import BackupSettings
+from molecule.raft.runtime.data_directory import CURRENT, LOCK
+from molecule.raft.runtime.identity_file import FILE as IDENTITY
+from molecule.triggers.watch.folder_scanner import FileVersion
+from molecule.triggers.watch.local_folder import LocalFolder
 from tests.components.calls import a_call, a_client, a_context, a_document, a_step
 
 KEYS = ("ca.key", "master.key", "admin-token", "admin-token.sha256", "backup.key", "bucket")
@@ -124,7 +124,7 @@ async def test_a_watched_folder_neither_shows_nor_moves_them(place: Path) -> Non
     with pytest.raises(NotFound, match="the node itself"):
         await folder.files("n1/data/documents/../generations")
     look = await folder.look("ca.key")
-    assert isinstance(look, Look)
+    assert isinstance(look, FileVersion)
     for attempt in (
         folder.open("ca.key"),
         folder.delete("ca.key"),

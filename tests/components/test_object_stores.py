@@ -13,11 +13,11 @@ import pytest
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 
-from molecule.connectors.object_errors import as_step_error
-from molecule.connectors.object_stores import Address
+from molecule.connectors.object.errors import as_step_error
+from molecule.connectors.object.providers import Address
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.triggers.watched_objects import ObjectFolder
+from molecule.triggers.watch.object_folder import ObjectFolder
 from tests.components.calls import a_client, performed
 from tests.components.invented_server import Meet, serving
 from tests.connectors import certificates

@@ -9,7 +9,7 @@ import pytest
 
 from molecule.component.formats import reading
 from molecule.component.triggering import GroupRecord
-from molecule.triggers.watched_local import LocalFolder
+from molecule.triggers.watch.local_folder import LocalFolder
 from tests.components.files import Cluster
 from tests.components.test_file_watch import CSV, a_trigger, live, names, notes
 
@@ -99,7 +99,7 @@ async def test_a_failed_file_that_is_brought_again_fails_whenever_its_trigger_di
 async def test_per_event_a_packed_bomb_goes_to_failed_before_it_fills_the_memory(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(reading.MEMORY, "bytes_max", 2_000_000)
+    monkeypatch.setattr(reading.MEMORY_LIMIT, "bytes_max", 2_000_000)
     (tmp_path / "flights-1.csv").write_bytes(gzip.compress(b"a\n" + b"x\n" * 10_000))
     cluster = Cluster(finished=True)
     await live(tmp_path, cluster, a_trigger(per="event", compression="gzip"))

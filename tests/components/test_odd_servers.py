@@ -12,13 +12,13 @@ from typing import Any
 import pytest
 from aioftp import Code, StatusCodeError
 
-from molecule.connectors import any_names
-from molecule.connectors.brokers import Address
-from molecule.connectors.ftp import _Session as FtpSession
-from molecule.connectors.ftp import _sorted as sorted_by_ftp
-from molecule.connectors.mailbox import Mailbox, Mailed, Server
-from molecule.connectors.mqtt import Mqtt
-from molecule.connectors.remote_files import _sorted as sorted_by_remote_files
+from molecule.connectors.mail.imap import FetchedMail, Mailbox, MailServer
+from molecule.connectors.mqtt.connector import Mqtt
+from molecule.connectors.remote.connector import _classify_error as sorted_by_remote_files
+from molecule.connectors.remote.ftp import _FtpSession as FtpSession
+from molecule.connectors.remote.ftp import _translate_errors as sorted_by_ftp
+from molecule.connectors.support import lenient_utf8
+from molecule.connectors.support.brokers import Address
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from tests.components.calls import Fence, a_client, performed
@@ -49,9 +49,9 @@ class Forgetful:
         assert self._looks < _LOOKS_MAX, "it asks without end and without a pause"
         return [7]
 
-    async def fetch(self, uids: Sequence[int], **_bounds: int) -> Sequence[Mailed]:
+    async def fetch(self, uids: Sequence[int], **_bounds: int) -> Sequence[FetchedMail]:
         content = b"Subject: late\r\n\r\nUA15\r\n"
-        return [Mailed(uid, len(content), content) for uid in uids if self._gives]
+        return [FetchedMail(uid, len(content), content) for uid in uids if self._gives]
 
     async def settle(self, _uids: Sequence[int], *, move_to: str) -> None:
         """Said, and forgotten."""
@@ -90,7 +90,7 @@ async def test_an_entry_that_left_its_stream_does_not_end_the_trigger_of_redis()
 
     trigger: Any = a_trigger("redis", connection="r", stream="late")
     cluster = Cluster()
-    found = await trigger._abandoned(ask, "group")
+    found = await trigger._claim_abandoned(ask, "group")
     assert await trigger._take(Context(cluster, None), ask, "group", found)
     assert cluster.values() == [1]
 
@@ -101,9 +101,9 @@ async def test_a_message_for_which_a_broker_would_hang_up_on_all_is_not_sent() -
     from paho.mqtt.properties import Properties
     from paho.mqtt.reasoncodes import ReasonCode
 
-    from molecule.connectors.opened.mqtt_session import Session
+    from molecule.connectors.mqtt._session import Session
 
-    session: Any = Session("localhost", 1883, trust=None, protocol=ProtocolVersion.V5)
+    session: Any = Session("localhost", 1883, tls_context=None, protocol=ProtocolVersion.V5)
     told: Any = Properties(PacketTypes.CONNACK)  # type: ignore[no-untyped-call]  # as it is there
     told.MaximumPacketSize = 200
     session._on_connect(None, None, None, ReasonCode(PacketTypes.CONNACK), told)
@@ -119,8 +119,8 @@ async def test_a_message_for_which_a_broker_would_hang_up_on_all_is_not_sent() -
 
 
 def test_what_a_server_says_in_another_charset_is_told() -> None:
-    said = b"550 Nicht gefunden: Z\xfcrich".decode(any_names.ENCODING)
-    assert said.encode(any_names.ENCODING) == b"550 Nicht gefunden: Z\xfcrich"
+    said = b"550 Nicht gefunden: Z\xfcrich".decode(lenient_utf8.ENCODING)
+    assert said.encode(lenient_utf8.ENCODING) == b"550 Nicht gefunden: Z\xfcrich"
     with pytest.raises(PermissionError, match=r"Z\\udcfcrich"), sorted_by_ftp():
         raise StatusCodeError(Code("200"), Code("550"), [said[3:]])
 
@@ -129,7 +129,7 @@ class Cut(FtpSession):
     """A login whose second connections end early, as somebody in between may end them."""
 
     def __init__(self, size: str) -> None:
-        super().__init__(self, "h", tells_facts=True)  # type: ignore[arg-type]  # answers itself
+        super().__init__(self, "h", supports_mlst=True)  # type: ignore[arg-type]  # answers itself
         self._told = size
 
     async def command(self, line: str, _codes: object) -> tuple[Code, list[str]]:
@@ -137,7 +137,7 @@ class Cut(FtpSession):
         return Code("213" if self._told else "502"), [f" {self._told}"]
 
     @asynccontextmanager
-    async def _data(self, command: str) -> AsyncIterator[tuple[Any, Any]]:
+    async def _data_connection(self, command: str) -> AsyncIterator[tuple[Any, Any]]:
         reader = asyncio.StreamReader()
         reader.feed_data(b"a,b\n1,2\n")
         reader.feed_eof()
@@ -176,7 +176,7 @@ async def test_who_leaves_a_mailbox_that_went_silent_holds_up_nobody() -> None:
 
     async with serving(silent) as port:
         at = Address("127.0.0.1", port, "u", "", is_encrypted=False, ca=None)
-        async with Mailbox(Server(at, begins_clear=False), "word") as box:
+        async with Mailbox(MailServer(at, uses_starttls=False), "word") as box:
             asking = asyncio.create_task(box._ask(ask))
             await asked.wait()
             asking.cancel()

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from hypothesis import given
 from hypothesis import strategies as st
 
-from molecule.triggers.packet_names import Eras
+from molecule.triggers.brokers.mqtt_message_ids import EraTracker
 
 
 @dataclass
@@ -22,10 +22,10 @@ class Receiver:
         self.committed = 0
         self.is_reused = False
 
-    def connects(self) -> Eras:
-        return Eras(self.committed, is_reused=self.is_reused)
+    def connects(self) -> EraTracker:
+        return EraTracker(self.committed, is_reused=self.is_reused)
 
-    def names(self, eras: Eras, *packets: Sent) -> list[str | None]:
+    def names(self, eras: EraTracker, *packets: Sent) -> list[str | None]:
         found: list[str | None] = []
         left = list(packets)
         while left:
@@ -59,7 +59,7 @@ def test_a_number_that_comes_again_at_once_names_another_message() -> None:
 
 def test_what_is_sent_once_takes_no_number() -> None:
     """Else each would be committed alone, and more would come than leaves."""
-    eras = Eras(before=5)
+    eras = EraTracker(before=5)
     assert eras.covers([Sent(0, qos=0)] * 100) == 100
     eras.begin(6)
     assert eras.covers([Sent(1), Sent(0, qos=0), Sent(0, qos=0), Sent(2)]) == 4

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from molecule.component.queueing import Hearing, Waiting
+from molecule.component.queue_clients import EndSubscription, QueuedItem
 from tests.components.files import Cluster, Context, Died, Idle
 from tests.unit.definition.builders import parse, sound, told
 
@@ -44,7 +44,7 @@ async def live(cluster: Cluster, **options: Any) -> None:
     ],
 )
 def test_it_says_whose_ends_it_wants(trigger: str, states: tuple[str, ...]) -> None:
-    assert sound(a_process(trigger)).trigger.hearing == Hearing("a", states)
+    assert sound(a_process(trigger)).trigger.hearing == EndSubscription("a", states)
 
 
 @pytest.mark.parametrize(
@@ -62,7 +62,7 @@ def test_what_makes_no_sense_is_refused(trigger: str, what: str) -> None:
 
 @pytest.mark.parametrize("dies_at", range(5))
 async def test_an_end_becomes_one_execution_wherever_a_life_ends(dies_at: int) -> None:
-    cluster = Cluster(queues={"ends/tell": {5: Waiting(5, END, "", 2_000)}})
+    cluster = Cluster(queues={"ends/tell": {5: QueuedItem(5, END, "", 2_000)}})
     await live(cluster, dies_at=dies_at)
     await live(cluster)
     (submission,) = cluster.executions.values()

@@ -5,10 +5,10 @@ from typing import Any
 
 import pytest
 
-from molecule.component.queueing import Waiting
+from molecule.component.queue_clients import QueuedItem
 from molecule.component.triggering import SubmissionRefused, Trigger, TriggerSubmission
 from molecule.config import Limits
-from molecule.definition.parse import parse_process
+from molecule.definition.process.parser import parse_process
 from molecule.expression.expression import data_error
 from tests.components.calls import REGISTRY
 from tests.components.files import Cluster, Context, Died, Idle, OpenDoor
@@ -31,7 +31,7 @@ def a_trigger() -> Trigger:
 
 
 def filled(*values: Any, key: str = "") -> Cluster:
-    items = {n: Waiting(n, value, key, 1_000) for n, value in enumerate(values, start=5)}
+    items = {n: QueuedItem(n, value, key, 1_000) for n, value in enumerate(values, start=5)}
     return Cluster(queues={"parcels": items})
 
 

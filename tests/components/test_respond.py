@@ -2,8 +2,8 @@
 
 import pytest
 
-from molecule.component.answer import Answer
 from molecule.component.contract import Emit
+from molecule.component.http_answer import Answer
 from molecule.model.errors import StepError
 from tests.components.calls import a_context, a_document, a_step
 

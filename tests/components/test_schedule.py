@@ -13,8 +13,8 @@ from hypothesis import strategies as st
 from molecule.component.contract import Table
 from molecule.component.triggering import GroupRecord, SubmissionRefused, Trigger, TriggerSubmission
 from molecule.config import Limits
-from molecule.definition.parse import parse_process
-from molecule.triggers.nominal_times import Cron, Periods, between, newest
+from molecule.definition.process.parser import parse_process
+from molecule.triggers.internal.schedule_times import Cron, Periods, latest_times, times_between
 from tests.components.calls import REGISTRY
 from tests.components.files import Cluster, Context, Died, Idle
 
@@ -282,7 +282,7 @@ def test_days_on_which_clocks_change(cron: str, day: str, expected: list[str]) -
     zone = ZoneInfo(BERLIN)
     begin = datetime.fromisoformat(f"{day}T00:00:00").replace(tzinfo=zone)
     end = datetime.fromisoformat(f"{day}T23:59:59").replace(tzinfo=zone)
-    found = between(
+    found = times_between(
         Cron(cron, zone), int(begin.timestamp() * 1000) - 1, int(end.timestamp() * 1000)
     )
     told = [datetime.fromtimestamp(ms / 1000, UTC).isoformat()[:19] for ms in found]
@@ -313,9 +313,9 @@ def test_looking_in_any_steps_finds_each_time_once(
     looked: list[int] = []
     here = start
     for step in steps_min:
-        looked += between(times, here, here + step * 60_000)
+        looked += times_between(times, here, here + step * 60_000)
         here += step * 60_000
-    assert looked == list(between(times, start, here))
+    assert looked == list(times_between(times, start, here))
     assert looked == sorted(set(looked))
 
 
@@ -325,7 +325,7 @@ def test_the_newest_are_the_last_of_all(cron: str, zone: str, count: int, length
     times = Cron(cron, ZoneInfo(zone))
     begin = at("2026-03-20T00:00:00")
     end = begin + length_min * 60_000
-    assert newest(times, begin, end, count) == list(between(times, begin, end))[-count:]
+    assert latest_times(times, begin, end, count) == list(times_between(times, begin, end))[-count:]
 
 
 def test_a_date_that_never_comes_is_no_endless_search() -> None:

@@ -13,17 +13,17 @@ import pytest
 
 from molecule.component.contract import Emit, Step
 from molecule.config import Limits
-from molecule.definition.parse import parse_process
-from molecule.engine.instructions import RunStep
+from molecule.definition.process.parser import parse_process
+from molecule.engine.protocol.instructions import RunStep
 from molecule.expression.names import Names
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
-from molecule.steps import sandbox, script
-from molecule.steps.sandbox import Sandboxes, SandboxLost, ScriptFault
-from molecule.worker.processing import Processing
+from molecule.steps.transform import script, script_sandbox
+from molecule.steps.transform.script_sandbox import SandboxLost, SandboxPool, ScriptError
+from molecule.worker.runtime.step_executor import StepExecutor
 from tests.components.calls import REGISTRY, a_context, a_document, a_step
 
-SMALL = Sandboxes(
+SMALL = SandboxPool(
     Limits(
         script_ms_max=100,
         script_memory_bytes_max=8_000_000,
@@ -46,8 +46,8 @@ def gives(code: str, value: Any = None, names: Names | None = None, **properties
     return found.document.value
 
 
-def fault_of(code: str) -> ScriptFault:
-    with pytest.raises(ScriptFault) as raised:
+def fault_of(code: str) -> ScriptError:
+    with pytest.raises(ScriptError) as raised:
         SMALL.run(code, "[{}, {}]", now_ms=0, seed=0)
     return raised.value
 
@@ -125,7 +125,7 @@ def test_time_and_chance_are_those_of_the_execution() -> None:
     )
     first = gives(code, names=Names(now_ms=1_700_000_000_000, seed=7))
     assert first[:2] == ["2023-11-14T22:13:20", 1_700_000_000.0]
-    other_process = Sandboxes().run(code, "[null, {}]", now_ms=1_700_000_000_000, seed=7)
+    other_process = SandboxPool().run(code, "[null, {}]", now_ms=1_700_000_000_000, seed=7)
     assert gives(f"import json\nreturn json.loads({other_process!r})") == first
     assert gives(code, names=Names(seed=8))[3] != first[3]
 
@@ -178,7 +178,7 @@ def test_code_reaches_nothing_outside(code: str) -> None:
 
 
 def test_a_sandbox_that_was_killed_is_replaced() -> None:
-    boxes = Sandboxes()
+    boxes = SandboxPool()
     pool = boxes._opened(__import__("pydantic_monty"))
     with pool.checkout() as session:
         victim = session.worker_pid
@@ -191,7 +191,7 @@ def test_a_sandbox_that_never_answers_fails_its_document_for_now(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     step = a_script("while True:\n  pass")
-    hanging = Sandboxes(Limits(script_ms_max=60_000, script_answer_ms_max=100))
+    hanging = SandboxPool(Limits(script_ms_max=60_000, script_answer_ms_max=100))
     monkeypatch.setattr(script, "SANDBOXES", hanging)
     with pytest.raises(StepError, match="without an answer") as raised:
         step.process(a_document({}), a_context())
@@ -204,12 +204,12 @@ def test_a_sandbox_that_cannot_be_started_is_no_fault_of_the_document(
 ) -> None:
     monkeypatch.setenv("MONTY_BIN", "/nowhere/monty")
     with pytest.raises(SandboxLost, match="no sandbox can be started"):
-        Sandboxes().run("return 1", "[null, {}]", now_ms=0, seed=0)
+        SandboxPool().run("return 1", "[null, {}]", now_ms=0, seed=0)
 
 
 async def test_the_loop_goes_on_while_a_script_runs() -> None:
     step = await asyncio.to_thread(a_step, 'type: script\ncode: "while True: pass"')
-    processing = Processing()
+    processing = StepExecutor()
     order = RunStep(1, step, (a_document({}),), (a_context(),))
     running = asyncio.ensure_future(processing.run_step(order))
     await asyncio.sleep(0)
@@ -222,12 +222,12 @@ async def test_the_loop_goes_on_while_a_script_runs() -> None:
 async def test_a_process_that_is_opened_on_a_loop_waits_for_no_sandbox(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(Sandboxes, "_fed", None)
+    monkeypatch.setattr(SandboxPool, "_execute", None)
     assert a_script("return 1")
 
 
 def test_without_its_library_the_step_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sandbox, "find_spec", lambda _: None)
+    monkeypatch.setattr(script_sandbox, "find_spec", lambda _: None)
     with pytest.raises(AssertionError, match=r"install molecule-runtime\[script\]"):
         a_script("return 1")
 
@@ -236,7 +236,7 @@ def test_a_sandbox_ends_with_its_worker_also_when_that_is_killed() -> None:
     worker = (
         "import os, signal, threading\n"
         "from molecule.config import Limits\n"
-        "from molecule.steps.sandbox import Sandboxes\n"
+        "from molecule.steps.transform.script_sandbox import SandboxPool\n"
         "boxes = Sandboxes(Limits(script_ms_max=600_000, script_printed_bytes_max=10**9))\n"
         "boxes.run('return 1', '[null, {}]', now_ms=0, seed=0)\n"
         "code = \"while True: print('x' * 5000)\"\n"

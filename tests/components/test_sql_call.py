@@ -6,8 +6,8 @@ from typing import Any
 import pytest
 import pytest_asyncio
 
-from molecule.connectors import sql
-from molecule.connectors.sql import Sql
+from molecule.connectors.sql import connector
+from molecule.connectors.sql.connector import Sql
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StepError
 from tests.components import postgresql_server
@@ -166,7 +166,7 @@ async def test_what_gives_too_many_rows_is_taken_back(client: Sql, server: Serve
 async def test_a_server_that_dies_before_the_commit_has_kept_nothing(
     client: Sql, server: Server, config: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    first = type(client).is_first
+    first = type(client).claim_effect_key
 
     async def dying(self: Sql, connection: Any, key: str) -> bool:
         await first(self, connection, key)
@@ -174,7 +174,7 @@ async def test_a_server_that_dies_before_the_commit_has_kept_nothing(
         return True
 
     with monkeypatch.context() as patched:
-        patched.setattr(Sql, "is_first", dying)
+        patched.setattr(Sql, "claim_effect_key", dying)
         with pytest.raises(StepError) as raised:
             await performed(client, config, ADA)
     await server.start()
@@ -188,7 +188,7 @@ async def test_a_server_that_dies_before_the_commit_has_kept_nothing(
 async def test_a_server_that_dies_behind_the_commit_leaves_doubt_and_the_repeat_does_no_harm(
     client: Sql, server: Server, config: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    commit = sql._commit
+    commit = connector._commit
 
     async def dying(connection: Any) -> None:
         await commit(connection)
@@ -196,7 +196,7 @@ async def test_a_server_that_dies_behind_the_commit_leaves_doubt_and_the_repeat_
         await connection.exec_driver_sql("SELECT 1")
 
     with monkeypatch.context() as patched:
-        patched.setattr(sql, "_commit", dying)
+        patched.setattr(connector, "_commit", dying)
         with pytest.raises(StepError) as raised:
             await performed(client, config, ADA)
     await server.start()

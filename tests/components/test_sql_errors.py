@@ -7,13 +7,13 @@ from typing import Any
 
 import pytest
 
-from molecule.connectors import (
-    sql_oracle_errors,
-    sql_oracle_values,
-    sql_sqlserver_errors,
-    sql_sqlserver_values,
+from molecule.connectors.sql.dialects import (
+    oracle_errors,
+    oracle_values,
+    sqlserver_errors,
+    sqlserver_values,
 )
-from molecule.connectors.sql_dialect import readable
+from molecule.connectors.sql.dialects.base import to_document_value
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 
@@ -75,12 +75,12 @@ def sql_server(driver_error: str, ddbc_error: str) -> Exception:
 
 @pytest.mark.parametrize("name", list(ORACLE))
 def test_errors_of_oracle(name: str) -> None:
-    check(sql_oracle_errors.sort, oracle(name), ORACLE[name])
+    check(oracle_errors.classify_error, oracle(name), ORACLE[name])
 
 
 @pytest.mark.parametrize("name", list(SQL_SERVER))
 def test_errors_of_sql_server(name: tuple[str, str]) -> None:
-    check(sql_sqlserver_errors.sort, sql_server(*name), SQL_SERVER[name])
+    check(sqlserver_errors.classify_error, sql_server(*name), SQL_SERVER[name])
 
 
 def check(sort: Any, found: Exception, wanted: tuple[ErrorClass, str]) -> None:
@@ -94,7 +94,7 @@ def check(sort: Any, found: Exception, wanted: tuple[ErrorClass, str]) -> None:
 
 
 def test_values_have_the_type_of_their_column() -> None:
-    ours, theirs = sql_oracle_values.column_value, sql_sqlserver_values.column_value
+    ours, theirs = oracle_values.column_value, sqlserver_values.column_value
     instant = "2026-03-01T10:00:00+02:00"
     utc = dt.datetime(2026, 3, 1, 8, tzinfo=dt.UTC)
     assert ours("a", "1.5", "number") == decimal.Decimal("1.5")
@@ -113,4 +113,4 @@ def test_values_have_the_type_of_their_column() -> None:
 def test_no_digit_of_a_column_is_lost_and_none_is_written_with_an_exponent() -> None:
     exact = decimal.Decimal
     columns = [exact("0.00000000"), exact("-1E+3"), exact("1.10"), float("nan"), float("-inf"), 0.5]
-    assert readable(columns) == ["0.00000000", "-1000", "1.10", "NaN", "-Infinity", 0.5]
+    assert to_document_value(columns) == ["0.00000000", "-1000", "1.10", "NaN", "-Infinity", 0.5]

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from molecule.connectors.sql import Sql
+from molecule.connectors.sql.connector import Sql
 from molecule.model.errors import InvalidConfig, StepError
 from tests.components.calls import a_client, performed
 from tests.components.fake_databases import Database, OracleConnection, Rows

@@ -8,8 +8,8 @@ import asyncpg
 import pytest
 import pytest_asyncio
 
-from molecule.connectors.sql import Sql
-from molecule.connectors.sql_dialect import Address
+from molecule.connectors.sql.connector import Sql
+from molecule.connectors.sql.dialects.base import Address
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StaleToken, StepError
 from tests.components import postgresql_server
@@ -217,7 +217,7 @@ async def test_a_transaction_of_a_frozen_worker_is_ended_by_the_server(
     client: Sql, server: Server
 ) -> None:
     """Its locks must not hold up whoever goes on with the execution."""
-    async with client.writing(a_call(timeout_s=5.0)) as connection:
+    async with client.write_transaction(a_call(timeout_s=5.0)) as connection:
         from sqlalchemy import text
 
         found = await connection.execute(
@@ -295,7 +295,7 @@ async def test_a_server_that_went_silent_is_not_waited_for(
 
 async def test_a_server_that_dies_at_the_commit_is_unknown(client: Sql, server: Server) -> None:
     with pytest.raises(StepError) as raised:
-        async with client.writing(a_call()):
+        async with client.write_transaction(a_call()):
             await server.kill()
     await server.start()
     assert raised.value.error_class is ErrorClass.TRANSIENT_UNKNOWN

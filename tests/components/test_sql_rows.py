@@ -9,9 +9,9 @@ from typing import Any
 
 import pytest
 
-from molecule.connectors import sql
-from molecule.connectors.sql import Sql
-from molecule.connectors.sql_rows import read_rows
+from molecule.connectors.sql import connector
+from molecule.connectors.sql.connector import Sql
+from molecule.connectors.sql.rows import read_rows
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StaleToken, StepError
 from tests.components.calls import Fence, a_call, a_client, a_step, performed
@@ -126,14 +126,14 @@ async def test_keys_that_nobody_kept_are_not_invented(client: Sql) -> None:
 async def test_an_answer_lost_after_the_commit_is_unknown_and_the_repeat_changes_nothing(
     client: Sql, path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    commit = sql._commit
+    commit = connector._commit
 
     async def lost(connection: Any) -> None:
         await commit(connection)
         raise ConnectionResetError("gone")
 
     with monkeypatch.context() as patched:
-        patched.setattr(sql, "_commit", lost)
+        patched.setattr(connector, "_commit", lost)
         with pytest.raises(StepError) as raised:
             await performed(client, ONCE + KEYS, ADA)
     assert raised.value.error_class is ErrorClass.TRANSIENT_UNKNOWN

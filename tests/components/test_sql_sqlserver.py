@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from molecule.connectors import sql_words
-from molecule.connectors.sql import Sql
+from molecule.connectors.sql.connector import Sql
+from molecule.connectors.sql.dialects import keyword_checks
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 from tests.components.calls import a_client, let_pass, performed
@@ -198,4 +198,4 @@ def test_an_authority_of_its_own_is_refused_openly() -> None:
 
 def test_words_are_those_outside_of_texts() -> None:
     told = "SELECT 'DROP', [delete], \"insert\" /* exec */ FROM t -- commit"
-    assert sql_words.words(told) == ["SELECT", "FROM", "T"]
+    assert keyword_checks.keywords(told) == ["SELECT", "FROM", "T"]

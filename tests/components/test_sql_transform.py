@@ -13,10 +13,10 @@ import pytest
 from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
+from molecule.model.encoding.payload import decode_value
 from molecule.model.errors import StepError
-from molecule.model.ids import DocumentId
-from molecule.model.payload import decode_value
-from molecule.steps import sql_database, sql_process
+from molecule.model.naming.ids import DocumentId
+from molecule.steps.transform import sql_database, sql_subprocess
 from tests.components.calls import a_context, a_step
 from tests.components.lists import handed_on, values
 
@@ -31,10 +31,10 @@ def _here(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> No
 
     def answered(asked: bytes, *, time_ms: int) -> bytes:
         del time_ms
-        return orjson.dumps(sql_database.answer(decode_value(asked)))
+        return orjson.dumps(sql_database.run_request(decode_value(asked)))
 
     if "beside" not in request.node.name:
-        monkeypatch.setattr(sql_process, "answered", answered)
+        monkeypatch.setattr(sql_subprocess, "run_subprocess", answered)
 
 
 def config(statement: str, more: str = "") -> str:

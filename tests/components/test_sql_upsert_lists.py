@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 import pytest_asyncio
 
-from molecule.connectors import sql_merge
-from molecule.connectors.sql import Sql
-from molecule.connectors.sql_postgresql import Postgresql
+from molecule.connectors.sql.connector import Sql
+from molecule.connectors.sql.dialects import postgresql_bulk_upsert
+from molecule.connectors.sql.dialects.postgresql import Postgresql
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from tests.components import postgresql_server
@@ -48,7 +48,7 @@ async def client(
         settings = f'{{url: "sqlite:///{tmp_path}/late.db"}}'
     made: Sql = a_client("sql", settings, {"env:PGWORD": PASSWORD})
     await made.open()
-    async with made.writing(a_call()) as connection:
+    async with made.write_transaction(a_call()) as connection:
         for statement in (
             "DROP TABLE IF EXISTS late",
             "DROP TABLE IF EXISTS molecule_effects",
@@ -88,7 +88,7 @@ async def test_rows_are_changed_where_they_are_and_inserted_where_they_are_not(
 async def test_of_rows_that_match_each_other_the_last_one_stays(
     client: Sql, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(sql_merge, "_ROWS_MAX", 3)
+    monkeypatch.setattr(postgresql_bulk_upsert, "_ROWS_MAX", 3)
     rows = [{"flight": f"UA{n % 2}", "minutes": n} for n in range(8)]
     rows.append({"flight": "UA1", "ok": True})  # other columns: the minutes stay
 
@@ -159,7 +159,7 @@ async def test_lists_and_single_rows_at_once_write_each_row_once(client: Sql) ->
 
 async def test_a_table_and_a_column_may_be_named_like_a_type_or_a_word(client: Sql) -> None:
     config = ALL.replace("late", "date").replace("[flight]", "[kept]")
-    async with client.writing(a_call()) as connection:
+    async with client.write_transaction(a_call()) as connection:
         await connection.exec_driver_sql("DROP TABLE IF EXISTS date")
         await connection.exec_driver_sql('CREATE TABLE date (kept text, "order" text)')
 

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from molecule.connectors import http
+from molecule.connectors.http import connector
 from tests.components.calls import a_call, performed
 
 TRACE = {"traceparent": "00-ab-cd-01"}
@@ -65,6 +65,10 @@ async def test_a_message_carries_its_trace(type_: str, where: str) -> None:
 
 async def test_a_request_carries_its_trace_unless_the_step_names_one() -> None:
     call = a_call("k", trace=TRACE)
-    assert http._shared({"A": "b"}, call) == {"A": "b", **TRACE, "Idempotency-Key": "k"}
+    assert connector._with_call_headers({"A": "b"}, call) == {
+        "A": "b",
+        **TRACE,
+        "Idempotency-Key": "k",
+    }
     own = {"Traceparent": "mine"}
-    assert http._shared(own, call) == {**own, "Idempotency-Key": "k"}
+    assert connector._with_call_headers(own, call) == {**own, "Idempotency-Key": "k"}

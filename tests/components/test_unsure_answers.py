@@ -12,16 +12,18 @@ from typing import Any
 import pytest
 
 from molecule.component.contract import CallContext
-from molecule.connectors import amqp, brokers, mail, sql_mysql_errors
-from molecule.connectors.kafka_sending import Identity, Message, Sending
-from molecule.connectors.mailbox import Mailbox
-from molecule.connectors.mailbox import Server as MailServer
-from molecule.connectors.sql_dialect import Address, Server
-from molecule.connectors.sql_postgresql import Postgresql
+from molecule.connectors.amqp import connector
+from molecule.connectors.kafka.producer import Delivery, Message, ProducerIdentity
+from molecule.connectors.mail import connector as mail_connector
+from molecule.connectors.mail.imap import Mailbox, MailServer
+from molecule.connectors.sql.dialects import mysql_errors
+from molecule.connectors.sql.dialects.base import Address, ServerSettings
+from molecule.connectors.sql.dialects.postgresql import Postgresql
+from molecule.connectors.support import brokers
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
-from molecule.model.ids import EffectKey
-from molecule.rehearsal.outside import HttpAnswers
+from molecule.model.naming.ids import EffectKey
+from molecule.rehearsal.mock_targets import MockHttpClient
 from tests.components.calls import a_call, a_client, a_context, a_document, a_step
 
 DEFINITE, UNKNOWN = ErrorClass.TRANSIENT_DEFINITE, ErrorClass.TRANSIENT_UNKNOWN
@@ -57,15 +59,15 @@ class Brokers:
         return SimpleNamespace(topics=[("late", [(0, self._codes.pop(0), 7)])])
 
 
-def sending() -> Sending:
+def sending() -> Delivery:
     until = asyncio.get_running_loop().time() + 10
-    return Sending(Message("late", b"{}"), CallContext(EffectKey("e"), 10, until, lambda: None))
+    return Delivery(Message("late", b"{}"), CallContext(EffectKey("e"), 10, until, lambda: None))
 
 
 @pytest.mark.parametrize("code", [3, 6])
 async def test_a_broker_that_stops_being_leader_may_have_stored_the_message(code: int) -> None:
     stored_by_the_one_before = 46
-    brokers, identity = Brokers([code, stored_by_the_one_before]), Identity(1, 0)
+    brokers, identity = Brokers([code, stored_by_the_one_before]), ProducerIdentity(1, 0)
     client: Any = brokers
     assert await sending().deliver(client, identity) == (0, 7)
     first, second = brokers.sent
@@ -78,7 +80,7 @@ def test_a_queue_that_refuses_a_message_may_have_lost_its_node_and_kept_it() -> 
     from pamqp.commands import Basic
 
     found = DeliveryError(None, Basic.Nack(1))
-    assert class_of(amqp.sorted_error(found, sent=True)) is UNKNOWN
+    assert class_of(connector.classify_error(found, sent=True)) is UNKNOWN
 
 
 @pytest.mark.parametrize(
@@ -91,7 +93,7 @@ def test_an_answer_to_a_mail_that_nobody_can_read_is_no_refusal(
     from aiosmtplib import SMTPDataError
 
     found = SMTPDataError(code, "Malformed SMTP response line")
-    assert class_of(mail._sorted(found, sent=sent)) is wanted
+    assert class_of(mail_connector._classify_error(found, sent=sent)) is wanted
 
 
 @pytest.mark.parametrize(("code", "wanted"), [(454, DEFINITE), (535, PERMANENT)])
@@ -114,11 +116,14 @@ def test_a_server_that_takes_no_login_now_has_not_refused_the_credential(
         def shutdown(self) -> None:
             """Hung up."""
 
-    assert class_of(mail._sorted(SMTPAuthenticationError(code, "No"), sent=False)) is wanted
+    assert (
+        class_of(mail_connector._classify_error(SMTPAuthenticationError(code, "No"), sent=False))
+        is wanted
+    )
     monkeypatch.setattr("imapclient.IMAPClient", Client)
     at = brokers.Address("mail", 143, "u", "", is_encrypted=False, ca=None)
     with socket.socket() as hung_up, pytest.raises(StepError) as caught:
-        Mailbox(MailServer(at, begins_clear=False), "word")._login()
+        Mailbox(MailServer(at, uses_starttls=False), "word")._login()
     assert caught.value.error_class is wanted
 
 
@@ -136,7 +141,7 @@ def test_a_commit_that_the_server_lost_sight_of_is_unknown(
     state: str, before: ErrorClass, at_commit: ErrorClass
 ) -> None:
     address = Address("db", 5432, "u", "d")
-    server = Server(address, None, pool=1, lock_ms=1, tls="off", ca=None, writer="w")
+    server = ServerSettings(address, None, pool=1, lock_ms=1, tls="off", ca=None, writer="w")
     found: Any = Exception("told")
     found.sqlstate = state
     sort = Postgresql(server).sort
@@ -146,8 +151,8 @@ def test_a_commit_that_the_server_lost_sight_of_is_unknown(
 
 def test_a_log_that_mariadb_cannot_write_leaves_its_commit_unknown() -> None:
     found = Exception(1026, "Error writing file")
-    assert class_of(sql_mysql_errors.sort(found, committing=False)) is PERMANENT
-    assert class_of(sql_mysql_errors.sort(found, committing=True)) is UNKNOWN
+    assert class_of(mysql_errors.classify_error(found, committing=False)) is PERMANENT
+    assert class_of(mysql_errors.classify_error(found, committing=True)) is UNKNOWN
 
 
 @pytest.mark.parametrize(
@@ -163,7 +168,7 @@ async def test_a_503_says_that_nothing_happened_only_when_the_service_speaks_of_
     method: str, headers: dict[str, str], refuses_by_503: bool, found: ErrorClass
 ) -> None:
     """Envoy says it, too, when a service hangs up that had the request."""
-    client = HttpAnswers(lambda: {"status": 503, "headers": headers})
+    client = MockHttpClient(lambda: {"status": 503, "headers": headers})
     client.refuses_by_503 = refuses_by_503
     operation = a_step(f"{{type: http.request, connection: desk, method: {method}}}").component
     request = operation.prepare(a_document({}), a_context())

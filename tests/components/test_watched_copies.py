@@ -7,7 +7,12 @@ from collections.abc import AsyncIterator, Iterator
 import pytest
 
 from molecule.model.errors import StorageFull
-from molecule.triggers.watched_files import Content, Found, Look, copy_of
+from molecule.triggers.watch.folder_scanner import (
+    FileVersion,
+    OpenFile,
+    StableFile,
+    copy_to_temp_file,
+)
 
 
 async def chunks(*given: bytes) -> AsyncIterator[bytes]:
@@ -27,9 +32,11 @@ def small_files() -> Iterator[None]:
 
 
 async def test_a_copy_is_read_from_its_beginning_and_as_often_as_one_likes() -> None:
-    with await copy_of(chunks(b"a\n", b"1\n")) as copy:
+    with await copy_to_temp_file(chunks(b"a\n", b"1\n")) as copy:
         assert copy.read() == b"a\n1\n"
-    with Content.of(await copy_of(chunks(b"a\n", b"1\n")), Found("a.csv", Look(4, 0))) as content:
+    with OpenFile.from_file(
+        await copy_to_temp_file(chunks(b"a\n", b"1\n")), StableFile("a.csv", FileVersion(4, 0))
+    ) as content:
         assert [b"".join(content.chunks()) for _ in range(2)] == [b"a\n1\n"] * 2
         content.check_unchanged()
         assert content.found.digest.startswith("309b0e45")
@@ -38,4 +45,4 @@ async def test_a_copy_is_read_from_its_beginning_and_as_often_as_one_likes() -> 
 @pytest.mark.usefixtures("small_files")
 async def test_without_room_for_the_copy_the_trigger_fails_and_no_file_is_passed_over() -> None:
     with pytest.raises(StorageFull, match="no copy of a watched file in /"):
-        await copy_of(chunks(b"x" * 900, b"x" * 900))
+        await copy_to_temp_file(chunks(b"x" * 900, b"x" * 900))

@@ -6,10 +6,10 @@ from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
 from typing import Any
 
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
 from molecule.component.triggering import Trigger
 from molecule.config import Limits
-from molecule.definition.parse import parse_process
+from molecule.definition.process.parser import parse_process
 from tests.components.calls import REGISTRY
 from tests.components.files import Cluster, Context, Died
 from tests.connectors.programs import WITHIN_S
@@ -60,7 +60,9 @@ class Life:
             is_there = seen.executions >= executions and seen.letters >= letters
             return seen.cluster.values() if is_there else None
 
-        return await until(look, what=f"{executions} executions", within_s=WITHIN_S, pause_s=0.02)
+        return await poll_until(
+            look, what=f"{executions} executions", within_s=WITHIN_S, pause_s=0.02
+        )
 
 
 @asynccontextmanager

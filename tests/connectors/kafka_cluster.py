@@ -14,7 +14,7 @@ from typing import Any, Final
 
 import pytest
 
-from molecule.connectors.kafka import Kafka
+from molecule.connectors.kafka.connector import Kafka
 from tests.components.calls import a_client
 
 PASSWORD = "a-test-only-word"

@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
 from tests.connectors import programs
 from tests.connectors.rabbitmq_server import certified
 
@@ -47,7 +47,7 @@ class Server:
             stdout=subprocess.DEVNULL,
             stderr=subprocess.DEVNULL,
         )
-        await until(
+        await poll_until(
             self._answers, what="Mosquitto answers", within_s=programs.WITHIN_S, pause_s=0.02
         )
 

@@ -13,8 +13,8 @@ from typing import Final
 import psutil
 import pytest
 
-from molecule.cli import local_files
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
+from molecule.cli.local import cluster_folder
 
 WITH_US: Final = ("setpriv", "--pdeathsig", "KILL") if shutil.which("setpriv") else ()
 """The kernel ends what is started so when whoever started it is killed."""
@@ -44,7 +44,7 @@ class Program:
                 # Who interrupts a run ends that, and the run its servers.
                 start_new_session=True,
             )
-        await until(self._answers, what=f"{self.command[0]} answers", within_s=WITHIN_S)
+        await poll_until(self._answers, what=f"{self.command[0]} answers", within_s=WITHIN_S)
 
     async def kill(self) -> None:
         """As a power cut would: no goodbye to anybody."""
@@ -106,7 +106,7 @@ async def kill(process: asyncio.subprocess.Process) -> None:
     async def are_gone() -> bool | None:
         return not any(map(_lives, left)) or None
 
-    await until(are_gone, what="the end of a server", within_s=WITHIN_S, pause_s=0.01)
+    await poll_until(are_gone, what="the end of a server", within_s=WITHIN_S, pause_s=0.01)
 
 
 def _lives(process: psutil.Process) -> bool:
@@ -137,4 +137,4 @@ def free_port() -> int:
 
 def free_ports(count: int) -> list[int]:
     """Several for one server: two that are asked for one by one may be the same."""
-    return local_files.free_ports(count, first=None)
+    return cluster_folder.free_ports(count, first=None)

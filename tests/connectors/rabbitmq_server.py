@@ -17,7 +17,7 @@ from typing import Any
 
 import pytest
 
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
 from molecule.rpc import certificates
 from tests.connectors import programs
 
@@ -71,7 +71,7 @@ class Server:
                 stderr=subprocess.DEVNULL,
             )
             self.processes.append(ended)
-        await until(self._answers, what="RabbitMQ answers", within_s=2 * programs.WITHIN_S)
+        await poll_until(self._answers, what="RabbitMQ answers", within_s=2 * programs.WITHIN_S)
 
     async def control(self, *words: str) -> None:
         """`rabbitmqctl` with these words."""

@@ -11,8 +11,8 @@ import pytest
 import pytest_asyncio
 from aio_pika.abc import AbstractChannel, AbstractIncomingMessage
 
-from molecule.cli.waiting import NotInTime, until
-from molecule.connectors.amqp import Amqp
+from molecule.cli.client.polling import PollTimeout, poll_until
+from molecule.connectors.amqp.connector import Amqp
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StaleToken, StepError
 from tests.components.calls import Fence, a_client, let_pass, performed
@@ -215,7 +215,7 @@ async def test_nothing_is_sent_to_a_broker_that_is_short_of_memory(
     try:
         # The broker says so when somebody publishes, and reads nothing from then on.
         publishing = asyncio.create_task(refusal(client, publish(queue), timeout_s=30))
-        await until(partial(is_held_back, client), what="the broker's word", within_s=60)
+        await poll_until(partial(is_held_back, client), what="the broker's word", within_s=60)
         let_pass(30)
         error = await publishing
         assert (error.error_class, error.error_code) == (UNKNOWN, "timed_out")
@@ -272,7 +272,7 @@ async def test_a_message_that_is_delivered_again_runs_once(
     trigger = a_trigger("amqp", connection="b", queue=queue, declare=kind, prefetch=2)
     cluster = Cluster()
     async with living(trigger, client, cluster) as life:
-        await until(
+        await poll_until(
             partial(is_there, server, queue), what="the queue is declared", within_s=WITHIN_S
         )
         await sent(server, queue, b"0", ids=["first"])
@@ -318,7 +318,7 @@ async def test_what_is_accepted_as_it_is_told_to_end_does_not_come_again(
 async def test_what_a_predecessor_gives_back_as_it_ends_comes_in_its_order(
     client: Amqp, server: Server, monkeypatch: pytest.MonkeyPatch, kind: str
 ) -> None:
-    monkeypatch.setattr("molecule.triggers.amqp._PREDECESSOR_S", 60.0)
+    monkeypatch.setattr("molecule.triggers.brokers.amqp._PREDECESSOR_S", 60.0)
     queue = await a_queue(server, f"handed-{kind}", x_queue_type=kind)
     await sent(server, queue, b"1", b"2", b"3", b"4")
     cluster, arrived = Cluster(), asyncio.Event()
@@ -334,8 +334,8 @@ async def test_what_a_predecessor_gives_back_as_it_ends_comes_in_its_order(
         await arrived.wait()
         async with living(a_trigger("amqp", connection="b", queue=queue), client, cluster) as life:
             # Long enough for one that does not wait to have taken what is left.
-            with suppress(NotInTime):
-                await until(partial(has_executions, cluster), what="it overtakes", within_s=1)
+            with suppress(PollTimeout):
+                await poll_until(partial(has_executions, cluster), what="it overtakes", within_s=1)
             await before.aclose()
             assert await life.taken(4) == [1, 2, 3, 4]
 
@@ -353,7 +353,7 @@ async def test_a_trigger_ends_when_its_queue_is_deleted(client: Amqp, server: Se
     trigger = a_trigger("amqp", connection="b", queue=queue)
 
     async def delete() -> None:
-        await until(partial(has_executions, cluster), what="an execution", within_s=WITHIN_S)
+        await poll_until(partial(has_executions, cluster), what="an execution", within_s=WITHIN_S)
         async with a_channel(server) as channel:
             await channel.queue_delete(queue)
 

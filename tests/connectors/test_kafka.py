@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 import pytest_asyncio
 
-from molecule.connectors.kafka import Kafka
+from molecule.connectors.kafka.connector import Kafka
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StaleToken, StepError
 from tests.components.calls import Fence, performed

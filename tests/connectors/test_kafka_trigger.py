@@ -6,10 +6,10 @@ from collections.abc import AsyncIterator, Iterator
 import pytest
 import pytest_asyncio
 
-from molecule.cli.waiting import until
-from molecule.connectors.kafka import Kafka
+from molecule.cli.client.polling import poll_until
+from molecule.connectors.kafka.connector import Kafka
 from molecule.model.errors import StepError
-from molecule.triggers import kafka
+from molecule.triggers.brokers import kafka
 from tests.components.calls import performed
 from tests.components.files import Cluster as Accepted
 from tests.connectors import kafka_cluster
@@ -123,7 +123,7 @@ async def test_the_place_is_kept_while_nothing_comes(
     client: Kafka, cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Brokers forget a place after some days, and a predecessor's commit may arrive late."""
-    monkeypatch.setattr(kafka, "_KEEP_S", 0.0)
+    monkeypatch.setattr(kafka, "_RECOMMIT_INTERVAL_S", 0.0)
     await publish(client, "UA1", "UA2")
     accepted = Accepted()
     places = await client.partitions(["late"])
@@ -138,7 +138,7 @@ async def test_the_place_is_kept_while_nothing_comes(
         async def is_kept() -> bool | None:
             return {at: await predecessor.committed(at) for at in places} == ends or None
 
-        await until(is_kept, what="the place is committed again", within_s=60)
+        await poll_until(is_kept, what="the place is committed again", within_s=60)
 
 
 @pytest.mark.parametrize("packed", ["gzip", "lz4", "snappy", "zstd"])

@@ -11,8 +11,8 @@ import aiomqtt
 import pytest
 import pytest_asyncio
 
-from molecule.cli.waiting import NotInTime, until
-from molecule.connectors.mqtt import Mqtt
+from molecule.cli.client.polling import PollTimeout, poll_until
+from molecule.connectors.mqtt.connector import Mqtt
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StaleToken, StepError
 from tests.components.calls import Fence, a_client, performed
@@ -204,8 +204,8 @@ async def test_what_comes_a_third_time_is_known_although_another_era_began(
         async with an_mqtt(server, port=line.port, version=f'"{version}"') as far:
             async with living(trigger, far, cluster):
                 # Long enough for one that does not wait to have taken the second.
-                with contextlib.suppress(NotInTime):
-                    await until(partial(has, cluster, 2), what="both", within_s=1)
+                with contextlib.suppress(PollTimeout):
+                    await poll_until(partial(has, cluster, 2), what="both", within_s=1)
             line.cut()
         async with living(trigger, client, cluster) as life:
             assert await life.taken(2) == [1, 2]

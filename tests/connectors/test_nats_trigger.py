@@ -7,8 +7,8 @@ import pytest
 import pytest_asyncio
 from nats.js.api import AckPolicy, ConsumerConfig
 
-from molecule.cli.waiting import until
-from molecule.connectors.nats import Nats
+from molecule.cli.client.polling import poll_until
+from molecule.connectors.nats.connector import Nats
 from molecule.model.errors import StepError
 from tests.components.calls import a_client, performed
 from tests.components.files import Cluster
@@ -106,7 +106,7 @@ async def test_what_a_predecessor_was_given_after_its_successor_began_comes_firs
                 told = await others.consumer_info("LATE", GROUP)
                 return told.num_waiting == readers or None
 
-            await until(look, what=f"{readers} readers to wait", within_s=60, pause_s=0.02)
+            await poll_until(look, what=f"{readers} readers to wait", within_s=60, pause_s=0.02)
 
         old = await others.pull_subscribe_bind(GROUP, "LATE")
         predecessor = asyncio.create_task(old.fetch(1, timeout=60))

@@ -12,17 +12,18 @@ import pytest_asyncio
 
 from molecule.component.triggering import Trigger
 from molecule.config import Limits
-from molecule.connectors import file_read, object_get, object_ranges
-from molecule.connectors.object import Objects
-from molecule.definition.parse import parse_process
-from molecule.engine.documents import reference_of
-from molecule.model.backups import BackupSettings
+from molecule.connectors.file import read as file_read
+from molecule.connectors.object import get, range_reader
+from molecule.connectors.object.connector import ObjectClient
+from molecule.definition.process.parser import parse_process
+from molecule.engine.state.document_lists import reference_of
 from molecule.model.document import DocumentRef, Stored
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import MoleculeError, StaleToken, StepError
-from molecule.node import backup_places
-from molecule.triggers.watched_files import Look
-from molecule.triggers.watched_objects import ObjectFolder
+from molecule.model.settings.backup_settings import BackupSettings
+from molecule.node.backup import destinations
+from molecule.triggers.watch.folder_scanner import FileVersion
+from molecule.triggers.watch.object_folder import ObjectFolder
 from tests.components.calls import REGISTRY, Fence, a_client, performed
 from tests.components.files import Cluster, Context, Died, Idle
 from tests.connectors import seaweedfs_server, wire
@@ -45,7 +46,7 @@ async def server() -> AsyncIterator[Server]:
 
 
 @pytest_asyncio.fixture(loop_scope="module")
-async def client(server: Server) -> AsyncIterator[Objects]:
+async def client(server: Server) -> AsyncIterator[ObjectClient]:
     bucket = server.bucket()
     async for some in bucket.list():
         await bucket.delete_async([meta["path"] for meta in some])
@@ -54,8 +55,8 @@ async def client(server: Server) -> AsyncIterator[Objects]:
     await made.close()
 
 
-async def a_lake(server: Server, **settings: Any) -> Objects:
-    made: Objects = a_client("object", server.settings(**settings), SECRETS)
+async def a_lake(server: Server, **settings: Any) -> ObjectClient:
+    made: ObjectClient = a_client("object", server.settings(**settings), SECRETS)
     await made.open()
     return made
 
@@ -64,7 +65,9 @@ async def content(server: Server, name: str) -> bytes:
     return bytes(await (await server.bucket().get_async(name)).bytes_async())
 
 
-async def test_a_document_is_put_listed_read_and_deleted(client: Objects, server: Server) -> None:
+async def test_a_document_is_put_listed_read_and_deleted(
+    client: ObjectClient, server: Server
+) -> None:
     assert (await performed(client, PUT % "", ROW)).detail == "late/UA1.json: 14 bytes"
     assert await content(server, "late/UA1.json") == b'{"name":"UA1"}'
     await performed(client, PUT % "", {"name": ".hidden"})
@@ -78,7 +81,7 @@ async def test_a_document_is_put_listed_read_and_deleted(client: Objects, server
     assert (await performed(client, LIST % ", rows: all", {"path": "late"})).values == ([],)
 
 
-async def test_a_later_object_of_the_same_name_is_not_deleted(client: Objects) -> None:
+async def test_a_later_object_of_the_same_name_is_not_deleted(client: ObjectClient) -> None:
     await performed(client, PUT % "", ROW)
     (found,) = (await performed(client, LIST % "", {"path": "late"})).values
     await performed(client, PUT % ", content: another", ROW)
@@ -88,7 +91,7 @@ async def test_a_later_object_of_the_same_name_is_not_deleted(client: Objects) -
 
 
 async def test_another_object_is_replaced_skipped_or_an_error(
-    client: Objects, server: Server
+    client: ObjectClient, server: Server
 ) -> None:
     await performed(client, NEW, ROW, key="first")
     with pytest.raises(StepError, match="another object is there") as raised:
@@ -102,7 +105,7 @@ async def test_another_object_is_replaced_skipped_or_an_error(
 
 
 async def test_what_comes_between_the_look_and_the_write_is_not_replaced(
-    client: Objects, server: Server
+    client: ObjectClient, server: Server
 ) -> None:
     class Overtaken(Fence):
         def __call__(self) -> None:
@@ -114,7 +117,7 @@ async def test_what_comes_between_the_look_and_the_write_is_not_replaced(
 
 
 async def test_a_repeat_knows_what_it_had_written_when_the_answer_was_lost(
-    client: Objects, server: Server
+    client: ObjectClient, server: Server
 ) -> None:
     async with wire.between(server.program.port) as line:
         behind = await a_lake(server, endpoint=f"http://127.0.0.1:{line.port}")
@@ -133,7 +136,7 @@ async def test_a_repeat_knows_what_it_had_written_when_the_answer_was_lost(
 
 
 async def test_a_slow_answer_is_unknown_and_nothing_more_is_sent(
-    client: Objects, server: Server
+    client: ObjectClient, server: Server
 ) -> None:
     async with wire.between(server.program.port) as line:
         behind = await a_lake(server, endpoint=f"http://127.0.0.1:{line.port}")
@@ -148,7 +151,7 @@ async def test_a_slow_answer_is_unknown_and_nothing_more_is_sent(
 
 
 async def test_nothing_is_written_behind_a_fence_that_is_down(
-    client: Objects, server: Server
+    client: ObjectClient, server: Server
 ) -> None:
     for config in (PUT % "", NEW):
         with pytest.raises(StaleToken):
@@ -156,7 +159,7 @@ async def test_nothing_is_written_behind_a_fence_that_is_down(
     assert server.bucket().list().collect() == []
 
 
-async def test_a_large_object_goes_in_parts(client: Objects, server: Server) -> None:
+async def test_a_large_object_goes_in_parts(client: ObjectClient, server: Server) -> None:
     large = bytes(range(256)) * 40_000
     put = "{type: object.put, connection: lake, path: large, format: bytes}"
     await performed(client, put, large)
@@ -167,9 +170,9 @@ async def test_a_large_object_goes_in_parts(client: Objects, server: Server) -> 
 
 
 async def test_a_large_object_is_stored_part_by_part(
-    client: Objects, server: Server, monkeypatch: pytest.MonkeyPatch
+    client: ObjectClient, server: Server, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(object_get, "PART_BYTES", 4)
+    monkeypatch.setattr(get, "PART_BYTES", 4)
     await server.bucket().put_async("a", b"a\n1\n2\n")
     kept: list[bytes] = []
 
@@ -194,7 +197,7 @@ async def test_a_large_object_is_stored_part_by_part(
         await performed(client, read, {"path": "a"}, keep=keep)
 
 
-async def test_an_object_is_read_in_its_format(client: Objects, server: Server) -> None:
+async def test_an_object_is_read_in_its_format(client: ObjectClient, server: Server) -> None:
     await server.bucket().put_async("a.csv.gz", gzip.compress(b"a,b\n1,2\n3\n"))
     with pytest.raises(StepError, match=r"a.csv.gz:3: 1 fields, the header has 2") as raised:
         await performed(client, GET % ", format: csv, compression: gzip", {"path": "a.csv.gz"})
@@ -205,7 +208,9 @@ async def test_an_object_is_read_in_its_format(client: Objects, server: Server) 
     assert reply.values == ({"a": 1}, {"a": 2})
 
 
-async def test_too_large_an_object_and_too_many_are_errors(server: Server, client: Objects) -> None:
+async def test_too_large_an_object_and_too_many_are_errors(
+    server: Server, client: ObjectClient
+) -> None:
     small = await a_lake(server, file_bytes_max=3)
     await server.bucket().put_async("a", b"1234")
     await server.bucket().put_async("b", b"1")
@@ -217,7 +222,7 @@ async def test_too_large_an_object_and_too_many_are_errors(server: Server, clien
 
 
 async def test_what_is_not_there_or_not_allowed_is_permanent(
-    client: Objects, server: Server
+    client: ObjectClient, server: Server
 ) -> None:
     stranger = await a_lake(server, credential="env:WRONG")
     reader = await a_lake(server, access_key=READER)
@@ -232,7 +237,7 @@ async def test_what_is_not_there_or_not_allowed_is_permanent(
         assert not any(secret in raised.value.message for secret in SECRETS.values())
 
 
-async def test_a_connection_tests_its_bucket(client: Objects, server: Server) -> None:
+async def test_a_connection_tests_its_bucket(client: ObjectClient, server: Server) -> None:
     assert await client.test() == "lake answered; there are no objects below in/"
     stranger = await a_lake(server, credential="env:WRONG")
     with pytest.raises(StepError, match="SignatureDoesNotMatch"):
@@ -257,7 +262,7 @@ def a_watch() -> Trigger:
     return made
 
 
-async def live(client: Objects, cluster: Cluster, **context: Any) -> Context:
+async def live(client: ObjectClient, cluster: Cluster, **context: Any) -> Context:
     """One life of the trigger, until it idles or dies."""
     found = Context(cluster, client, **context)
     with contextlib.suppress(Idle, Died):
@@ -270,7 +275,7 @@ def names(server: Server) -> list[str]:
 
 
 async def test_a_watch_that_dies_at_any_call_doubles_and_loses_nothing(
-    client: Objects, server: Server
+    client: ObjectClient, server: Server
 ) -> None:
     for dies_at in range(40):
         text = f"a\n{dies_at}\nx\n"
@@ -289,7 +294,7 @@ async def test_a_watch_that_dies_at_any_call_doubles_and_loses_nothing(
 
 
 async def test_a_move_that_broke_off_behind_its_copy_is_finished_by_the_successor(
-    client: Objects, server: Server, monkeypatch: pytest.MonkeyPatch
+    client: ObjectClient, server: Server, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await server.bucket().put_async("flights-1.csv", b"a\nx\n")
 
@@ -307,17 +312,17 @@ async def test_a_move_that_broke_off_behind_its_copy_is_finished_by_the_successo
 
 
 async def test_an_object_that_is_replaced_while_it_is_moved_is_not_lost(
-    client: Objects, server: Server, monkeypatch: pytest.MonkeyPatch
+    client: ObjectClient, server: Server, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await server.bucket().put_async("flights-1.csv", b"a\nx\n")
-    looked, later = ObjectFolder.look, [b"a\ny\n"]
+    looked, later = ObjectFolder.stat, [b"a\ny\n"]
 
-    async def look(self: ObjectFolder, name: str) -> Look | None:
+    async def look(self: ObjectFolder, name: str) -> FileVersion | None:
         if later and name == "flights-1.csv" and "done/flights-1.csv" in names(server):
             await server.bucket().put_async(name, later.pop())  # between the copy and the deletion
         return await looked(self, name)
 
-    monkeypatch.setattr(ObjectFolder, "look", look)
+    monkeypatch.setattr(ObjectFolder, "stat", look)
     cluster = Cluster(finished=True)
     await live(client, cluster)
     assert later == []
@@ -326,7 +331,7 @@ async def test_an_object_that_is_replaced_while_it_is_moved_is_not_lost(
 
 
 async def test_an_object_that_is_too_large_for_a_copy_goes_to_failed(
-    client: Objects, server: Server
+    client: ObjectClient, server: Server
 ) -> None:
     small = await a_lake(server, copy_bytes_max=4)
     await server.bucket().put_async("flights-1.csv", b"a\nx\ny\n")
@@ -343,7 +348,7 @@ async def test_a_watch_tells_why_it_cannot_look(server: Server) -> None:
 
 
 async def test_a_dead_server_is_definite_and_a_new_one_is_found(
-    client: Objects, server: Server
+    client: ObjectClient, server: Server
 ) -> None:
     await performed(client, PUT % "", ROW)
     await server.program.kill()
@@ -359,7 +364,7 @@ async def test_backups_lie_in_a_bucket_whole_or_not_at_all(
     server: Server, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("BACKUP_SECRET", SECRETS["env:S3_SECRET"])
-    place = backup_places.place_of(
+    place = destinations.open_destination(
         BackupSettings(
             to="s3://lake/backups",
             server=server.endpoint,
@@ -389,7 +394,7 @@ async def test_backups_lie_in_a_bucket_whole_or_not_at_all(
         while piece := file.read(5_000_000):
             read.append(len(piece))
 
-    monkeypatch.setattr(object_ranges, "_RANGE_BYTES", 1_000_000)
+    monkeypatch.setattr(range_reader, "_RANGE_BYTES", 1_000_000)
     await place.read("two.backup", through)
     assert read == [5_000_000, size - 5_000_000]
     with pytest.raises(MoleculeError):

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 import pytest_asyncio
 
-from molecule.connectors.redis import Redis
+from molecule.connectors.redis.connector import Redis
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StaleToken, StepError
 from tests.components.calls import Fence, a_client, performed

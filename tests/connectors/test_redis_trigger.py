@@ -6,8 +6,8 @@ from collections.abc import AsyncIterator
 import pytest
 import pytest_asyncio
 
-from molecule.cli.waiting import until
-from molecule.connectors.redis import Redis
+from molecule.cli.client.polling import poll_until
+from molecule.connectors.redis.connector import Redis
 from molecule.model.errors import StepError
 from tests.components.calls import a_client, performed
 from tests.components.files import Cluster
@@ -54,7 +54,7 @@ async def blocked(server: Program, readers: int) -> None:
     async def look() -> bool | None:
         return (await asked(server, "INFO", "clients"))["blocked_clients"] == readers or None
 
-    await until(look, what=f"{readers} readers to wait", within_s=60, pause_s=0.02)
+    await poll_until(look, what=f"{readers} readers to wait", within_s=60, pause_s=0.02)
 
 
 async def test_what_was_published_is_taken_and_tells_where_it_comes_from(

@@ -8,10 +8,10 @@ from typing import Any
 import pytest
 import pytest_asyncio
 
-from molecule.cli.waiting import until
-from molecule.connectors import remote_files, remote_read
-from molecule.connectors.remote_files import RemoteFiles
-from molecule.engine.documents import reference_of
+from molecule.cli.client.polling import poll_until
+from molecule.connectors.remote import connector, read
+from molecule.connectors.remote.connector import RemoteFiles
+from molecule.engine.state.document_lists import reference_of
 from molecule.model.document import DocumentRef, Stored
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StaleToken, StepError
@@ -102,7 +102,7 @@ async def test_a_file_is_read_in_its_format_and_its_bounds(
 async def test_a_large_file_is_stored_part_by_part(
     server: FileServer, client: RemoteFiles, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(remote_read, "PART_BYTES", 4)
+    monkeypatch.setattr(read, "PART_BYTES", 4)
     server.put("a", "a\n1\n2\n")
     kept: list[bytes] = []
 
@@ -238,8 +238,8 @@ async def test_logins_are_few_and_end_when_nobody_needs_them(server: FileServer)
         read = [do(client, "read", "path: a, format: text", fence=Counting()) for _ in range(8)]
         assert [reply.values for reply in await asyncio.gather(*read)] == [("1",)] * 8
         assert most == 2
-        let_pass(remote_files._IDLE_S)
-        await until(lambda: _true(not line.writers), what="the logins end", within_s=60)
+        let_pass(connector._IDLE_TIMEOUT_S)
+        await poll_until(lambda: _true(not line.writers), what="the logins end", within_s=60)
 
 
 async def _true(found: bool) -> bool | None:

@@ -9,8 +9,8 @@ import pytest_asyncio
 
 from molecule.component.triggering import Trigger
 from molecule.config import Limits
-from molecule.connectors.remote_files import RemoteFiles
-from molecule.definition.parse import parse_process
+from molecule.connectors.remote.connector import RemoteFiles
+from molecule.definition.process.parser import parse_process
 from molecule.model.errors import StepError, Unavailable
 from tests.components.calls import REGISTRY
 from tests.components.files import Cluster, Context, Died, Idle

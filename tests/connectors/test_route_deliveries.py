@@ -11,15 +11,15 @@ import pytest_asyncio
 from aiohttp import web
 from aiohttp.test_utils import TestServer
 
-from molecule.cluster import notice_messages
+from molecule.cluster.rules import notification_codec
 from molecule.component.json_schema import Schema
 from molecule.component.registry import discover
 from molecule.config import Limits
 from molecule.definition import package
-from molecule.model.notices import Notice
+from molecule.model.alerting.notifications import Notification
 from molecule.wire.v1 import worker_pb2 as w
-from molecule.worker import requests
-from molecule.worker.packages import Packages
+from molecule.worker.runtime.process_cache import ProcessCache
+from molecule.worker.services import node_requests
 from tests.connectors import mail_servers
 
 REGISTRY = discover(extensions=False)
@@ -89,7 +89,7 @@ async def receiver() -> AsyncIterator[Receiver]:
     await server.close()
 
 
-def a_notice(name: str = "a1", **fields: Any) -> Notice:
+def a_notice(name: str = "a1", **fields: Any) -> Notification:
     defaults = {
         "kind": "alert",
         "name": "NoLeader",
@@ -102,11 +102,11 @@ def a_notice(name: str = "a1", **fields: Any) -> Notice:
         "runbook": "https://example.com/runbooks/NoLeader",
         "at_ms": 1_700_000_000_000,
     }
-    return Notice(id=name, **{**defaults, **fields})
+    return Notification(id=name, **{**defaults, **fields})
 
 
 async def deliver(
-    url: str, route: str, *notices: Notice, post: str = "{smtp: 'smtp://127.0.0.1:9'}"
+    url: str, route: str, *notices: Notification, post: str = "{smtp: 'smtp://127.0.0.1:9'}"
 ) -> w.ConnectionTested:
     files = {
         "processes/p.yaml": "molecule: 1\nprocess: p\nsteps: [{id: a, type: stop}]\n",
@@ -119,17 +119,17 @@ async def deliver(
     }
     built = package.build({path: text.encode() for path, text in files.items()}, "dev", REGISTRY)
     assert not built.findings, built.findings
-    packages = Packages(REGISTRY, Limits())
+    packages = ProcessCache(REGISTRY, Limits())
     packages.put("environment:dev", built.environment_settings)
     said = w.Delivery(
         route=route,
         key="k1",
         part=f"dev/{route}/NoLeader",
-        notices=[notice_messages.message(one) for one in notices or [a_notice()]],
+        notices=[notification_codec.encode_notification(one) for one in notices or [a_notice()]],
         at_ms=1_700_000_000_000,
     )
     order = w.TestConnection(environment="dev", delivery=said)
-    reply = await requests.answer(
+    reply = await node_requests.handle_request(
         w.WorkerRequest(number=1, test_connection=order), packages, REGISTRY, Limits()
     )
     assert reply.code == "", reply.message

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 import pytest_asyncio
 
-from molecule.connectors.sql import Sql
+from molecule.connectors.sql.connector import Sql
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from tests.components.calls import performed

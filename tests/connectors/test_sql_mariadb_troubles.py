@@ -7,8 +7,8 @@ from collections.abc import AsyncIterator
 import pytest
 import pytest_asyncio
 
-from molecule.cli.waiting import until
-from molecule.connectors.sql import Sql
+from molecule.cli.client.polling import poll_until
+from molecule.connectors.sql.connector import Sql
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StaleToken, StepError
 from tests.components.calls import Fence, a_call, a_client, performed
@@ -45,7 +45,7 @@ async def test_a_lock_of_somebody_else_and_a_slow_answer_are_definite(
     await performed(client, UPSERT, ROW)
     impatient = a_sql(server, busy_timeout="1s")
     await impatient.open()
-    async with client.writing(a_call(timeout_s=60)) as holder:
+    async with client.write_transaction(a_call(timeout_s=60)) as holder:
         await holder.exec_driver_sql("UPDATE late SET minutes = 7")
         with pytest.raises(StepError) as raised:
             await performed(impatient, UPSERT, {**ROW, "minutes": 8}, key="e2", timeout_s=60)
@@ -66,7 +66,7 @@ async def test_a_deadlock_is_definite(client: Sql, server: Program) -> None:
     both = asyncio.Barrier(2)
 
     async def cross(first: str, second: str) -> None:
-        async with client.writing(a_call(timeout_s=60)) as connection:
+        async with client.write_transaction(a_call(timeout_s=60)) as connection:
             for flight in (first, second):
                 statement = f"UPDATE late SET minutes = minutes + 1 WHERE flight = '{flight}'"
                 await connection.exec_driver_sql(statement)
@@ -156,7 +156,7 @@ async def test_a_connection_that_the_server_closed_meanwhile_is_replaced(
         (left,) = await asked(server.port, others)
         return not set(left) & set(found) or None
 
-    await until(are_closed, what="the end of the connections", within_s=60)
+    await poll_until(are_closed, what="the end of the connections", within_s=60)
     await performed(client, UPSERT, {**ROW, "minutes": 1}, key="e2")
     assert await rows(server) == [("UA1", 1)]
 
@@ -171,11 +171,11 @@ async def test_a_server_that_dies_in_the_middle_is_definite_before_the_commit(
         await performed(client, UPSERT, {**ROW, "minutes": 2}, key="e2")
     assert raised.value.error_class is ErrorClass.TRANSIENT_DEFINITE
     await server.start()
-    async with client.writing(a_call(timeout_s=60)) as connection:
+    async with client.write_transaction(a_call(timeout_s=60)) as connection:
         await connection.exec_driver_sql("UPDATE late SET minutes = 3")
 
     async def write() -> None:
-        async with client.writing(a_call(timeout_s=60)) as connection:
+        async with client.write_transaction(a_call(timeout_s=60)) as connection:
             await connection.exec_driver_sql("UPDATE late SET minutes = 4")
             await server.kill()
             await connection.exec_driver_sql("UPDATE late SET minutes = 5")
@@ -197,8 +197,8 @@ async def test_a_commit_whose_answer_is_lost_is_unknown_and_a_repeat_finds_it(
         await performed(behind, UPSERT, {**ROW, "flight": "UA0"}, key="e0")
 
         async def write(way: str) -> None:
-            async with behind.writing(a_call(timeout_s=60)) as connection:
-                assert await behind.is_first(connection, way)
+            async with behind.write_transaction(a_call(timeout_s=60)) as connection:
+                assert await behind.claim_effect_key(connection, way)
                 await connection.exec_driver_sql("UPDATE late SET minutes = minutes + 1")
                 setattr(wire, way, True)
 
@@ -207,7 +207,7 @@ async def test_a_commit_whose_answer_is_lost_is_unknown_and_a_repeat_finds_it(
                 await wire.outlast(write(way))
             setattr(wire, way, False)
             assert raised.value.error_class is ErrorClass.TRANSIENT_UNKNOWN
-            async with behind.writing(a_call(timeout_s=60)) as connection:
-                assert not await behind.is_first(connection, way)
+            async with behind.write_transaction(a_call(timeout_s=60)) as connection:
+                assert not await behind.claim_effect_key(connection, way)
         await behind.close()
     assert await rows(server) == [("UA0", 44)]

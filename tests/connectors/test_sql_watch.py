@@ -10,9 +10,9 @@ from typing import Any
 import pytest
 import pytest_asyncio
 
-from molecule.connectors.sql import Sql
-from molecule.model import trigger_places
+from molecule.connectors.sql.connector import Sql
 from molecule.model.errors import StepError
+from molecule.model.runtime import trigger_offsets
 from tests.components import postgresql_server
 from tests.components.calls import a_client, performed
 from tests.components.files import Cluster, Context, Idle, OpenDoor
@@ -382,9 +382,9 @@ async def test_rows_that_it_goes_back_to_are_taken_again(
         await database.write(f"N{number}", number)
     cluster = Cluster()
     await looks(trigger, client, cluster, 2)
-    group = trigger_places.group_of("dev", "late", "sql.watch")
+    group = trigger_offsets.offset_group("dev", "late", "sql.watch")
     known = cluster.groups[group]
-    name, through = trigger_places.back(
+    name, through = trigger_offsets.rewind(
         "late", "sql.watch", name=known.name, through=known.through, to=to, now_ms=0
     )
     cluster.go_back(group, through, name=name)

@@ -2,15 +2,15 @@
 
 from collections.abc import Mapping
 
-from molecule.api.metrics import GatewayMetrics
+from molecule.api.middleware.metrics import GatewayMetrics
 from molecule.config import Limits
-from molecule.telemetry import families
-from molecule.telemetry.cluster_metrics import Standing
-from molecule.telemetry.exposition import Form
+from molecule.telemetry import metric_families
+from molecule.telemetry.cluster_metrics import ClusterGauges
+from molecule.telemetry.exposition import MetricsFormat
 from molecule.telemetry.labels import Labels
+from molecule.telemetry.metric_buffer import MetricBuffer
 from molecule.telemetry.node_metrics import NodeMetrics
-from molecule.telemetry.tally import Tally
-from molecule.telemetry.trigger_metrics import TriggerSeen
+from molecule.telemetry.trigger_metrics import TriggerSample
 from molecule.wire.v1 import worker_pb2 as w
 
 PROCESS = "orders"
@@ -18,7 +18,7 @@ _ONE: Mapping[Labels, float] = {(PROCESS,): 1.0}
 _DESK = ("prod", "desk")
 
 
-def scraped(form: Form) -> bytes:
+def scraped(form: MetricsFormat) -> bytes:
     """What `/metrics` of this node answers."""
     node = NodeMetrics(software="0.2.0", limits=Limits())
     _work(node)
@@ -36,8 +36,8 @@ def _work(node: NodeMetrics) -> None:
         node.settled(PROCESS, state)
     node.cluster.began(PROCESS, 0.1)
     node.cluster.ended(PROCESS, 0.5, trace="4bf92f3577b34da6a3ce929d0e0e4736")
-    node.cluster.recovered(2.0)
-    node.cluster.assignment_over("lost")
+    node.cluster.failover_completed(2.0)
+    node.cluster.assignment_ended("lost")
     node.moved("node_dead")
     node.late_words(1)
     node.dead_letters(PROCESS, 1)
@@ -51,7 +51,7 @@ def _work(node: NodeMetrics) -> None:
 
 def _standing(node: NodeMetrics) -> None:
     node.cluster.show(
-        Standing(
+        ClusterGauges(
             active={("ASSIGNED",): 1},
             waiting={(PROCESS, "timer"): 1},
             waiting_oldest_s={(PROCESS, "timer"): 1},
@@ -67,9 +67,9 @@ def _standing(node: NodeMetrics) -> None:
             lags={("n2",): 1},
         )
     )
-    node.triggers.show([TriggerSeen(PROCESS, "failing", 1, lag=1, lags_for_s=1, succeeded_s=1)])
+    node.triggers.show([TriggerSample(PROCESS, "failing", 1, lag=1, lags_for_s=1, succeeded_s=1)])
     node.triggers.moved(PROCESS)
-    node.gates.breakers({_DESK: "open"})
+    node.gates.set_breaker_states({_DESK: "open"})
     node.gates.throttled((*_DESK, "calls"), 1.0, counts=True)
     node.clock_offsets({"n2": 5})
 
@@ -94,20 +94,20 @@ def _machine(node: NodeMetrics) -> None:
 
 
 def _tally() -> w.Measured:
-    tally = Tally()
+    tally = MetricBuffer()
     for outcome in ("completed", "failed"):
-        tally.count(families.DOCUMENTS, PROCESS, outcome)
-    tally.observe(families.STEP_DURATION, PROCESS, "map", value=0.01)
-    tally.count(families.RETRIES, PROCESS, "desk", "transient.definite")
-    tally.count(families.EXPRESSION_TIMEOUTS, PROCESS)
+        tally.count(metric_families.DOCUMENTS, PROCESS, outcome)
+    tally.observe(metric_families.STEP_DURATION, PROCESS, "map", value=0.01)
+    tally.count(metric_families.RETRIES, PROCESS, "desk", "transient.definite")
+    tally.count(metric_families.EXPRESSION_TIMEOUTS, PROCESS)
     for outcome in ("done", "transient.definite"):
-        tally.count(families.REQUESTS, *_DESK, outcome)
-    tally.observe(families.REQUEST_DURATION, *_DESK, value=0.1)
-    tally.observe(families.SCHEDULE_LATENESS, value=0.1)
-    tally.count(families.SCHEDULE_MISSED, PROCESS)
-    tally.show(families.POOL, {(*_DESK, "used"): 1, (*_DESK, "free"): 1})
-    tally.show(families.REACHABLE, {(*_DESK, "n1"): 1})
-    tally.show(families.CREDENTIAL_EXPIRY, {("prod", "desk-token"): 2_000_000_000})
+        tally.count(metric_families.REQUESTS, *_DESK, outcome)
+    tally.observe(metric_families.REQUEST_DURATION, *_DESK, value=0.1)
+    tally.observe(metric_families.SCHEDULE_LATENESS, value=0.1)
+    tally.count(metric_families.SCHEDULE_MISSED, PROCESS)
+    tally.show(metric_families.POOL, {(*_DESK, "used"): 1, (*_DESK, "free"): 1})
+    tally.show(metric_families.REACHABLE, {(*_DESK, "n1"): 1})
+    tally.show(metric_families.CREDENTIAL_EXPIRY, {("prod", "desk-token"): 2_000_000_000})
     told = tally.take()
     assert told is not None
     return told

@@ -3,13 +3,13 @@
 from dataclasses import replace
 from typing import Any
 
-from molecule.cluster.changes import EntryResult
-from molecule.cluster.outcome import Applied
-from molecule.engine.events import SignalKept, Started
-from molecule.engine.instructions import Awaited
-from molecule.model import payload
-from molecule.model.ids import ExecutionId
-from molecule.node import deliveries
+from molecule.cluster.state.changes import EntryResult
+from molecule.cluster.state.outcome import Applied
+from molecule.engine.protocol.events import Started, StoredSignal
+from molecule.engine.protocol.instructions import Awaited
+from molecule.model.encoding import payload
+from molecule.model.naming.ids import ExecutionId
+from molecule.node.leader import assignment_messages
 from molecule.storage.rows import PayloadRow
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
@@ -83,12 +83,12 @@ class Dispatching(KeyedExecution):
         started = super()._started()
         replica = self.replica
         execution = replica.state.executions[ExecutionId(self.name)]
-        run = deliveries.run_message(replica.state, replica.rows, execution)
+        run = assignment_messages.run_message(replica.state, replica.rows, execution)
         self.signals = [_kept(one) for one in run.signals]
         return replace(started, signals=tuple(self.signals))
 
 
-def _kept(one: w.SignalArrived) -> SignalKept:
+def _kept(one: w.SignalArrived) -> StoredSignal:
     result = payload.decode_documents(one.result.inline) if one.HasField("result") else ()
     value = payload.decode_value(one.payload.inline)
-    return SignalKept(one.id, Awaited(one.name, one.correlation), value, 0, result)  # type: ignore[arg-type]  # a SignalId
+    return StoredSignal(one.id, Awaited(one.name, one.correlation), value, 0, result)  # type: ignore[arg-type]  # a SignalId

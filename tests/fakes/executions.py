@@ -9,18 +9,19 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from molecule.component.answer import Answer
 from molecule.component.contract import CallContext, Table
+from molecule.component.http_answer import Answer
 from molecule.component.registry import Registry
 from molecule.config import Limits
-from molecule.definition.built import Environment, ProcessDoor, RunnableProcess
-from molecule.definition.calls import Processes
-from molecule.definition.definition import MaxFailed
-from molecule.definition.findings import Findings
-from molecule.definition.parse import parse_process
-from molecule.definition.tables import read_table
-from molecule.engine import positions
-from molecule.engine.events import (
+from molecule.definition.process.model import MaxFailed
+from molecule.definition.process.parser import parse_process
+from molecule.definition.process.subprocess_calls import ProcessIndex
+from molecule.definition.resources.build_results import Environment, ProcessStamper, RunnableProcess
+from molecule.definition.resources.lookup_tables import read_table
+from molecule.definition.syntax.findings import Findings
+from molecule.engine.checkpoints import positions
+from molecule.engine.interpreter import Interpreter
+from molecule.engine.protocol.events import (
     Committed,
     Event,
     OpenIntent,
@@ -28,13 +29,13 @@ from molecule.engine.events import (
     RequestFailed,
     RequestPerformed,
     RequestsPrepared,
-    SignalKept,
     Started,
     StepRan,
+    StoredSignal,
     TimerFired,
 )
-from molecule.engine.failures import Failure
-from molecule.engine.instructions import (
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.instructions import (
     Awaited,
     Commit,
     FailedDocument,
@@ -47,13 +48,19 @@ from molecule.engine.instructions import (
     StartTimer,
     StepNote,
 )
-from molecule.engine.interpreter import Interpreter
-from molecule.engine.run import ExecutionFacts
+from molecule.engine.state.run_state import ExecutionFacts
 from molecule.model.document import Document
 from molecule.model.effect import Effect
-from molecule.model.execution import ExecutionState
-from molecule.model.ids import Digest, DocumentId, EffectKey, ExecutionId, SignalId, VersionId
-from molecule.worker import components
+from molecule.model.naming.ids import (
+    Digest,
+    DocumentId,
+    EffectKey,
+    ExecutionId,
+    SignalId,
+    VersionId,
+)
+from molecule.model.runtime.execution_states import ExecutionState
+from molecule.worker.runtime import component_calls
 from tests.fakes import target as fake_target
 from tests.fakes.stored import StoredParts
 from tests.fakes.target import Target
@@ -91,7 +98,7 @@ def a_process(
         limits,
         connections={},
         tables=set(tables or ()),
-        processes=Processes(files, limits),
+        processes=ProcessIndex(files, limits),
     )
     assert not parsed.findings, [str(finding) for finding in parsed.findings]
     definition = parsed.definition
@@ -100,14 +107,14 @@ def a_process(
         definition = replace(definition, options=replace(definition.options, max_failed=max_failed))
     environment = Environment("test")
     version = VersionId("v1")
-    door = ProcessDoor(definition.options, environment, definition.name, version, limits)
+    door = ProcessStamper(definition.options, environment, definition.name, version, limits)
     read = {name: a_table(name, text) for name, text in (tables or {}).items()}
     return RunnableProcess(definition, version, environment, {}, read, door)
 
 
 def a_table(name: str, text: str) -> Table:
     """A table of this CSV text."""
-    table = read_table(name, text.encode(), Findings(f"{name}.csv", bound=9))
+    table = read_table(name, text.encode(), Findings(f"{name}.csv", limit=9))
     assert table is not None
     return table
 
@@ -193,7 +200,7 @@ class Execution:
         """True: at each checkpoint the cluster forgets every intent that is resolved."""
         self.now_ms = NOW_MS
         """Cluster time; it passes while the execution is WAITING."""
-        self.signals: list[SignalKept] = []
+        self.signals: list[StoredSignal] = []
         """Kept by the cluster, in the order in which they came."""
         self.taken: list[str] = []
         self.stored = StoredParts()
@@ -228,7 +235,7 @@ class Execution:
         """Somebody tells the execution something."""
         self._told = getattr(self, "_told", 0) + 1
         awaited = Awaited(name, correlation)
-        self.signals.append(SignalKept(SignalId(f"s{self._told}"), awaited, value))
+        self.signals.append(StoredSignal(SignalId(f"s{self._told}"), awaited, value))
 
     def answer(self, key: str, answer: str) -> None:
         """A person resolves an effect in doubt."""
@@ -255,7 +262,7 @@ class Execution:
             choices = [item for item in waiting if not self._is_deadline(item)] or waiting
             chosen = self.choose(choices)
             waiting.remove(chosen)
-            event = self._obey(chosen)
+            event = self._execute(chosen)
         raise AssertionError
 
     def facts(self) -> ExecutionFacts:
@@ -266,7 +273,7 @@ class Execution:
 
     def choose(self, choices: list[Instruction]) -> Instruction:
         """Which of the things under way ends next."""
-        return choices[self._chance.randrange(len(choices))]
+        return choices[self._rng.randrange(len(choices))]
 
     def _is_deadline(self, item: Instruction) -> bool:
         return isinstance(item, StartTimer) and item.timer == 1 and not self.fire_deadline
@@ -306,13 +313,16 @@ class Execution:
         match item:
             case RunStep():
                 self.ran[item.step.path] = self.ran.get(item.step.path, 0) + 1
-                outcomes = components.run_step(item)
-                lines, answers = components.lines(item), components.answers(item)
+                outcomes = component_calls.run_step(item)
+                lines, answers = (
+                    component_calls.logged_lines(item),
+                    component_calls.http_answers(item),
+                )
                 return StepRan(item.call, at_ms, 10, outcomes, lines, answers)
             case ReadParts():
                 return PartsRead(item.call, at_ms, 10, self.stored.read(item))
             case PrepareRequests():
-                return RequestsPrepared(item.call, at_ms, 10, components.prepare(item))
+                return RequestsPrepared(item.call, at_ms, 10, component_calls.prepare(item))
             case PerformRequest():
                 return self._perform(item, at_ms)
             case Commit():
@@ -347,7 +357,7 @@ class Execution:
 
     def _commit(self, item: Commit) -> None:
         kept = self.kept
-        kept.words += 1
+        kept.keywords += 1
         self._confirm(item)
         self._checkpoint(item)
         for intent in item.intents:
@@ -384,7 +394,7 @@ class Execution:
 
     def _finish(self, item: Finish) -> Finish:
         self._point("before", item)
-        self.kept.words += 1
+        self.kept.keywords += 1
         self._confirm(item)
         self._checkpoint(item)
         if item.checkpoint is None:

@@ -3,14 +3,14 @@
 import hashlib
 from typing import Any
 
-from molecule.cluster.outcome import Applied
-from molecule.engine.events import Started
-from molecule.engine.instructions import Commit, Finish, PerformRequest
-from molecule.model import payload
-from molecule.model.ids import Digest, ExecutionId
+from molecule.cluster.state.outcome import Applied
+from molecule.engine.protocol.events import Started
+from molecule.engine.protocol.instructions import Commit, Finish, PerformRequest
+from molecule.model.encoding import payload
+from molecule.model.naming.ids import Digest, ExecutionId
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
-from molecule.worker.key_calls import KeyCalls
+from molecule.worker.node_client.cluster_operations import ClusterOperations
 from tests.fakes.executions import Execution
 from tests.unit.cluster.builders import Replica
 
@@ -24,7 +24,7 @@ class KeyedExecution(Execution):
         self.copies: list[c.Command] = []
         """Every word about keys that was said: a network may bring any of them again."""
         self._token = 0
-        self._calls: KeyCalls | None = None
+        self._calls: ClusterOperations | None = None
         if ExecutionId(name) not in replica.state.executions:
             replica.submit(name)
 
@@ -35,7 +35,7 @@ class KeyedExecution(Execution):
         outcome = self.replica.assign(self.name)
         assert isinstance(outcome, Applied), outcome
         self._token = outcome.value
-        self._calls = KeyCalls(self, self.name, self._token, execution.sequence)  # type: ignore[arg-type]  # it asks this instead of a stream
+        self._calls = ClusterOperations(self, self.name, self._token, execution.sequence)  # type: ignore[arg-type]  # it asks this instead of a stream
         return super()._started()
 
     async def put(self, content: bytes) -> c.DocumentRef:

@@ -11,17 +11,17 @@ from dataclasses import dataclass, field
 
 from molecule.component.registry import Registry
 from molecule.config import Limits
-from molecule.definition.built import RunnableProcess
-from molecule.model import payload
+from molecule.definition.resources.build_results import RunnableProcess
 from molecule.model.document import Document
+from molecule.model.encoding import payload
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
-from molecule.worker.cluster_clock import ClusterClock
-from molecule.worker.counting import Counting
-from molecule.worker.kernel import Lease
-from molecule.worker.packages import Opened, Packages
-from molecule.worker.processing import Processing
-from molecule.worker.runner import ExecutionRunner, Services
+from molecule.worker.attempts.runner import ExecutionRunner, Services
+from molecule.worker.monitoring.metrics import WorkerMetrics
+from molecule.worker.node_client.cluster_clock import ClusterClock
+from molecule.worker.node_client.kernel_lease import Lease
+from molecule.worker.runtime.process_cache import OpenedProcess, ProcessCache
+from molecule.worker.runtime.step_executor import StepExecutor
 from tests.fakes.target import Target
 
 CONFIRMED = {"sent": "done", "verified_done": "done"}
@@ -41,7 +41,7 @@ class HeldLease(Lease):
         return not self.is_over
 
 
-class _TargetClient(Opened):
+class _TargetClient(OpenedProcess):
     """A process whose operations all talk to one fake target."""
 
     target: Target
@@ -51,7 +51,7 @@ class _TargetClient(Opened):
         return self.target
 
 
-class OnePackage(Packages):
+class OnePackage(ProcessCache):
     """Gives one process, whatever is asked for."""
 
     def __init__(self, process: RunnableProcess, target: Target) -> None:
@@ -59,7 +59,7 @@ class OnePackage(Packages):
         self._one = _TargetClient(process)
         self._one.target = target
 
-    def open(self, version: str, environment: str) -> Opened:
+    def open(self, version: str, environment: str) -> OpenedProcess:
         del version, environment
         return self._one
 
@@ -106,7 +106,7 @@ class NodeSide:
             case "document_get":
                 return w.CallAnswer(content=self.store[message.document_get.reference.digest])
             case "word":
-                self.words += 1
+                self.keywords += 1
                 return w.CallAnswer(outcomes=[self._apply(one) for one in message.word.commands])
             case kind:
                 raise AssertionError(kind)
@@ -186,7 +186,7 @@ class Owners:
         self.packages = OnePackage(process, self.target)
         self.lease = HeldLease()
         self.attempts = 0
-        self.counting = Counting(node="n1")
+        self.counting = WorkerMetrics(node="n1")
         self.told_steps: list[str] = []
         self.attempt_number = 1
         self.is_careful = False
@@ -210,7 +210,7 @@ class Owners:
         self.attempts += 1
         self.node.token += 1
         self.node.ended = None
-        processing = Processing()
+        processing = StepExecutor()
         services = Services(
             self.node,
             self.lease,
@@ -219,7 +219,7 @@ class Owners:
             processing,
             self.limits,
             settle_ms=10,
-            counting=self.counting,
+            metrics=self.counting,
         )
         runner = ExecutionRunner(self.order(), services, self._tell_step)
         self._running = runner, asyncio.ensure_future(runner.run())

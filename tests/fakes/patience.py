@@ -1,6 +1,6 @@
 """A clock that moves only when somebody pauses."""
 
-from molecule.api.hold import Patience
+from molecule.api.http.retry import RetryTiming
 
 
 class VirtualTime:
@@ -12,5 +12,5 @@ class VirtualTime:
     async def pause(self, seconds: float) -> None:
         self.now_s += seconds
 
-    def patience(self, repeat_s: float = 0.1) -> Patience:
-        return Patience(now_s=lambda: self.now_s, pause_s=self.pause, repeat_s=repeat_s)
+    def retry_timing(self, repeat_s: float = 0.1) -> RetryTiming:
+        return RetryTiming(now_s=lambda: self.now_s, pause_s=self.pause, repeat_s=repeat_s)

@@ -5,14 +5,15 @@ from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any
 
-from molecule.definition.built import RunnableProcess
-from molecule.engine.events import Started
-from molecule.engine.instructions import Finish
-from molecule.engine.run import ExecutionFacts
-from molecule.model import part_ids, payload
+from molecule.definition.resources.build_results import RunnableProcess
+from molecule.engine.protocol.events import Started
+from molecule.engine.protocol.instructions import Finish
+from molecule.engine.state.run_state import ExecutionFacts
 from molecule.model.document import Document, DocumentRef
-from molecule.model.execution import ExecutionState
-from molecule.model.ids import ExecutionId
+from molecule.model.encoding import payload
+from molecule.model.naming import part_ids
+from molecule.model.naming.ids import ExecutionId
+from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as c
 from tests.fakes.dispatching import Dispatching, Keeping
 
@@ -33,7 +34,7 @@ class Spreading(Dispatching):
         **options: Any,
     ) -> None:
         super().__init__(replica, name, process, given, **options)
-        self.whole = part_ids.whole_of(name)
+        self.whole = part_ids.parent_of(name)
         self.parts: dict[str, Spreading] = {}
         """All that it ever had."""
         self._order = random.Random(options.get("seed", 0))
@@ -65,12 +66,12 @@ class Spreading(Dispatching):
 
     def _wait(self, finish: Finish) -> bool:
         open_ = [
-            name for name in self.replica.state.executions if part_ids.whole_of(name) == self.name
+            name for name in self.replica.state.executions if part_ids.parent_of(name) == self.name
         ]
         if not open_:
-            return super()._wait(finish) or self._is_told()
+            return super()._wait(finish) or self._has_pending_events()
         self.run_part(self._order.choice(open_))
-        return self._is_told() or self._wait(finish)
+        return self._has_pending_events() or self._wait(finish)
 
     def run_part(self, name: str) -> Finish:
         """Run a part until it has ended."""

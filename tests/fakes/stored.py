@@ -2,17 +2,18 @@
 
 from collections.abc import Mapping
 
-from molecule.component.parts import PartReader, Parts
-from molecule.definition.built import RunnableProcess
-from molecule.definition.definition import StepNode
-from molecule.engine import failures, positions
-from molecule.engine.documents import reference_of
-from molecule.engine.failures import Failure
-from molecule.engine.instructions import ReadParts
-from molecule.engine.stream_positions import Unread
+from molecule.component.streaming_split import PartReader, Parts
+from molecule.definition.process.model import StepNode
+from molecule.definition.resources.build_results import RunnableProcess
+from molecule.engine.checkpoints import positions
+from molecule.engine.checkpoints.stream_codec import RecordRange
+from molecule.engine.protocol import failures
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.instructions import ReadParts
+from molecule.engine.state.document_lists import reference_of
 from molecule.model.document import Document, Stored
 from molecule.model.errors import StepError
-from molecule.model.ids import Digest
+from molecule.model.naming.ids import Digest
 
 _PART = 50
 _CHUNK = 7
@@ -38,7 +39,7 @@ class StoredParts:
         return self.parts(item.step, item, size=item.size)
 
     def parts(
-        self, step: StepNode, item: ReadParts | Unread, *, size: int = 1, until: int = 0
+        self, step: StepNode, item: ReadParts | RecordRange, *, size: int = 1, until: int = 0
     ) -> Parts | Failure:
         """Some records; the document is always opened anew."""
         content = b"".join(self._contents[part.digest] for part in item.document.value.parts)
@@ -51,7 +52,7 @@ class StoredParts:
         try:
             return reader.take(size=size, until=until)
         except StepError as error:
-            return failures.of_error(error).at(step.path)
+            return failures.from_error(error).at(step.path)
 
     def unread(
         self, process: RunnableProcess, position: bytes, blobs: Mapping[Digest, bytes]
@@ -59,7 +60,7 @@ class StoredParts:
         """What a position needs besides its blobs."""
         steps = {step.path: step for step in process.definition.all_steps()}
         found = {}
-        for item in positions.unread(position, blobs) if position else ():
+        for item in positions.records_to_reread(position, blobs) if position else ():
             parts = self.parts(steps[item.step], item, until=item.until)
             assert isinstance(parts, Parts)
             found[item.number] = parts.documents

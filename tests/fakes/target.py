@@ -10,11 +10,11 @@ from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import Registry, discover, operation, trigger
 from molecule.component.spec import Field, Spec
 from molecule.component.triggering import TriggerContext
-from molecule.engine import failures
-from molecule.engine.failures import Failure
-from molecule.model import payload
+from molecule.engine.protocol import failures
+from molecule.engine.protocol.failures import Failure
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
+from molecule.model.encoding import payload
 from molecule.model.errors import StepError
 
 
@@ -26,7 +26,7 @@ def now(work: Coroutine[Any, Any, Reply]) -> Reply | Failure:
         reply: Reply = done.value
         return reply
     except StepError as error:
-        return failures.of_error(error)
+        return failures.from_error(error)
     raise AssertionError("the fake target does not wait")
 
 

@@ -3,7 +3,7 @@
 from typing import Any
 
 from molecule.config import NodeConfig
-from molecule.model.telemetry_settings import TelemetrySettings
+from molecule.model.settings.telemetry_settings import TelemetrySettings
 
 
 def a_config(node: str = "n1", **settings: Any) -> NodeConfig:

@@ -19,7 +19,7 @@ import yaml
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 
-from molecule.cli import local_files
+from molecule.cli.local import cluster_folder
 from molecule.rpc import certificates
 from tests.helm.chart import program
 
@@ -155,7 +155,7 @@ class Kubernetes:
 @contextmanager
 def running(folder: Path, environ: Mapping[str, str]) -> Iterator[Kubernetes]:
     """All three servers."""
-    port, etcd, etcd_peers, manager = local_files.free_ports(4, first=None)
+    port, etcd, etcd_peers, manager = cluster_folder.free_ports(4, first=None)
     kubernetes = Kubernetes(folder, port)
     kubernetes.write()
     processes = []

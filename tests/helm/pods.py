@@ -19,8 +19,9 @@ from typing import Any, Final
 
 import httpx2
 
-from molecule.cli import local_files, local_process, pod_secrets
-from molecule.cli.local_process import ProcessMark
+from molecule.cli.install import kubernetes_secrets
+from molecule.cli.local import cluster_folder, process_sessions
+from molecule.cli.local.process_sessions import ProcessIdentity
 from tests.helm.chart import Manifest, one
 from tests.tidy.source import ROOT
 
@@ -43,9 +44,9 @@ class Pods:
         job = one(manifests, "Job")["spec"]["template"]["spec"]["containers"][0]["command"]
         options = dict(word[2:].split("=", 1) for word in job if word.startswith("--"))
         secrets: dict[str, Mapping[str, bytes]] = {
-            options["authority"]: pod_secrets.authority(options["cluster"]),
-            options["master-key"]: pod_secrets.master_key(),
-            options["admin-token"]: pod_secrets.admin_token(),
+            options["authority"]: kubernetes_secrets.authority(options["cluster"]),
+            options["master-key"]: kubernetes_secrets.master_key(),
+            options["admin-token"]: kubernetes_secrets.admin_token(),
         }
         (folder / "bin").mkdir(parents=True)
         program = folder / "bin" / "molecule"
@@ -56,7 +57,7 @@ class Pods:
         name = voters["metadata"]["name"]
         count = voters["spec"]["replicas"]
         # All at once: two that are asked for one by one may be the same.
-        found = iter(local_files.free_ports(count * len(_PORTS), first=None))
+        found = iter(cluster_folder.free_ports(count * len(_PORTS), first=None))
         for ordinal in range(count):
             pods.ports[f"{name}-{ordinal}"] = {port: next(found) for port in _PORTS.values()}
         return pods
@@ -96,7 +97,7 @@ class Pod:
     pods: Pods
     name: str
     spec: Manifest
-    mark: ProcessMark | None = None
+    mark: ProcessIdentity | None = None
 
     @property
     def url(self) -> str:
@@ -169,7 +170,7 @@ class Pod:
         node = self.spec["containers"][0]
         command = self.command(node)
         command[0] = str(self.pods.folder / "bin" / command[0])
-        self.mark = local_process.start(command, log=self.log, environ=self.environ(node))
+        self.mark = process_sessions.start(command, log=self.log, environ=self.environ(node))
 
     def pre_stop(self) -> str:
         """Run it as the kubelet does, which puts in no variables; what it said."""
@@ -195,17 +196,17 @@ class Pod:
     def stop(self) -> None:
         """SIGTERM for the first process, as the kubelet sends it."""
         assert self.mark is not None
-        local_process.send(self.mark, self.mark.pid, signal.SIGTERM)
+        process_sessions.send_signal(self.mark, self.mark.pid, signal.SIGTERM)
 
     def kill(self) -> None:
         """End whatever is left."""
         if self.mark is not None:
-            local_process.signal_all(self.mark, signal.SIGKILL)
+            process_sessions.signal_all(self.mark, signal.SIGKILL)
 
     async def probe(self, kind: str, client: httpx2.AsyncClient) -> bool:
         """What the kubelet would find now."""
         assert self.mark is not None
-        assert local_process.is_running(self.mark), self.log.read_text()
+        assert process_sessions.is_running(self.mark), self.log.read_text()
         told: dict[str, Any] = self.spec["containers"][0][kind]["httpGet"]
         assert (told["scheme"], told["port"]) == ("HTTPS", "https")
         try:

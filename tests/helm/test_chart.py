@@ -13,7 +13,9 @@ import pytest
 import yaml
 from kubernetes_validate import utils as validating
 
-from molecule.cli import alert_rules, context, serve
+from molecule.cli.client import context
+from molecule.cli.commands import prometheus_rules
+from molecule.cli.local import serve
 from molecule.config import Limits, NodeConfig
 from tests.helm.chart import CHART, Manifest, helm, one, pod_specs, program, refusal, render
 
@@ -284,4 +286,4 @@ def test_every_dashboard_becomes_a_config_map_of_its_own(tmp_path: Path) -> None
 
 def test_the_chart_brings_every_alert() -> None:
     (group,) = one(rendered("everything"), "PrometheusRule")["spec"]["groups"]
-    assert group["rules"] == alert_rules.rules()["groups"][0]["rules"]
+    assert group["rules"] == prometheus_rules.rules()["groups"][0]["rules"]

@@ -13,8 +13,10 @@ import pytest
 import yaml
 from packaging.requirements import Requirement
 
-from molecule.cli import main, recovery, serve, site_files
-from molecule.node import credentials
+from molecule.cli import main
+from molecule.cli.install import node_bundles
+from molecule.cli.local import recovery_mode, serve
+from molecule.node.certificates import node_certificate
 from tests.helm.chart import one, program, render
 from tests.tidy.source import ROOT
 
@@ -79,10 +81,10 @@ def test_compose_starts_three_nodes_from_files_that_it_makes(tmp_path: Path) -> 
     for name in sorted(set(services) - {"files"}):
         told = local(services[name]["command"])
         assert told[:2] == ["serve", "--config"]
-        config = serve.read(Path(told[2]), {})
+        config = serve.load_config(Path(told[2]), {})
         assert config.id == name
         assert config.rpc.startswith(f"{name}:")
-        assert credentials.load(config).current.identity.name == name
+        assert node_certificate.load(config).current.identity.name == name
         voters.add(config.voters)
     assert voters == {("n1", "n2", "n3")}
 
@@ -93,13 +95,15 @@ def test_files_of_a_cluster_whose_making_broke_off_are_made_anew(
     """`docker compose up` would find half a folder at each start, and never begin."""
     new = tmp_path / "new"
     with monkeypatch.context() as patched:
-        patched.setattr(site_files, "write_private", Mock(side_effect=RuntimeError("killed")))
+        patched.setattr(node_bundles, "write_private", Mock(side_effect=RuntimeError("killed")))
         with pytest.raises(RuntimeError, match="killed"):
-            site_files.make(new, cluster="molecule", hosts={"n1": "192.0.2.11"}, data="/d", days=9)
+            node_bundles.create_bundles(
+                new, cluster="molecule", hosts={"n1": "192.0.2.11"}, data="/d", days=9
+            )
     words = ["cluster", "create", str(new), "--once", "--node", "n1=192.0.2.11"]
     assert main.main(words) == 0
     assert [path.name for path in tmp_path.iterdir()] == ["new"]
-    assert serve.read(tmp_path / "new" / "n1" / "node.yaml", {}).id == "n1"
+    assert serve.load_config(tmp_path / "new" / "n1" / "node.yaml", {}).id == "n1"
 
 
 def test_what_a_disk_knows_is_shown_to_its_machine_alone(
@@ -107,7 +111,9 @@ def test_what_a_disk_knows_is_shown_to_its_machine_alone(
 ) -> None:
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
     assert main.main(["cluster", "create", str(tmp_path / "new"), "--node", "n1=192.0.2.11"]) == 0
-    settings, _ = recovery.prepared(serve.read(tmp_path / "new" / "n1" / "node.yaml", {}))
+    settings, _ = recovery_mode.prepare_recovery(
+        serve.load_config(tmp_path / "new" / "n1" / "node.yaml", {})
+    )
     assert (settings.http_listen or settings.http) == "127.0.0.1:7443"
 
 

@@ -10,10 +10,10 @@ from typing import Final
 import httpx2
 import pytest
 
-from molecule.cli import ca_files, local_process
-from molecule.cli.waiting import until
-from molecule.model.execution import PARKED, TERMINAL
-from molecule.rpc import authorities
+from molecule.cli.client.polling import poll_until
+from molecule.cli.local import ca_files, process_sessions
+from molecule.model.runtime.execution_states import PARKED, TERMINAL
+from molecule.rpc import certificate_authorities
 from tests.helm.chart import render
 from tests.helm.pods import Pod, Pods
 
@@ -50,7 +50,7 @@ async def ready(pods: list[Pod], client: httpx2.AsyncClient) -> None:
         found = [await pod.probe("readinessProbe", client) for pod in pods]
         return all(found) or None
 
-    await until(look, what="all voters to be ready", within_s=WITHIN_S)
+    await poll_until(look, what="all voters to be ready", within_s=WITHIN_S)
 
 
 async def registered(node: str, client: httpx2.AsyncClient) -> None:
@@ -58,7 +58,7 @@ async def registered(node: str, client: httpx2.AsyncClient) -> None:
         answer = await client.get(f"/api/v1/nodes/{node}")
         return (answer.is_success and bool(answer.json()["up"])) or None
 
-    await until(look, what=f"{node} to be registered", within_s=WITHIN_S)
+    await poll_until(look, what=f"{node} to be registered", within_s=WITHIN_S)
 
 
 async def submitted(client: httpx2.AsyncClient) -> list[str]:
@@ -77,7 +77,7 @@ async def holds_work(node: str, client: httpx2.AsyncClient) -> None:
     async def look() -> bool | None:
         return (await client.get(f"/api/v1/nodes/{node}")).json()["held"] > 0 or None
 
-    await until(look, what=f"{node} to hold work", within_s=WITHIN_S)
+    await poll_until(look, what=f"{node} to hold work", within_s=WITHIN_S)
 
 
 async def ended(execution: str, client: httpx2.AsyncClient) -> str:
@@ -85,15 +85,15 @@ async def ended(execution: str, client: httpx2.AsyncClient) -> str:
         state = str((await client.get(f"/api/v1/executions/{execution}")).json()["state"])
         return state if state in TERMINAL | PARKED else None
 
-    return await until(look, what=f"the end of {execution}", within_s=WITHIN_S)
+    return await poll_until(look, what=f"the end of {execution}", within_s=WITHIN_S)
 
 
 async def ends_as_emptied(pod: Pod) -> None:
     async def look() -> bool | None:
         assert pod.mark is not None
-        return not local_process.is_running(pod.mark) or None
+        return not process_sessions.is_running(pod.mark) or None
 
-    await until(look, what=f"{pod.name} to end", within_s=WITHIN_S)
+    await poll_until(look, what=f"{pod.name} to end", within_s=WITHIN_S)
     assert "emptied" in pod.log.read_text()
 
 
@@ -106,7 +106,7 @@ async def votes(pod: Pod, client: httpx2.AsyncClient) -> None:
     async def look() -> bool | None:
         return pod.name in (await client.get("/api/v1/cluster")).json()["voters"] or None
 
-    await until(look, what=f"{pod.name} to vote", within_s=WITHIN_S)
+    await poll_until(look, what=f"{pod.name} to vote", within_s=WITHIN_S)
 
 
 async def comes_back_with_an_empty_volume(pod: Pod, client: httpx2.AsyncClient) -> None:
@@ -133,7 +133,7 @@ async def renews(pod: Pod, signer: str, workers: set[str]) -> None:
         seen = {one["node"]: one["signed_by"] for one in told["seen"]}
         return shown | {seen.get(worker, signer) for worker in workers} == {signer} or None
 
-    await until(look, what=f"{pod.name} to renew its certificates", within_s=WITHIN_S)
+    await poll_until(look, what=f"{pod.name} to renew its certificates", within_s=WITHIN_S)
 
 
 async def change_of_authority(voters: list[Pod], worker: Pod) -> None:
@@ -143,15 +143,15 @@ async def change_of_authority(voters: list[Pod], worker: Pod) -> None:
     ca.write_bytes(pods.secrets[pods.authority]["tls.crt"])
     key.write_bytes(pods.secrets[pods.authority]["tls.key"])
     for name in ("trust", "sign", "forget"):
-        step = ca_files.step(ca, key)
+        step = ca_files.next_rotation_step(ca, key)
         assert step.name == name
-        ca_files.take(step, ca, key)
+        ca_files.apply_rotation_step(step, ca, key)
         pods.secrets[pods.authority] = {"tls.crt": ca.read_bytes(), "tls.key": key.read_bytes()}
         for pod in (*voters, worker):
             pod.mount()
-        signer = authorities.pem(authorities.parse(ca.read_bytes())[:1])
+        signer = certificate_authorities.to_pem(certificate_authorities.parse(ca.read_bytes())[:1])
         for pod in voters:
-            await renews(pod, authorities.fingerprint(signer), {worker.name})
+            await renews(pod, certificate_authorities.fingerprint(signer), {worker.name})
 
 
 async def test_a_stopped_pod_is_empty_before_it_ends_and_nothing_is_lost(folder: Path) -> None:
@@ -182,7 +182,7 @@ async def test_a_stopped_pod_is_empty_before_it_ends_and_nothing_is_lost(folder:
             victim.stop()
             assert victim.mark is not None
             grace_s = victim.spec["terminationGracePeriodSeconds"]
-            await local_process.until_gone(victim.mark, within_s=grace_s)
+            await process_sessions.wait_until_exited(victim.mark, within_s=grace_s)
             states = [await ended(execution, elsewhere) for execution in executions]
             assert states == ["COMPLETED"] * WORK
 

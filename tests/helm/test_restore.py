@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from molecule.cli import serve
-from molecule.node.opening import open_data
-from molecule.offline import copies
+from molecule.cli.local import serve
+from molecule.node.wiring.startup import open_data
+from molecule.offline import replica_reader
 from tests.adapters.offline.backups import KEY_TEXT, make
 from tests.helm.chart import render
 from tests.helm.pods import Pods
@@ -31,8 +31,11 @@ async def test_the_first_voter_goes_on_with_the_backup_and_waits_for_nobody(tmp_
     pod.prepare()
     pod.execute(told[1].replace("BACKUP", str(file)))
     place = tmp_path / "pods" / pod.name
-    config = serve.read(place / "etc" / "molecule" / "molecule-0.yaml", {})
-    assert (config.join, (await copies.read(Path(config.data))).configuration.voter_ids) == (
+    config = serve.load_config(place / "etc" / "molecule" / "molecule-0.yaml", {})
+    assert (
+        config.join,
+        (await replica_reader.read(Path(config.data))).configuration.voter_ids,
+    ) == (
         True,
         ("molecule-0",),
     )

@@ -15,9 +15,9 @@ from typing import Final
 
 import pytest
 
-from molecule.cli.local import LocalError
-from molecule.cli.waiting import NotInTime
-from molecule.demo.interrupts import Interrupts
+from molecule.cli.client.polling import PollTimeout
+from molecule.cli.local.local_cluster import LocalClusterError
+from molecule.demo.interrupts import InterruptHandler
 from tests.cluster.cluster import Cluster
 from tests.patterns import customers_both_ways, nightly_flights, price_and_stock
 
@@ -44,7 +44,7 @@ class ProgressLog:
         sys.stdout.flush()
 
 
-async def _run(name: str, log: ProgressLog, interrupts: Interrupts) -> None:
+async def _run(name: str, log: ProgressLog, interrupts: InterruptHandler) -> None:
     pattern = RUNNABLE_PATTERNS[name]
     with interrupts.cancelling(), tempfile.TemporaryDirectory(prefix="molecule-pattern-") as folder:
         log("starting servers and three nodes")
@@ -61,7 +61,7 @@ def main() -> int:
     parser.add_argument("name", choices=sorted(RUNNABLE_PATTERNS))
     arguments = parser.parse_args()
     log = ProgressLog()
-    interrupts = Interrupts(lambda: log("stopping all servers and nodes"))
+    interrupts = InterruptHandler(lambda: log("stopping all servers and nodes"))
     try:
         asyncio.run(_run(arguments.name, log, interrupts))
     except pytest.skip.Exception as missing:
@@ -71,7 +71,7 @@ def main() -> int:
         return 2
     except (KeyboardInterrupt, asyncio.CancelledError):
         return 128 + (interrupts.first or signal.SIGINT)
-    except (AssertionError, LocalError, NotInTime, OSError) as error:
+    except (AssertionError, LocalClusterError, PollTimeout, OSError) as error:
         sys.stderr.write(f"pattern: {error or 'a check failed'}\n")
         return 1
     return 0

@@ -18,8 +18,8 @@ from typing import Any, Final
 import httpx2
 from aiohttp import web
 
-from molecule.cli.local_files import HOST
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
+from molecule.cli.local.cluster_folder import HOST
 
 KEY: Final = "a-common-word"
 _WITHIN_S: Final = 120
@@ -70,7 +70,7 @@ class Crm:
                         assert response.json()["retryable"], response.text
                 return None
 
-            await until(accepted, what="a listener to accept the webhook", within_s=_WITHIN_S)
+            await poll_until(accepted, what="a listener to accept the webhook", within_s=_WITHIN_S)
 
     async def _show(self, request: web.Request) -> web.Response:
         found = self.customers.get(request.match_info["id"])

@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from typing import Any, Final
 
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
 from tests.cluster.cluster import Cluster
 from tests.components import postgresql_server
 from tests.components.postgresql_server import Server
@@ -99,7 +99,7 @@ class CustomerSystems:
             listed = await cluster.get("/api/v1/deadletters", process="match-customer")
             return next((str(each["error_code"]) for each in listed.json()["items"]), None)
 
-        code = await until(dead_letter_code, what="a dead letter", within_s=120)
+        code = await poll_until(dead_letter_code, what="a dead letter", within_s=120)
         await self.run("UPDATE customers SET mail = 'cy@example.com' WHERE number = '99'")
         expected["99"] = ("Cy", "cy@example.com")
         return code
@@ -110,7 +110,7 @@ class CustomerSystems:
         async def equal() -> bool | None:
             return (await self.in_database() == expected == self.in_crm()) or None
 
-        await until(equal, what="the same customers on both sides", within_s=within_s)
+        await poll_until(equal, what="the same customers on both sides", within_s=within_s)
 
 
 async def kill_active_node(cluster: Cluster, systems: CustomerSystems) -> str:
@@ -121,7 +121,7 @@ async def kill_active_node(cluster: Cluster, systems: CustomerSystems) -> str:
         found = str(shown["deployments"][0]["trigger_node"])  # empty while it moves
         return found or None if len(systems.crm.sent) > 2 else None
 
-    node = await until(under_way, what="the first matches", within_s=120)
+    node = await poll_until(under_way, what="the first matches", within_s=120)
     await cluster.kill(node)
     return node
 

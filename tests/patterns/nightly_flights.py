@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from molecule.cli.waiting import until
-from molecule.demo import outside
+from molecule.cli.client.polling import poll_until
+from molecule.demo import external_systems as demo_external_systems
 from tests.cluster.cluster import Cluster
 from tests.cluster.patience import insisted
 from tests.connectors import file_servers, seaweedfs_server
@@ -55,7 +55,7 @@ class FlightSystems:
 
     def deliver(self) -> int:
         """Upload one file per airport and return the number of flights."""
-        rows = outside.flights()
+        rows = demo_external_systems.flights()
         for airport in AIRPORTS:
             text = io.StringIO()
             writer = csv.DictWriter(text, rows[0])
@@ -100,7 +100,7 @@ def expected() -> tuple[Totals, list[tuple[str, str, str, str]]]:
     """Compute the expected totals and invalid rows directly from the flight data."""
     totals: Totals = defaultdict(int)
     invalid_rows = []
-    for row in outside.flights():
+    for row in demo_external_systems.flights():
         day = "-".join((row["year"], row["month"].zfill(2), row["day"].zfill(2)))
         group = (row["origin"], day, row["carrier"])
         if row["dep_delay"] == "NA":
@@ -136,7 +136,7 @@ async def kill_active_node(cluster: Cluster, systems: FlightSystems, execution: 
 
     # Poll often, because the other files follow quickly.
     what = "the first file to be processed"
-    done = await until(first_done, what=what, within_s=120, pause_s=0.02)
+    done = await poll_until(first_done, what=what, within_s=120, pause_s=0.02)
     assert len(done) < len(AIRPORTS), "the batch finished before the node could be killed"
     node = str((await cluster.show(execution))["node"])
     await cluster.kill(node)
@@ -165,6 +165,6 @@ async def run_scenario(
     totals, invalid_rows = expected()
     assert await systems.totals() == totals, "the totals do not match the flight data"
     assert systems.invalid_rows() == invalid_rows, "the reports must list each invalid row once"
-    for name in await systems.objects():
+    for name in await systems.json_types():
         log(f"in the bucket: {name}")
     log(f"totals cover {sum(totals.values()):,} flights; reports list {len(invalid_rows)} bad rows")

@@ -10,7 +10,7 @@ from typing import Final
 import httpx2
 import psutil
 
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
 from tests.cluster.cluster import NODES, Cluster
 from tests.cluster.patience import until_shown
 from tests.components import postgresql_server
@@ -65,7 +65,7 @@ class Databases:
                     port = await observer.fetchval(_WAITS_FOR_A_LOCK)
                     return None if port is None else int(port)
 
-                port = await until(
+                port = await poll_until(
                     waiting_port, what=f"a query that waits for {table}", within_s=120
                 )
             node = _node_at(cluster, port)
@@ -125,7 +125,7 @@ async def run_scenario(cluster: Cluster, databases: Databases, log: Callable[[st
         again = await cluster.post("/in/dev/reservations", wanted, key="basket-4711")
         return again if again.is_success else None
 
-    again = await until(reserved, what="the reservation", within_s=120)
+    again = await poll_until(reserved, what="the reservation", within_s=120)
     log(f"a retry with the same idempotency key receives: {again.status_code} {again.text}")
     stock = await databases.stock()
     assert stock == {"A-1": (1, [3])}, stock

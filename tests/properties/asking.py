@@ -2,9 +2,9 @@
 
 from typing import Any
 
-from molecule.cluster import parts
-from molecule.cluster.state import ClusterState
-from molecule.model.execution import ExecutionState
+from molecule.cluster.rules import child_executions
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.properties import alert_words, credential_words, lever_words, part_words, queue_words
 from tests.properties.beginning import ENVIRONMENT, PROCESSES
@@ -16,7 +16,7 @@ def decide(state: ClusterState, a: int, b: int, c: int, _d: int) -> dict[str, An
     execution = waiting[a % len(waiting)] if waiting else None
     asked = execution.progress.awaited if execution and execution.progress else ()
     # No question has the name of the end of a part.
-    awaited = [one for one in asked if not parts.is_end_of_one(one.name)]
+    awaited = [one for one in asked if not child_executions.is_completion_signal(one.name)]
     name, correlation = awaited[b % len(awaited)] if awaited and b % 5 else ("x", "")
     signal = wire.SignalExecution(
         execution=execution.id if execution else "x",

@@ -1,6 +1,6 @@
 """How every log begins: a leader, an environment, a version of each process."""
 
-from molecule.cluster.state import RULES_VERSION
+from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.properties.model_parts import (
     EXPIRES,

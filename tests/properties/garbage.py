@@ -6,7 +6,7 @@ from typing import Any
 from google.protobuf.descriptor import FieldDescriptor
 from google.protobuf.message import Message
 
-from molecule.cluster.state import RULES_VERSION
+from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.properties import logs
 

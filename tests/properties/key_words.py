@@ -2,10 +2,10 @@
 
 from typing import Any
 
-from molecule.cluster import claims
-from molecule.cluster.key_rows import TableName
-from molecule.cluster.state import ClusterState
-from molecule.model.ids import ExecutionId
+from molecule.cluster.rules import key_claims
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.key_table import TableName
+from molecule.model.naming.ids import ExecutionId
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.properties.beginning import ENVIRONMENT
 from tests.properties.model_parts import Run
@@ -60,7 +60,7 @@ def told(state: ClusterState) -> tuple[dict[str, tuple[str, str]], set[tuple[str
     """Rows and claims that count, as the machine has them."""
     table = state.key_tables.get(TableName(ENVIRONMENT, "stock"))
     rows = table.rows.items() if table is not None else ()
-    names = {claims.name_of(ENVIRONMENT, "s", key): key for key in "kl"}
+    names = {key_claims.claim_id(ENVIRONMENT, "s", key): key for key in "kl"}
     held = {
         (names[name], str(claim.execution), claim.until_ms)
         for name, claim in state.claims.items()

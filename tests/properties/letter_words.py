@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import Any
 
-from molecule.cluster.state import ClusterState
+from molecule.cluster.state.cluster_state import ClusterState
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.properties.beginning import ENVIRONMENT
 from tests.properties.model_parts import KEEPS

@@ -1,10 +1,10 @@
-"""Levers and actions for many, as logs say them; `cluster/lever_invariants.py` tells what holds."""
+"""Levers and actions for many, as logs say them; `cluster/invariants/override_checks.py` tells what holds."""
 
 from typing import Any
 
-from molecule.cluster import bulk
-from molecule.cluster.state import ClusterState
-from molecule.model.ids import ProcessName
+from molecule.cluster.handlers import bulk_commands
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.model.naming.ids import ProcessName
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.properties.beginning import ENVIRONMENT, PROCESSES
 
@@ -21,9 +21,13 @@ def begin(state: ClusterState, a: int, b: int, _c: int, _d: int) -> dict[str, An
 
 def work(state: ClusterState, a: int, b: int, c: int, _d: int) -> dict[str, Any]:
     """A leader, perhaps an old one, does the next items, perhaps once more."""
-    running = bulk.running(state)
+    running = bulk_commands.running(state)
     one = running[a % len(running)] if running else None
-    items = (one.items[:2] if c % 5 == 4 else bulk.open_items(one, 1 + b % 3)) if one else ["e0"]
+    items = (
+        (one.items[:2] if c % 5 == 4 else bulk_commands.open_items(one, 1 + b % 3))
+        if one
+        else ["e0"]
+    )
     steps = []
     for item in items:
         kind: dict[str, Any] = {"cancel_execution": wire.CancelExecution(execution=item)}
@@ -38,14 +42,14 @@ def work(state: ClusterState, a: int, b: int, c: int, _d: int) -> dict[str, Any]
 
 def stop(state: ClusterState, a: int, _b: int, _c: int, _d: int) -> dict[str, Any]:
     """A person has enough of it."""
-    known = list(state.steering.bulks)
+    known = list(state.controls.bulks)
     return {"stop_bulk": wire.StopBulk(bulk=known[a % len(known)] if known else "none")}
 
 
 def trigger(state: ClusterState, a: int, b: int, c: int, _d: int) -> dict[str, Any]:
     """A trigger is paused for a while, fires or goes back."""
     if a % 3:
-        paused = not state.steering.triggers
+        paused = not state.controls.triggers
         said = wire.PauseTrigger(environment=ENVIRONMENT, process=_TRIGGERED, paused=paused)
         return {"pause_trigger": said}
     order = wire.OrderTrigger(
@@ -57,7 +61,7 @@ def trigger(state: ClusterState, a: int, b: int, c: int, _d: int) -> dict[str, A
 def queue(state: ClusterState, a: int, b: int, _c: int, _d: int) -> dict[str, Any]:
     """A queue is paused for a while, or purged."""
     if a % 4:
-        paused = not state.steering.queues
+        paused = not state.controls.queues
         return {"pause_queue": wire.PauseQueue(environment=ENVIRONMENT, queue="p", paused=paused)}
     through = state.serial_last - b
     said = wire.PurgeQueue(environment=ENVIRONMENT, queue="p", through=through, items_max=1 + b)
@@ -66,7 +70,7 @@ def queue(state: ClusterState, a: int, b: int, _c: int, _d: int) -> dict[str, An
 
 def maintain(state: ClusterState, a: int, b: int, _c: int, _d: int) -> dict[str, Any]:
     """The cluster rests, never for long, or nothing would ever run."""
-    known = state.steering.maintenance
+    known = state.controls.maintenance
     if known is None:
         mode = ("accept", "refuse", "")[a % 3]
         return {"set_maintenance": wire.SetMaintenance(mode=mode, for_ms=1_000 * b)}
@@ -109,7 +113,7 @@ def restore(state: ClusterState, a: int, b: int, c: int, _d: int) -> dict[str, A
 
 def notice(state: ClusterState, a: int, b: int, c: int, _d: int) -> dict[str, Any]:
     """The leader has something to tell, or says what came of it."""
-    epoch, kept = state.epoch - (c % 8 == 7), sorted(state.steering.notices)
+    epoch, kept = state.epoch - (c % 8 == 7), sorted(state.controls.notices)
     if a % 2 or not kept:
         severity, ended = ("page", "ticket", "info")[b % 3], c % 3 == 0
         said = wire.Notice(
@@ -120,7 +124,7 @@ def notice(state: ClusterState, a: int, b: int, c: int, _d: int) -> dict[str, An
             at_ms=state.time_ms,
         )
         return {"tell_notices": wire.TellNotices(epoch=epoch, notices=[said])}
-    one = state.steering.notices[kept[b % len(kept)]].notice
+    one = state.controls.notices[kept[b % len(kept)]].notice
     told = wire.RecordNotices.Told(id=one.id, route="r", state=one.state, at_ms=one.at_ms)
     done = [told] if c % 2 else []
     return {"record_notices": wire.RecordNotices(epoch=epoch, told=[told], done=done)}

@@ -2,8 +2,8 @@
 
 from typing import Any
 
-from molecule.cluster.state import ClusterState
-from molecule.model.retention import RetentionClass
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.model.runtime.retention_classes import RetentionClass
 from molecule.wire.v1 import commands_pb2 as wire
 
 

@@ -7,10 +7,10 @@ import random
 from collections.abc import Callable
 from typing import Any
 
-from molecule.cluster import since
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.state import RULES_VERSION, ClusterState
-from molecule.model.ids import ExecutionId, NodeId, ProcessName
+from molecule.cluster.rules import feature_gates
+from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
+from molecule.model.naming.ids import ExecutionId, NodeId, ProcessName
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.properties import asking, draining, key_words, letter_words, stragglers, waits
 from tests.properties.beginning import ENVIRONMENT, PROCESSES, setting_up
@@ -48,7 +48,9 @@ def seeded(seed: int, length: int, *, rules: int = RULES_VERSION) -> list[bytes]
     for index in range(2, length + 2):
         at_ms += chance.choice((0, 10, 1_000, 5_000))
         said = [command(machine.state, chosen(chance)) for _ in range(chance.randint(1, 3))]
-        log.append(entry(at_ms, *(each for each in said if since.needed(each) <= rules)))
+        log.append(
+            entry(at_ms, *(each for each in said if feature_gates.required_rules(each) <= rules))
+        )
         machine.apply_entry(index, 1, log[-1])
     return log
 

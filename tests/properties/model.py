@@ -236,7 +236,7 @@ class Model(KeyWords):
         return None
 
     def record_checkpoint(self, said: wire.RecordCheckpoint) -> bool:
-        run = self._holder(said)
+        run = self._find_owner(said)
         if run is None:
             return False
         if 0 < said.sequence <= run.sequence:
@@ -254,19 +254,19 @@ class Model(KeyWords):
         run.effects = {
             key: effect
             for key, effect in run.effects.items()
-            if effect.open and (effect.once or effect.step not in passed)
+            if effect.open and (effect.try_join or effect.step not in passed)
         }
         return True
 
     def record_intents(self, said: wire.RecordIntents) -> bool:
-        run = self._holder(said)
+        run = self._find_owner(said)
         if run is None:
             return False
         for asked in said.intents:
             known = run.effects.get(asked.effect_key)
             if known and known.known in ("done", "fail"):
                 return False
-            if known and known.once and known.open and known.token != run.token:
+            if known and known.try_join and known.open and known.token != run.token:
                 return False
         for asked in said.intents:
             known = run.effects.get(asked.effect_key)
@@ -278,7 +278,7 @@ class Model(KeyWords):
         return True
 
     def confirm_effects(self, said: wire.ConfirmEffects) -> bool:
-        run = self._holder(said)
+        run = self._find_owner(said)
         if run is None:
             return False
         happened = ("sent", "verified_done")
@@ -298,7 +298,7 @@ class Model(KeyWords):
         return True
 
     def end_attempt(self, said: wire.EndAttempt) -> bool:
-        run = self._holder(said)
+        run = self._find_owner(said)
         if run is None:
             ended = self.find(said.execution)
             is_repeated = ended is not None and 0 < said.token == ended.token_ended
@@ -336,7 +336,7 @@ class Model(KeyWords):
             return False
         for item in said.answers:
             known = run.effects.get(item.effect_key)
-            if known is None or not (known.once and known.open):
+            if known is None or not (known.try_join and known.open):
                 return False
             if item.answer in ("not_done", "ask") and self.time < known.deadline + self.hold_ms:
                 return False
@@ -344,7 +344,7 @@ class Model(KeyWords):
                 return False
         for item in said.answers:
             run.effects[item.effect_key].known = item.answer
-        once = [effect for effect in run.effects.values() if effect.once]
+        once = [effect for effect in run.effects.values() if effect.try_join]
         if not any(effect.known == "" for effect in once):
             failed = run.only_ends or all(e.known == "fail" for e in once)
             self._set(run, "FAILED" if failed else "PENDING")

@@ -2,10 +2,10 @@
 
 from typing import Any
 
-from molecule.cluster import parts
-from molecule.cluster.state import ClusterState
-from molecule.model import dispatches
-from molecule.model.execution import ExecutionState
+from molecule.cluster.rules import child_executions
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.model.naming import dispatch_signals
+from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
 
 
@@ -29,15 +29,15 @@ def wait(state: ClusterState, a: int, _b: int, _c: int, _d: int) -> dict[str, An
     whole = [
         one
         for one in state.executions.values()
-        if one.state is ExecutionState.ASSIGNED and parts.are_open(one)
+        if one.state is ExecutionState.ASSIGNED and child_executions.any_unfinished(one)
     ]
     execution = whole[a % len(whole)] if whole else None
-    ends = parts.open_of(state, execution) if execution else []
+    ends = child_executions.unfinished(state, execution) if execution else []
     said = wire.EndAttempt(
         execution=execution.id if execution else "x",
         token=execution.token if execution else 0,
         state="WAITING",
-        awaited=[wire.Awaited(name=dispatches.signal_of(one.id)) for one in ends],
+        awaited=[wire.Awaited(name=dispatch_signals.completion_signal(one.id)) for one in ends],
     )
     return {"end_attempt": said}
 

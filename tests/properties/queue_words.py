@@ -1,15 +1,15 @@
 """Items that executions put and take, and triggers submit, as logs say it.
 
-The slow model knows nothing of them: what holds is told by `cluster/item_invariants.py`.
+The slow model knows nothing of them: what holds is told by `cluster/invariants/queue_checks.py`.
 """
 
 from typing import Any
 
-from molecule.cluster.execution import Execution
-from molecule.cluster.item import QueueName
-from molecule.cluster.state import ClusterState
-from molecule.model.execution import ExecutionState
-from molecule.model.ids import ProcessName
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.execution import Execution
+from molecule.cluster.state.queue_item import QueueName
+from molecule.model.naming.ids import ProcessName
+from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.properties.beginning import ENVIRONMENT
 

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from molecule.cluster.state import ClusterState
+from molecule.cluster.state.cluster_state import ClusterState
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.properties.model_parts import PARKED, PASSES, TERMINAL, Late, Run
 from tests.properties.waits import Waits

@@ -3,10 +3,12 @@
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from molecule.cluster import invariants, losses, undoing
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.execution import Execution
-from molecule.cluster.outcome import Applied
+from molecule.cluster.invariants import state_checks
+from molecule.cluster.lifecycle import compensation
+from molecule.cluster.rules import failover_tracking
+from molecule.cluster.state.execution import Execution
+from molecule.cluster.state.outcome import Applied
 from tests.properties import beginning, key_words, logs
 from tests.properties.model import Model
 from tests.properties.model_parts import Run
@@ -15,7 +17,7 @@ from tests.properties.model_parts import Run
 _KINDS = st.sampled_from(
     [kind for kind in range(logs.KINDS_OF_THE_MODEL) for _ in range(logs.WEIGHTS[kind])]
 )
-_RULES = undoing.RULES - 1
+_RULES = compensation.RULES - 1
 """The model knows nothing of what is undone."""
 _NUMBER = st.integers(0, 11)
 CHOICES = st.tuples(_KINDS, _NUMBER, _NUMBER, _NUMBER, _NUMBER)
@@ -46,9 +48,9 @@ def test_machine_agrees_with_the_model(steps: list[tuple[int, logs.Choice]]) -> 
         )
         assert machine.state.token_last >= tokens_before
         assert not result.changes.alarms
-        assert invariants.broken(machine.state) == []
+        assert state_checks.violations(machine.state) == []
         assert told(machine) == expected(model)
-        assert lost(machine) == model.losses[-losses.LOSSES_MAX :]
+        assert lost(machine) == model.losses[-failover_tracking.REPORTS_MAX :]
         assert key_words.told(machine.state) == (model.rows, model.claims())
         assert able(machine) == {run.name for run in model.runs if model.may_start(run)}
 

@@ -11,9 +11,9 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from molecule.cluster import invariants
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.outcome import Rejected, StopNode
+from molecule.cluster.invariants import state_checks
+from molecule.cluster.state.outcome import Rejected, StopNode
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.properties import beginning, garbage, logs
 
@@ -38,7 +38,7 @@ def test_garbage_is_refused_and_breaks_nothing(seed: int) -> None:
         result = machine.apply_entry(machine.index + 1, 1, logs.entry(at_ms, *commands))
         assert len(result.outcomes) == len(commands)
         assert not result.changes.alarms, result.changes.alarms
-        assert invariants.broken(machine.state) == []
+        assert state_checks.violations(machine.state) == []
         machine.take_dirty()
     restored = StateMachine.restore(
         machine.rows(), index=machine.index, term=1, rolling_hash=machine.rolling_hash
@@ -78,7 +78,7 @@ def test_restored_state_goes_on_like_the_original(seed: int, cut: int) -> None:
         other = restored.apply_entry(restored.index + 1, 1, data)
         assert one.outcomes == other.outcomes
         assert one.changes.timeline == other.changes.timeline
-        assert invariants.broken(restored.state) == []
+        assert state_checks.violations(restored.state) == []
     assert restored.state_hash() == original.state_hash()
     assert restored.rolling_hash == original.rolling_hash
 

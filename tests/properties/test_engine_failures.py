@@ -9,16 +9,16 @@ from typing import Any
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from molecule.definition.built import RunnableProcess
-from molecule.definition.definition import MaxFailed, OnError, StepNode
-from molecule.engine import beginning
-from molecule.engine.beginning import Asked
-from molecule.engine.documents import lineage
-from molecule.engine.instructions import FailedDocument, Finish
+from molecule.definition.process.model import MaxFailed, OnError, StepNode
+from molecule.definition.resources.build_results import RunnableProcess
+from molecule.engine.control import start_at_step
+from molecule.engine.control.start_at_step import RedriveRequest
+from molecule.engine.protocol.instructions import FailedDocument, Finish
+from molecule.engine.state.document_lists import lineage
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import Conflict, InvalidInput
-from molecule.model.execution import ExecutionState
-from molecule.model.ids import DocumentId
+from molecule.model.naming.ids import DocumentId
+from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.executions import Crashed, Execution, a_process, at_points, documents
 from tests.fakes.target import Target
 from tests.properties.trees import Numbering, Step, trees, written
@@ -175,7 +175,7 @@ def kept(process: RunnableProcess, chance: random.Random) -> RunnableProcess:
 def may_go_on(process: RunnableProcess, letter: FailedDocument) -> bool:
     """Whether a person need not be asked before it is re-driven."""
     failure = letter.failure
-    asked = Asked(
+    asked = RedriveRequest(
         letter.stood_at,
         letter.stood_at,
         failure.step,
@@ -184,7 +184,7 @@ def may_go_on(process: RunnableProcess, letter: FailedDocument) -> bool:
         may_repeat=False,
     )
     try:
-        beginning.check(process.definition, asked)
+        start_at_step.check_redrive(process.definition, asked)
     except (Conflict, InvalidInput):
         return False
     return True

@@ -6,9 +6,9 @@ import orjson
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from molecule.component import parts
+from molecule.component import streaming_split
 from molecule.model.effect import ErrorClass
-from molecule.model.execution import ExecutionState
+from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.executions import Execution, a_process, at_points, documents
 from tests.fakes.target import Target
 from tests.properties.test_engine_crashes import without_reads
@@ -60,7 +60,7 @@ def test_a_stored_document_has_the_effects_of_one_in_memory_whatever_the_crashes
     streamed = Execution(process, (), target=target, crash=at_points(crashes), seed=seed)
     streamed.given = documents(streamed.stored.keep("lines.json", lines))
     streamed.signal("go")
-    with mock.patch.object(parts, "_RECORDS", at_a_time):
+    with mock.patch.object(streaming_split, "_BATCH_RECORDS", at_a_time):
         finish = streamed.run()
 
     assert finish.state is state is ExecutionState.COMPLETED

@@ -6,7 +6,8 @@ import orjson
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from molecule.definition import environment_text, package
+from molecule.definition import package
+from molecule.definition.resources import environment_export
 from tests.unit.definition.builders import REGISTRY
 
 PROCESS = b"molecule: 1\nprocess: p\nsteps:\n  - {id: see, type: log, message: hello}\n"
@@ -53,4 +54,4 @@ def test_what_is_written_is_read_as_it_was(values: Any, address: Any) -> None:
         "connections": {"desk": address},
         "triggers": {"p": True},
     }
-    assert settings_of(environment_text.write(wanted)) == wanted
+    assert settings_of(environment_export.format_environment(wanted)) == wanted

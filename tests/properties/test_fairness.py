@@ -6,11 +6,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.outcome import Applied
+from molecule.cluster.state.outcome import Applied
 from molecule.config import Limits, Timing
-from molecule.model.ids import ExecutionId
+from molecule.model.naming.ids import ExecutionId
 from molecule.scheduler.liveness import Liveness
-from molecule.scheduler.plan import Moment, plan
+from molecule.scheduler.planner import Moment, plan
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.properties import logs
 

@@ -3,15 +3,16 @@
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from molecule.cluster import gates, invariants
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.outcome import Applied
+from molecule.cluster.invariants import state_checks
+from molecule.cluster.rules import connection_gates
+from molecule.cluster.state.outcome import Applied
 from molecule.config import Limits
-from molecule.model.execution import ExecutionState
-from molecule.scheduler.gates import releases
+from molecule.model.runtime.execution_states import ExecutionState
+from molecule.scheduler.gate_releases import plan_releases
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import ENVIRONMENT
-from tests.unit.cluster.test_gates import a_replica, activate, crm, hold
+from tests.unit.cluster.rules.test_connection_gates import a_replica, activate, crm, hold
 
 S = ExecutionState
 MOVES = st.lists(
@@ -35,7 +36,7 @@ class Story:
         self.replica = a_replica(slots=100)
         self.submitted = 0
 
-    def play(self, kind: str, number: int) -> None:
+    def execute(self, kind: str, number: int) -> None:
         replica = self.replica
         passed = list(crm(replica).passes)
         match kind:
@@ -65,13 +66,13 @@ class Story:
                 name = names[number % len(names)]
                 replica.say(cancel_execution=wire.CancelExecution(execution=name))
             case "steer":
-                self.steer(("pause", "resume", "trip", "reset")[number % 4])
+                self.set_override(("pause", "resume", "trip", "reset")[number % 4])
             case "lost" if passed:
                 name = passed[number % len(passed)]
                 replica.end(name, replica.execution(name).token, "PENDING")
-        assert invariants.broken(replica.state) == []
+        assert state_checks.violations(replica.state) == []
 
-    def steer(self, lever: str) -> None:
+    def set_override(self, lever: str) -> None:
         """A person holds all calls back, or lets them go."""
         said = wire.SteerConnection(environment=ENVIRONMENT, connection="crm", lever=lever)
         assert isinstance(self.replica.say(steer_connection=said), Applied)
@@ -97,14 +98,16 @@ class Story:
         replica = self.replica
         connection = crm(replica)
         waiting = [name for _, name in connection.waiting]
-        phase = gates.phase(connection, time_ms=replica.at_ms)
-        planned = list(releases(replica.state, time_ms=replica.at_ms, limits=Limits()))
+        phase = connection_gates.phase(connection, time_ms=replica.at_ms)
+        planned = list(plan_releases(replica.state, time_ms=replica.at_ms, limits=Limits()))
         names = [release.execution for release in planned]
         assert names == sorted(waiting)[: len(names)]
         assert not names or phase != "open"
         for release in planned:
             assert isinstance(replica.say(release_execution=release), Applied)
-        fresh = [at for at in connection.passes.values() if at + gates.PASS_MS > replica.at_ms]
+        fresh = [
+            at for at in connection.passes.values() if at + connection_gates.PASS_MS > replica.at_ms
+        ]
         if phase == "half_open":
             assert len(fresh) <= 1 + connection.successes
         for name in names:
@@ -127,7 +130,7 @@ class Story:
         """The target works: everybody goes on, and the gate closes."""
         replica = self.replica
         for lever in ("resume", "reset"):
-            self.steer(lever)
+            self.set_override(lever)
         for _ in range(200):
             replica.at_ms += 61_000
             self.told()
@@ -152,7 +155,7 @@ def test_the_laws_of_a_breaker_hold_under_any_schedule(moves: list[tuple[str, in
     story = Story()
     activate(story.replica, "v2")
     for kind, number in moves:
-        story.play(kind, number)
+        story.execute(kind, number)
     machine = story.replica.machine
     twin = StateMachine.restore(machine.rows(), index=machine.index, term=1, rolling_hash=b"")
     assert twin.state_hash() == machine.state_hash()

@@ -7,9 +7,9 @@ from copy import deepcopy
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from molecule.definition.definition import MaxFailed
+from molecule.definition.process.model import MaxFailed
 from molecule.model.effect import ErrorClass
-from molecule.model.execution import ExecutionState
+from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.executions import Execution, a_process, at_points, documents
 from tests.fakes.target import Target
 from tests.properties.handing_back import HandedBack

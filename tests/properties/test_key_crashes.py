@@ -6,10 +6,10 @@ from typing import Any
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from molecule.cluster import invariants
-from molecule.cluster.key_rows import TableName
-from molecule.engine.instructions import Instruction, StartTimer
-from molecule.model.execution import ExecutionState
+from molecule.cluster.invariants import state_checks
+from molecule.cluster.state.key_table import TableName
+from molecule.engine.protocol.instructions import Instruction, StartTimer
+from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.fakes.executions import Crashed, a_process, at_points, documents
 from tests.fakes.keyed import KeyedExecution
@@ -48,7 +48,7 @@ def check_every_kind(execution: KeyedExecution, target: Target) -> None:
     assert len(set(target.received)) == 3
     assert rows(execution.replica, "stock") == {}
     assert rows(execution.replica, "seen") == dict.fromkeys(("d0", "d1", "d2"), '{"n":2}')
-    assert invariants.broken(execution.replica.state) == []
+    assert state_checks.violations(execution.replica.state) == []
     assert len(execution.replica.state.claims) == 3
 
 
@@ -151,7 +151,7 @@ def test_of_two_that_race_exactly_one_wins(
     assert [len(one.finishes[-1].documents) for one in (first, second)].count(1) == 1
     if kind is LOCK:
         assert rows(replica, "locks") == {"one": f'"{winners.pop()}"'}
-    assert invariants.broken(replica.state) == []
+    assert state_checks.violations(replica.state) == []
 
 
 TRIED_AGAIN = """

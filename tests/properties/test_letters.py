@@ -6,11 +6,11 @@ from typing import Any
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from molecule.cluster import invariants
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.execution import Execution
-from molecule.cluster.outcome import Applied
-from molecule.model.execution import ExecutionState
+from molecule.cluster.invariants import state_checks
+from molecule.cluster.state.execution import Execution
+from molecule.cluster.state.outcome import Applied
+from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import ENVIRONMENT, Replica
 
@@ -42,13 +42,13 @@ class Story:
     def redrives(self) -> None:
         if not self.open:
             return
-        letter, execution = self.open.pop(self.chance.randrange(len(self.open)))
+        letter, execution = self.open.pop(self.rng.randrange(len(self.open)))
         name = self._accept(redrive=wire.Redrive(letter=self._ref(letter, execution)))
         self.place[name] = self.place[execution]
 
     def discards(self) -> None:
         if self.open:
-            letter, execution = self.open.pop(self.chance.randrange(len(self.open)))
+            letter, execution = self.open.pop(self.rng.randrange(len(self.open)))
             said = wire.DiscardLetter(letter=self._ref(letter, execution))
             assert isinstance(self.replica.say(discard_letter=said), Applied)
 
@@ -59,7 +59,7 @@ class Story:
         """
         ready = [one for one in self.replica.state.executions.values() if one.ready_serial]
         if ready:
-            name = self.chance.choice(ready).id
+            name = self.rng.choice(ready).id
             if self.limit == 1:
                 assert all(self.place[former] >= self.place[name] for _, former in self.open)
             assert isinstance(self.replica.assign(name, "n1"), Applied)
@@ -71,9 +71,9 @@ class Story:
     def ends(self) -> None:
         held = self.held()
         if held:
-            one = self.chance.choice(held)
-            letters = [wire.DeadLetter(document="d")] * self.chance.choice((0, 0, 1, 2))
-            state = self.chance.choice(("COMPLETED", "FAILED"))
+            one = self.rng.choice(held)
+            letters = [wire.DeadLetter(document="d")] * self.rng.choice((0, 0, 1, 2))
+            state = self.rng.choice(("COMPLETED", "FAILED"))
             result = self.replica.end(one.id, one.token, state, dead_letters=letters)
             rows = result.changes.dead_letters
             self.open.extend((f"{row.index}.{row.number}", one.id) for row in rows)
@@ -105,7 +105,7 @@ def test_nobody_overtakes_an_open_letter_and_all_come_to_their_end(seed: int, li
     does = (story.submits, story.redrives, story.discards, story.starts, story.ends)
     for _ in range(60):
         chance.choices(does, weights=(3, 3, 1, 6, 6))[0]()
-        assert invariants.broken(state) == []
+        assert state_checks.violations(state) == []
         assert len(story.held()) <= limit
     machine = story.replica.machine
     restored = StateMachine.restore(machine.rows(), index=state.index, term=1, rolling_hash=b"x")

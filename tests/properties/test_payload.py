@@ -4,8 +4,8 @@ import orjson
 from hypothesis import given
 from hypothesis import strategies as st
 
-from molecule.model import payload
 from molecule.model.document import DocumentRef, Stored
+from molecule.model.encoding import payload
 
 _TEXTS = st.sampled_from(["$bytes", "$map", "a", '"$', "\\", "ä"]) | st.text(max_size=3)
 _STORED = st.builds(
@@ -22,7 +22,7 @@ _VALUES = st.recursive(
 def test_a_value_comes_back_as_it_was(value: object) -> None:
     encoded = payload.encode_value(value)
     # What the short way must not differ from.
-    marked = payload._marked(value)
+    marked = payload._add_tags(value)
     assert encoded == orjson.dumps(marked, option=orjson.OPT_SORT_KEYS)
     assert payload.decode_value(encoded) == value
 

@@ -7,16 +7,16 @@ Of a worker that died, each request is under way for as long as it possibly can 
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from molecule.cluster import invariants
-from molecule.cluster.outcome import Applied
+from molecule.cluster.invariants import state_checks
+from molecule.cluster.state.outcome import Applied
 from molecule.config import Limits
-from molecule.model.execution import ExecutionState
-from molecule.model.ids import NodeId
-from molecule.scheduler.gates import releases
+from molecule.model.naming.ids import NodeId
+from molecule.model.runtime.execution_states import ExecutionState
+from molecule.scheduler.gate_releases import plan_releases
 from molecule.wire.v1 import commands_pb2 as wire
-from molecule.worker.places import under_way_ms
+from molecule.worker.attempts.concurrency_slots import under_way_ms
 from tests.unit.cluster.builders import ENVIRONMENT
-from tests.unit.cluster.test_gates import a_replica, crm, hold
+from tests.unit.cluster.rules.test_connection_gates import a_replica, crm, hold
 
 S = ExecutionState
 AT_ONCE = 3
@@ -50,7 +50,7 @@ class Story:
         """Until when each can be, by execution, token and number."""
         self.said: list[dict[str, wire.TakePlace | wire.GivePlace]] = []
 
-    def play(self, kind: str, number: int) -> None:
+    def execute(self, kind: str, number: int) -> None:
         replica = self.replica
         running = sorted(
             one.id for one in replica.state.executions.values() if one.state is S.ASSIGNED
@@ -82,7 +82,7 @@ class Story:
                 replica.say(cancel_execution=wire.CancelExecution(execution=name))
         assert len(self.under_way) <= AT_ONCE
         assert len(crm(replica).places) <= AT_ONCE
-        assert invariants.broken(replica.state) == []
+        assert state_checks.violations(replica.state) == []
 
     def hand(self, name: Name) -> None:
         """It is answered, and the next request of its execution wants its place."""
@@ -159,7 +159,7 @@ class Story:
     def round(self) -> None:
         replica = self.replica
         waiting = [name for _, name in crm(replica).waiting]
-        planned = list(releases(replica.state, time_ms=replica.at_ms, limits=Limits()))
+        planned = list(plan_releases(replica.state, time_ms=replica.at_ms, limits=Limits()))
         assert [release.execution for release in planned] == waiting[: len(planned)]
         for release in planned:
             assert isinstance(replica.say(release_execution=release), Applied)
@@ -185,7 +185,7 @@ def test_never_more_are_under_way_than_may_be_at_once(
 ) -> None:
     story = Story()
     for kind in ("start", "ask", "ask", "ask"):
-        story.play(kind, 0)
+        story.execute(kind, 0)
     for kind, number in moves:
-        story.play(kind, number)
+        story.execute(kind, number)
     story.finish()

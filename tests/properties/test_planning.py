@@ -5,13 +5,14 @@ import random
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from molecule.cluster import invariants, queues
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.outcome import Applied
+from molecule.cluster.invariants import state_checks
+from molecule.cluster.rules import run_queues
+from molecule.cluster.state.outcome import Applied
 from molecule.config import Limits, Timing
-from molecule.model.execution import ExecutionState
+from molecule.model.runtime.execution_states import ExecutionState
 from molecule.scheduler.liveness import Liveness
-from molecule.scheduler.plan import Moment, Planned, plan
+from molecule.scheduler.planner import Moment, PlannedCommand, plan
 from tests.properties import garbage, logs
 
 
@@ -26,7 +27,7 @@ def a_state(seed: int, *, spoiled: bool) -> StateMachine:
     return machine
 
 
-def a_round(machine: StateMachine, *, limits: Limits) -> list[Planned]:
+def a_round(machine: StateMachine, *, limits: Limits) -> list[PlannedCommand]:
     liveness = Liveness()
     liveness.notice(machine.state, now_ms=0)
     moment = Moment(0, machine.state.time_ms + 3_000)
@@ -44,7 +45,7 @@ def test_every_planned_command_is_applied(seed: int, spoiled: bool) -> None:
     for item in planned:
         result = machine.apply_entry(machine.index + 1, 1, logs.entry(at_ms, item.command))
         assert isinstance(result.outcomes[0], Applied), (item, result.outcomes)
-        assert invariants.broken(machine.state) == []
+        assert state_checks.violations(machine.state) == []
 
 
 @settings(max_examples=40, deadline=None)
@@ -66,7 +67,7 @@ def test_planning_ends_and_leaves_nothing_that_could_run(seed: int, bound: int) 
     waiting = [
         item
         for lane, ids in state.lanes.items()
-        if not queues.is_paused(state, lane.environment, lane.process)
+        if not run_queues.is_paused(state, lane.environment, lane.process)
         for item in ids
         if not (progress := state.executions[item].progress) or not progress.held_for
     ]

@@ -6,12 +6,12 @@ from typing import Any
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from molecule.cluster import invariants
-from molecule.cluster.changes import EntryResult
-from molecule.cluster.item import QueueName
-from molecule.engine.instructions import Instruction
-from molecule.model import payload
-from molecule.model.execution import ExecutionState
+from molecule.cluster.invariants import state_checks
+from molecule.cluster.state.changes import EntryResult
+from molecule.cluster.state.queue_item import QueueName
+from molecule.engine.protocol.instructions import Instruction
+from molecule.model.encoding import payload
+from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.fakes.executions import Crashed, a_process, at_points, documents
 from tests.fakes.keyed import KeyedExecution
@@ -57,7 +57,7 @@ def test_each_document_is_put_once(crashes: set[int], late: list[int], seed: int
     )
     assert execution.run().state is ExecutionState.COMPLETED
     assert len(queued(replica)) == len(set(queued(replica))) == 4
-    assert invariants.broken(replica.state) == []
+    assert state_checks.violations(replica.state) == []
 
 
 @settings(max_examples=120, deadline=None)
@@ -100,7 +100,7 @@ def test_of_executions_that_race_each_item_goes_to_one(
     names = [item["id"] for item in taken]
     assert len(names) == len(set(names))
     assert len(names) + len(queued(replica)) == 4
-    assert invariants.broken(replica.state) == []
+    assert state_checks.violations(replica.state) == []
 
 
 COLLECTS = """
@@ -162,7 +162,7 @@ def test_a_list_goes_on_with_each_document_once(crashes: list[set[int]], late: i
         {"lane": "b", "n": 2, "ids": ["d1", "d3"]},
     ]
     assert len(set(target.received)) == 6
-    assert invariants.broken(replica.state) == []
+    assert state_checks.violations(replica.state) == []
 
 
 COMPARES = """
@@ -211,4 +211,4 @@ def test_each_set_is_compared_with_the_last_one_that_was_completed(
         found = executions[-1].run().documents
         assert {(one.value["change"], one.value["key"]) for one in found} == changed(before, now)
         before = now
-    assert invariants.broken(replica.state) == []
+    assert state_checks.violations(replica.state) == []

@@ -7,8 +7,8 @@ clocks jump ahead, calls leave at any instant that their permits allow.
 from hypothesis import given
 from hypothesis import strategies as st
 
-from molecule.cluster import rates
-from molecule.model.gate import GatePolicy
+from molecule.cluster.rules import rate_limiter
+from molecule.model.settings.gate_policy import GatePolicy
 
 POLICIES = st.builds(
     GatePolicy,
@@ -43,12 +43,12 @@ def test_no_period_has_more_calls_than_limit_and_burst(
     policy: GatePolicy, asks: list[tuple[int, int, int, bool]]
 ) -> None:
     next_us, now_us = 0, 1_000_000_000
-    late_us = rates.permit_us(policy)
+    late_us = rate_limiter.permit_us(policy)
     calls: list[int] = []
     for passes_us, count, lead_us, is_late in asks:
         now_us += passes_us
-        offered = rates.room(policy, next_us=next_us, now_us=now_us)
-        instants, next_us = rates.grant(
+        offered = rate_limiter.available_permits(policy, next_us=next_us, now_us=now_us)
+        instants, next_us = rate_limiter.grant(
             policy,
             next_us=next_us,
             now_us=now_us,
@@ -70,9 +70,9 @@ def test_the_rate_is_reached_when_calls_never_stop(policy: GatePolicy) -> None:
     given_out = 0
     per_us = policy.rate_per_ms * 1_000
     for now_us in range(0, 20 * per_us + 1, min(max(per_us // 4, 1_000), 500_000)):
-        instants, next_us = rates.grant(
+        instants, next_us = rate_limiter.grant(
             policy, next_us=next_us, now_us=now_us, earliest_us=now_us, count=200
         )
         given_out += len(instants)
-    even = per_us + rates.permit_us(policy) + policy.rate_limit
+    even = per_us + rate_limiter.permit_us(policy) + policy.rate_limit
     assert given_out >= 20 * per_us * policy.rate_limit // even

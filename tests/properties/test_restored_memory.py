@@ -12,7 +12,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.due import DueTimes
+from molecule.cluster.state.due_times import DueTimes
 from tests.properties import logs
 
 _BEGIN_ANEW: Final = {"shares", "turn"}

@@ -8,9 +8,9 @@ from typing import Any
 from hypothesis import event, given, settings
 from hypothesis import strategies as st
 
-from molecule.cluster import invariants
+from molecule.cluster.invariants import state_checks
 from molecule.model.effect import ErrorClass
-from molecule.model.execution import ExecutionState
+from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.dispatching import Keeping
 from tests.fakes.executions import Execution, a_process, at_points, documents
 from tests.fakes.spreading import Spreading
@@ -96,4 +96,4 @@ def test_rounds_on_other_nodes_do_the_same_whatever_the_crashes(
         assert len(set(sent)) == 1, f"{key} was sent with other bytes: {sent}"
         assert path not in once or len(sent) == 1, f"{key} arrived {len(sent)} times"
     assert not replica.state.executions
-    assert invariants.broken(replica.state) == []
+    assert state_checks.violations(replica.state) == []

@@ -2,8 +2,8 @@
 
 from typing import Any
 
-from molecule.cluster import views
-from molecule.scheduler import standing, why
+from molecule.cluster.views import core_views
+from molecule.scheduler import execution_explanation, wait_causes
 from tests.scenarios.process_verbs import ProcessVerbs
 from tests.scenarios.script import Command
 
@@ -16,8 +16,10 @@ class Asking(ProcessVerbs):
 
         `leader=none`: asked of a voter that knows of none.
         """
-        name, *wanted = command.words
-        told = self._explained(name, leader=command.options.get("leader", self.world.leader))
+        name, *wanted = command.keywords
+        told = self._connect_with_cause(
+            name, leader=command.options.get("leader", self.world.leader)
+        )
         for answer in told["answers"]:
             if not wanted or answer["question"] in wanted:
                 source = "log" if answer["decided"] else "now"
@@ -29,7 +31,9 @@ class Asking(ProcessVerbs):
     def do_postmortem(self, command: Command) -> None:
         """postmortem n2: the newest loss of the node, without instants."""
         told = next(
-            view for view in views.postmortems(self.world.state) if view["node"] == command.words[0]
+            view
+            for view in core_views.list_failover_reports(self.world.state)
+            if view["node"] == command.keywords[0]
         )
         executions = [f"{one['execution']}->{one['became']}" for one in told.pop("executions")]
         shown = {name: value for name, value in told.items() if not name.endswith("at_ms")}
@@ -39,12 +43,14 @@ class Asking(ProcessVerbs):
     def _explained(self, name: str, *, leader: str) -> dict[str, Any]:
         state = self.world.state
         lines = self._lines(name)
-        blockers: dict[str, standing.Decided] = {}
-        for holder in standing.holders(state, name):
+        blockers: dict[str, wait_causes.DecisionRef] = {}
+        for holder in wait_causes.key_holders(state, name):
             first = self._lines(holder)[0]
             blockers[holder] = (first["index"], first["at_ms"])
         leads = "" if leader == "none" else leader
-        return why.explain(self.world.view(name), lines, state, blockers=blockers, leader=leads)
+        return execution_explanation.explain(
+            self.world.view(name), lines, state, blockers=blockers, leader=leads
+        )
 
     def _lines(self, name: str) -> list[dict[str, Any]]:
         return [

@@ -14,7 +14,7 @@ class Deciding(Waiting):
 
     def do_decide(self, command: Command) -> None:
         """decide e1 approve by=ann: a person decides what its step `ok` asks."""
-        execution, choice = command.words
+        execution, choice = command.keywords
         by = command.options.get("by", "ann")
         signal = wire.SignalExecution(
             execution=execution,

@@ -2,8 +2,8 @@
 
 from typing import Any
 
-from molecule.cluster import gates
-from molecule.cluster.outcome import Applied
+from molecule.cluster.rules import connection_gates
+from molecule.cluster.state.outcome import Applied
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.scenarios.parked import Parked
 from tests.scenarios.script import Command, milliseconds
@@ -73,17 +73,17 @@ class GateVerbs(Parked):
         failed = [name for name in wrong.split(",") if name]
         said = wire.RecordCalls(
             environment=ENVIRONMENT,
-            connection=command.words[0],
+            connection=command.keywords[0],
             failures=command.number("failures", 0) + len(failed),
             succeeded=[name for name in well.split(",") if name],
             failed=failed,
         )
         self.world.propose(record_calls=said)
-        self._show(command.words[0])
+        self._show(command.keywords[0])
 
     def do_permits(self, command: Command) -> None:
         """permits crm 5 for=e1,e2: how many of five are given, to those let through first."""
-        name, count = command.words
+        name, count = command.keywords
         through = command.options.get("for", "")
         said = wire.TakePermits(
             environment=ENVIRONMENT,
@@ -97,12 +97,12 @@ class GateVerbs(Parked):
 
     def do_gate(self, command: Command) -> None:
         """gate crm: how it stands."""
-        self._show(command.words[0])
+        self._show(command.keywords[0])
 
     def _show(self, name: str) -> None:
         state = self.world.state
         known = state.connections[ENVIRONMENT, name]
-        phase = gates.phase(known, time_ms=state.time_ms)
+        phase = connection_gates.phase(known, time_ms=state.time_ms)
         self.world.output.append(
             f"{name} {phase} waiting={len(known.waiting)} let_through={len(known.passes)}"
         )

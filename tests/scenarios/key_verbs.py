@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from molecule.model.ids import ExecutionId
+from molecule.model.naming.ids import ExecutionId
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.scenarios.deciding import Deciding
 from tests.scenarios.script import Command

@@ -2,9 +2,9 @@
 
 from typing import Any
 
-from molecule.cluster import queues
-from molecule.cluster.outcome import Applied, Outcome
-from molecule.model.ids import ExecutionId
+from molecule.cluster.rules import run_queues
+from molecule.cluster.state.outcome import Applied, Outcome
+from molecule.model.naming.ids import ExecutionId
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.scenarios.script import Command
 from tests.scenarios.world import World, answer
@@ -29,7 +29,7 @@ class Parked:
 
     def do_worker_died(self, command: Command) -> None:
         """worker_died n2 e1:store e2: with the step that ran, if any."""
-        node, *held = command.words
+        node, *held = command.keywords
         words = [word.partition(":") for word in held]
         self._propose(
             report_worker_death=wire.ReportWorkerDeath(
@@ -62,24 +62,24 @@ class Parked:
         execution = self.world.state.executions.get(ExecutionId(name))
         if execution is None:
             return False
-        version = queues.version_of(self.world.state, execution)
+        version = run_queues.version_of(self.world.state, execution)
         return bool(execution.is_alone or version.isolation == "process")
 
     def do_let_go(self, command: Command) -> None:
         """let_go e1: a person releases a parked execution."""
-        said = wire.ReleaseParked(execution=command.words[0], actor=_ANN, reason="looked at it")
+        said = wire.ReleaseParked(execution=command.keywords[0], actor=_ANN, reason="looked at it")
         self._propose(release_parked=said)
 
     def do_give_up(self, command: Command) -> None:
         """give_up e1: a person fails a parked execution."""
-        self._propose(fail_parked=wire.FailParked(execution=command.words[0], actor=_ANN))
+        self._propose(fail_parked=wire.FailParked(execution=command.keywords[0], actor=_ANN))
 
     def do_end_hold(self, command: Command) -> None:
         """end_hold e1 token=1: a leader's word that may come too late."""
         self._propose(
             end_hold=wire.EndHold(
                 epoch=self.world.state.epoch,
-                execution=command.words[0],
+                execution=command.keywords[0],
                 token=command.number("token", 0),
             )
         )

@@ -2,9 +2,10 @@
 
 from typing import Any
 
-from molecule.cluster import tokens, views
+from molecule.cluster.rules import fencing
+from molecule.cluster.views import core_views
 from molecule.config import Limits
-from molecule.model.ids import ExecutionId, GroupId, ProcessName
+from molecule.model.naming.ids import ExecutionId, GroupId, ProcessName
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.scenarios.asking import Asking
 from tests.scenarios.gate_verbs import GateVerbs
@@ -64,7 +65,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
         """leader n2 lease=60s: a new leader claims."""
         lease_ms = command.duration_ms("lease", "2500ms")
         self.world.timing = self.world.timing.model_copy(update={"lease_ms": lease_ms})
-        self.world.lead(command.words[0])
+        self.world.lead(command.keywords[0])
 
     def do_hold(self, _command: Command) -> None:
         """hold: how long work of a silent holder is waited for."""
@@ -72,24 +73,24 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
 
     def do_cut(self, command: Command) -> None:
         """cut n2: nothing reaches it or comes from it."""
-        for name in command.words:
-            self.world.agents[name].is_cut = True
+        for name in command.keywords:
+            self.world.agents[name].is_truncated = True
             if name == self.world.leader:
                 self.world.leader = ""
 
     def do_heal(self, command: Command) -> None:
         """heal n2: it is reachable again."""
-        for name in command.words:
-            self.world.agents[name].is_cut = False
+        for name in command.keywords:
+            self.world.agents[name].is_truncated = False
         self.world.beat()
 
     def do_advance(self, command: Command) -> None:
         """advance 30s: time passes."""
-        self.world.advance(milliseconds(command.words[0]))
+        self.world.advance(milliseconds(command.keywords[0]))
 
     def do_dead(self, command: Command) -> None:
         """dead n2: its supervisor reports that the life ended."""
-        agent = self.world.agents[command.words[0]]
+        agent = self.world.agents[command.keywords[0]]
         agent.is_dead = True
         agent.holds.clear()
         self._propose(
@@ -100,7 +101,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
 
     def do_restart(self, command: Command) -> None:
         """restart n2: a new life registers; nobody reported the end of the old one."""
-        agent = self.world.agents[command.words[0]]
+        agent = self.world.agents[command.keywords[0]]
         agent.life += 1
         agent.holds.clear()
         node = self.world.state.nodes[agent.name]
@@ -108,7 +109,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
 
     def do_drain(self, command: Command) -> None:
         """drain n2 timeout=30s, or stopping=yes when only this life is to end."""
-        agent = self.world.agents[command.words[0]]
+        agent = self.world.agents[command.keywords[0]]
         self._propose(
             drain_node=wire.DrainNode(
                 node=agent.name,
@@ -120,13 +121,13 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
 
     def do_undrain(self, command: Command) -> None:
         """undrain n2: it takes work again."""
-        self._propose(undrain_node=wire.UndrainNode(node=command.words[0]))
+        self._propose(undrain_node=wire.UndrainNode(node=command.keywords[0]))
 
     # -- executions
 
     def do_submit(self, command: Command) -> None:
         """submit e1 process=orders key=k1 body=b1 by=plane hint=n2 group=g letter=e0/0."""
-        name = command.words[0]
+        name = command.keywords[0]
         process = command.options.get("process", "orders")
         if (ENVIRONMENT, process) not in self.world.state.deployments:
             self.deploy(process, {})
@@ -156,7 +157,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
         """cancel e1."""
         self._propose(
             cancel_execution=wire.CancelExecution(
-                execution=command.words[0], actor=wire.Actor(kind="user", name="ann")
+                execution=command.keywords[0], actor=wire.Actor(kind="user", name="ann")
             )
         )
 
@@ -167,7 +168,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
         ]
         self._propose(
             resolve_effects=wire.ResolveEffects(
-                execution=command.words[0],
+                execution=command.keywords[0],
                 answers=answers,
                 actor=wire.Actor(kind="user", name="ann"),
             )
@@ -175,7 +176,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
 
     def do_assign(self, command: Command) -> None:
         """assign e1 n2 epoch=1: a leader's word that may be stale."""
-        name, node = command.words
+        name, node = command.keywords
         self._propose(
             assign_execution=wire.AssignExecution(
                 epoch=command.number("epoch", self.world.state.epoch),
@@ -187,7 +188,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
 
     def do_expire(self, command: Command) -> None:
         """expire n2 epoch=1: a verdict that may be stale."""
-        node = command.words[0]
+        node = command.keywords[0]
         self._propose(
             expire_node=wire.ExpireNode(
                 epoch=command.number("epoch", self.world.state.epoch),
@@ -201,7 +202,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
         self._propose(
             release_execution=wire.ReleaseExecution(
                 epoch=self.world.state.epoch,
-                execution=command.words[0],
+                execution=command.keywords[0],
                 wait_number=command.number("wait", 1),
             )
         )
@@ -210,8 +211,8 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
 
     def do_say(self, command: Command) -> None:
         """say n2 complete e1 token=1: a word of a holder, good or late."""
-        node, verb, name = command.words
-        if self.world.agents[node].is_cut or not self.world.leader:
+        node, verb, name = command.keywords
+        if self.world.agents[node].is_truncated or not self.world.leader:
             self.world.output.append(f"{node} is cut off")
             return
         token = command.number("token", 0)
@@ -282,14 +283,14 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
         """group g token=3 through=10 closed=yes process=files."""
         self._propose(
             record_group=wire.RecordGroup(
-                group=command.words[0],
+                group=command.keywords[0],
                 environment=ENVIRONMENT,
                 process=command.options.get("process", "files"),
                 trigger_token=command.number("token", 0),
                 through=command.number("through", 0),
                 closed=command.options.get("closed") == "yes",
                 rejected=command.number("rejected", 0),
-                name=command.words[0],
+                name=command.keywords[0],
             )
         )
 
@@ -297,7 +298,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
         """settle g token=3."""
         self._propose(
             settle_group=wire.SettleGroup(
-                group=command.words[0], trigger_token=command.number("token", 0)
+                group=command.keywords[0], trigger_token=command.number("token", 0)
             )
         )
 
@@ -305,13 +306,13 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
 
     def do_show(self, command: Command) -> None:
         """show e1 state node attempts: fields of the view of an execution."""
-        name, *fields = command.words
+        name, *fields = command.keywords
         view = self.world.view(name)
         self.world.output.append(" ".join([name, *(f"{field}={view[field]}" for field in fields)]))
 
     def do_effects(self, command: Command) -> None:
         """effects e1: what the holder is told of effects that were begun."""
-        execution = self.world.state.executions[ExecutionId(command.words[0])]
+        execution = self.world.state.executions[ExecutionId(command.keywords[0])]
         for intent in execution.intents.values():
             self.world.output.append(
                 f"{intent.effect_key} {intent.effect} begun_under={intent.token}"
@@ -320,7 +321,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
 
     def do_timeline(self, command: Command) -> None:
         """timeline e1 refused: the lines of one kind, or the kinds of all lines."""
-        name, *kinds = command.words
+        name, *kinds = command.keywords
         rows = [row for row in self.world.timeline if row.execution == name]
         if not kinds:
             self.world.output.append(" ".join(row.kind for row in rows))
@@ -332,31 +333,31 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
     def do_look(self, command: Command) -> None:
         """look g token=1: how far a group is, as a trigger under this token is told."""
         token = command.number("token", 0)
-        if token and not tokens.may_act(self.world.state, token):
+        if token and not fencing.may_act(self.world.state, token):
             self.world.output.append("refused stale_token")
             return
-        group = self.world.state.groups.get(GroupId(command.words[0]))
+        group = self.world.state.groups.get(GroupId(command.keywords[0]))
         if group is None:
             self.world.output.append("no such group")
             return
-        view = views.group(group)
+        view = core_views.group_view(group)
         fields = ("through", "closed", "accepted", "open", "completed", "failed", "done")
         self.world.output.append(" ".join(f"{field}={view[field]}" for field in fields))
 
     def do_nodes(self, _command: Command) -> None:
         """nodes: each node with what it holds."""
-        for view in views.nodes(self.world.state):
+        for view in core_views.list_nodes(self.world.state):
             up = "up" if view["up"] else f"lost reason={view['lost_reason']}"
             drain = " drained" if view["drained"] else " draining" if view["draining"] else ""
             self.world.output.append(f"{view['id']} {up} held={view['held']}{drain}")
 
     def do_activate(self, command: Command) -> None:
         """activate files trigger=off: switch a trigger."""
-        deployment = self.world.state.deployments[ENVIRONMENT, ProcessName(command.words[0])]
+        deployment = self.world.state.deployments[ENVIRONMENT, ProcessName(command.keywords[0])]
         self._propose(
             activate_version=wire.ActivateVersion(
                 environment=ENVIRONMENT,
-                process=command.words[0],
+                process=command.keywords[0],
                 version=deployment.version,
                 trigger_on=command.options["trigger"] == "on",
             )

@@ -1,6 +1,6 @@
 """What a submission of a scenario brings: its key and its input."""
 
-from molecule.model.keys import make_key
+from molecule.model.naming.idempotency_keys import make_key
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.scenarios.script import milliseconds
 from tests.scenarios.world import START_MS

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from molecule.cluster import tokens
+from molecule.cluster.rules import fencing
 from tests.scenarios.runner import run
 
 FILES = sorted(Path(__file__).parent.glob("*.txt"))
@@ -52,10 +52,10 @@ def test_token_check_cannot_be_taken_away_unnoticed(
 ) -> None:
     # Another output, not an exception: a story that merely breaks tells nobody what went wrong.
     text = (Path(__file__).parent / f"{story}.txt").read_text()
-    monkeypatch.setattr(tokens, check, lambda *_: True)
+    monkeypatch.setattr(fencing, check, lambda *_: True)
     assert run(text) != text
 
 
 def test_token_checks_are_all_tried() -> None:
-    checks = {name for name in vars(tokens) if name.startswith("may_")}
+    checks = {name for name in vars(fencing) if name.startswith("may_")}
     assert checks == set(TOKEN_CHECKS)

@@ -8,16 +8,19 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any
 
-from molecule.cluster import bounds, invariants, tokens, views
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.changes import Changes, Transition
-from molecule.cluster.outcome import Applied, Outcome, Rejected
-from molecule.cluster.state import RULES_VERSION
+from molecule.cluster.invariants import state_checks
+from molecule.cluster.rules import fencing
+from molecule.cluster.state import replicated_limits
+from molecule.cluster.state.changes import Changes, Transition
+from molecule.cluster.state.cluster_state import RULES_VERSION
+from molecule.cluster.state.outcome import Applied, Outcome, Rejected
+from molecule.cluster.views import core_views
 from molecule.config import Limits, Timing
-from molecule.model.execution import ExecutionState
-from molecule.model.ids import ExecutionId, Incarnation, NodeId
+from molecule.model.naming.ids import ExecutionId, Incarnation, NodeId
+from molecule.model.runtime.execution_states import ExecutionState
 from molecule.scheduler.liveness import Liveness
-from molecule.scheduler.plan import Moment, plan
+from molecule.scheduler.planner import Moment, plan
 from molecule.wire.v1 import commands_pb2 as wire
 
 START_MS = 1_700_000_000_000
@@ -75,7 +78,7 @@ class World:
     def write(self, name: str, token: int) -> None:
         """A document put for an execution, judged as every voter judges it."""
         execution = self.state.executions[ExecutionId(name)]
-        said = "written" if tokens.may_write(execution, token) else "refused stale_token"
+        said = "written" if fencing.may_write(execution, token) else "refused stale_token"
         self.output.append(f"document of {name} token={token} {said} current={execution.token}")
 
     def check(self) -> None:
@@ -91,7 +94,7 @@ class World:
                 owners[execution] = agent.name
 
     def _check_state(self) -> None:
-        assert invariants.broken(self.state) == []
+        assert state_checks.violations(self.state) == []
         twin = StateMachine.restore(
             self.machine.rows(), index=self.machine.index, term=1, rolling_hash=b""
         )
@@ -107,7 +110,7 @@ class World:
             claim_leadership=wire.ClaimLeadership(
                 node=name,
                 life="1",
-                bounds=bounds.to_wire(self.limits, self.timing),
+                bounds=replicated_limits.to_wire(self.limits, self.timing),
                 rules_version=RULES_VERSION,
             )
         )
@@ -135,7 +138,7 @@ class World:
     def beat(self) -> None:
         """One heartbeat of each agent; who hears none for a lease drops what it holds."""
         for agent in self.agents.values():
-            reached = self.leader and not agent.is_cut and not agent.is_dead
+            reached = self.leader and not agent.is_truncated and not agent.is_dead
             if reached:
                 agent.lease_until_ms = self.now_ms + self.timing.lease_ms
                 self.liveness.hear(
@@ -174,7 +177,7 @@ class World:
 
     def _deliver(self) -> None:
         for agent in self.agents.values():
-            if agent.is_cut or agent.is_dead or not self.leader:
+            if agent.is_truncated or agent.is_dead or not self.leader:
                 continue
             node = self.state.nodes[agent.name]
             held = node.held if node.incarnation == agent.incarnation else {}
@@ -216,7 +219,9 @@ class World:
     def view(self, name: str) -> dict[str, Any]:
         """An execution as surfaces show it, live or from history."""
         live = self.state.executions.get(ExecutionId(name))
-        return views.execution(self.state, live) if live is not None else self.history[name]
+        return (
+            core_views.execution_view(self.state, live) if live is not None else self.history[name]
+        )
 
 
 def told(facts: Any) -> list[str]:

@@ -15,7 +15,7 @@ from typing import Protocol
 
 import structlog
 
-from chaos.commit import commit
+from chaos.git_commit import current_commit
 from tests.simulation.collecting import keep_what_is_loaded
 from tests.simulation.faults import Fault
 from tests.simulation.minimise import minimise
@@ -116,7 +116,7 @@ def explain(report: Report, setup: AnySetup, *, minimises: bool = True) -> str:
         faults = minimise(report, lambda fewer: setup.run(report.seed, fewer))
     lines = [
         str(report.violation),
-        f"seed {report.seed}, commit {commit()[:7]}",
+        f"seed {report.seed}, commit {current_commit()[:7]}",
         f"replay: {setup.command(report.seed)}",
         f"{len(faults)} of {len(report.plan)} faults are enough{':' if faults else ''}",
         *(f"  {fault}" for fault in faults),

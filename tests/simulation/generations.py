@@ -10,11 +10,11 @@ import json
 import posixpath
 from dataclasses import dataclass
 
-from molecule.raft.formation import Formation, FormationRecord
-from molecule.raft.journal import Journal
-from molecule.raft.outbox import SnapshotMark
-from molecule.raft.recovery import open_journal
-from molecule.raft.settings import Bounds
+from molecule.raft.model.outbox import SnapshotMark
+from molecule.raft.model.settings import RaftLimits
+from molecule.raft.persistence.journal import Journal
+from molecule.raft.persistence.recovery import open_journal
+from molecule.raft.protocol.cluster_formation import Formation, FormationRecord
 from tests.simulation.disk import Disk
 
 _ROOT = "/data"
@@ -25,7 +25,7 @@ _GENERATIONS = f"{_ROOT}/generations"
 
 @dataclass(frozen=True, slots=True)
 class DiskFiles:
-    """One folder of a simulated disk as `molecule.raft.ports.Files`."""
+    """One folder of a simulated disk as `molecule.raft.model.ports.Files`."""
 
     disk: Disk
     folder: str
@@ -66,7 +66,7 @@ class DiskFiles:
 class Generation:
     """One generation of a voter's data: a journal and the newest saved state."""
 
-    def __init__(self, disk: Disk, number: int, bounds: Bounds) -> None:
+    def __init__(self, disk: Disk, number: int, bounds: RaftLimits) -> None:
         self._disk = disk
         self._number = number
         self._bounds = bounds
@@ -74,7 +74,7 @@ class Generation:
         self.files = DiskFiles(disk, f"{self._folder}/journal")
 
     @classmethod
-    def open(cls, disk: Disk, bounds: Bounds) -> "Generation":
+    def open(cls, disk: Disk, bounds: RaftLimits) -> "Generation":
         """The current generation; the first one is made in an empty folder."""
         disk.sync_folder(_ROOT)
         if not disk.exists(_CURRENT):

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from typing import Protocol
 
 from molecule.model.errors import BrokenInvariant
-from molecule.raft.configuration import Configuration
+from molecule.raft.model.configuration import Configuration
 from tests.simulation.clock import EventQueue, MemberClock
 from tests.simulation.disk import Disk, Killed
 from tests.simulation.invariants import Checker, Entry
@@ -44,7 +44,7 @@ class Events(Protocol):
 
     def read_from(self, member: str, ticket: int, index: int | None) -> None: ...
 
-    def changed(self, host: "Host") -> None:
+    def on_configuration(self, host: "Host") -> None:
         """A round ended and the member's view may be another."""
 
     def applied(self, host: "Host", outcome: Outcome) -> None: ...
@@ -117,7 +117,7 @@ class Host:
         self.register = self._make_register()
         self._backlog.clear()
         self._wake_event_s = -1.0
-        self._round_is_due = False
+        self._tick_is_due = False
         life = self.life
         self._guarded(self._boot)
         if self.state is ProcessState.RUNNING and self.life == life:
@@ -164,8 +164,8 @@ class Host:
             else:
                 if self.disk.is_dead:
                     self._end("killed in a disk operation", restart_s=0.0)
-            if not self._round_is_due:
-                self._round_is_due = True
+            if not self._tick_is_due:
+                self._tick_is_due = True
                 self._queue.after(self.gathering_s, self._round_due, self.life)
         elif self.state is ProcessState.STOPPED:
             life = self.life
@@ -198,7 +198,7 @@ class Host:
         try:
             action()
             if self.member is not None and self.life == life:
-                self._round_is_due = False
+                self._tick_is_due = False
                 self.member.settle()
         except (Killed, BrokenInvariant, Exception) as error:  # noqa: BLE001 - told in `_raised`
             self._raised(error)
@@ -211,7 +211,7 @@ class Host:
                 self.view = view
                 self._follow(view)
                 self._checker.seen(self.name, view)
-            self._events.changed(self)
+            self._events.on_configuration(self)
 
     def _raised(self, error: BaseException) -> None:
         match error:
@@ -285,7 +285,7 @@ class Host:
             return
         self._guarded(self._wake)
 
-    def later(self, delay_s: float, action: Callable[[], None]) -> None:
+    def deferred_roots(self, delay_s: float, action: Callable[[], None]) -> None:
         self._queue.after(delay_s, self._later_due, self.life, action)
 
     def _later_due(self, life: int, action: Callable[[], None]) -> None:

@@ -9,8 +9,8 @@ import struct
 from collections.abc import Callable
 from typing import Any
 
-from molecule.raft.changes import Change, Remove
-from molecule.raft.configuration import Configuration
+from molecule.raft.model.configuration import Configuration
+from molecule.raft.model.membership_changes import Change, Remove
 from tests.simulation.library_copy import STAGE, library
 from tests.simulation.member import Member, MemberStopped, Port, Role, View
 
@@ -120,7 +120,7 @@ class _LibraryMember:
             self._core.removeNodeFromCluster(self._nodes[change.node])
         self._port.settled(ticket, None, definite=False)
 
-    def transfer(self, to: str) -> None:
+    def transfer_leadership(self, to: str) -> None:
         STAGE.enter(self._port)
         self._core.transferLeadership(self._nodes.get(to))
 
@@ -129,7 +129,7 @@ class _LibraryMember:
             return None
         voters = [node.id for node in self._core.otherNodes] + [self._port.name]
         if self._configuration is None or set(voters) != set(self._configuration.voter_ids):
-            self._configuration = Configuration.formed_of(voters)
+            self._configuration = Configuration.initial(voters)
         return self._configuration
 
     def snapshot(self) -> None:

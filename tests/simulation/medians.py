@@ -17,7 +17,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from chaos.commit import commit
+from chaos.git_commit import current_commit
 from tests.simulation.campaign import AnySetup, hush
 from tests.simulation.setups import MISSED_BY, ROWS, Setup
 from tests.simulation.whole.museum import GUARDS
@@ -43,7 +43,7 @@ def main() -> int:
     measured: dict[str, dict[str, Any]] = {}
     for name in asked.guards or every:
         began_s = time.process_time()
-        measured[name] = one = {**_measured(name, asked.series), "commit": commit()}
+        measured[name] = one = {**_measured(name, asked.series), "commit": current_commit()}
         spent_s = time.process_time() - began_s
         sys.stdout.write(
             f"| {name} | {one['series']} | {one['median']:g} | {one['most']} "

@@ -10,8 +10,8 @@ import random
 from collections.abc import Callable
 from typing import NamedTuple, Protocol
 
-from molecule.raft.changes import Change
-from molecule.raft.configuration import Configuration
+from molecule.raft.model.configuration import Configuration
+from molecule.raft.model.membership_changes import Change
 from tests.simulation.disk import Disk
 from tests.simulation.register import Register
 
@@ -78,7 +78,7 @@ class Port(Protocol):
     def wake_at(self, local_s: float) -> None:
         """Call `wake` at this instant of the member's clock, in place of what was asked before."""
 
-    def later(self, delay_s: float, action: Callable[[], None]) -> None:
+    def deferred_roots(self, delay_s: float, action: Callable[[], None]) -> None:
         """Run something of this life after a true delay (a disk, a thread)."""
 
     def applied(self, index: int, term: int, data: bytes, *, in_term: int) -> None:
@@ -132,7 +132,7 @@ class Member(Protocol):
     def change(self, change: Change, ticket: int) -> None:
         """Offer a change of the members; the answer comes through `Port.settled`."""
 
-    def transfer(self, to: str) -> None:
+    def transfer_leadership(self, to: str) -> None:
         """As leader: let another one lead."""
 
     def snapshot(self) -> None:

@@ -10,19 +10,19 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from molecule.model.errors import DamagedData, MoleculeError, NoLeader, StorageFull, UnknownMember
-from molecule.raft.changes import Change
-from molecule.raft.configuration import Configuration
-from molecule.raft.outbox import Outbox, SnapshotMark
-from molecule.raft.replica import Replica
-from molecule.raft.settings import Bounds, Guards, Timing
-from molecule.raft.writes import Allocation, Write
+from molecule.raft.model.configuration import Configuration
+from molecule.raft.model.membership_changes import Change
+from molecule.raft.model.outbox import Outbox, SnapshotMark
+from molecule.raft.model.settings import Guards, RaftLimits, Timing
+from molecule.raft.persistence.file_operations import Allocation, Write
+from molecule.raft.protocol.replica import Replica
 from molecule.wire.v1.raft_pb2 import RaftFrame
 from tests.simulation.generations import Generation
 from tests.simulation.member import Member, MemberStopped, Port, Role, View
 from tests.simulation.snapshot_transfer import Transfers, Word
 
 # Small, so that segments, cuts and snapshots happen all the time.
-BOUNDS = Bounds(
+BOUNDS = RaftLimits(
     append_bytes_max=8_192,
     append_entries_max=32,
     segment_bytes=65_536,
@@ -61,7 +61,7 @@ class ReplicaMember:
             self._formation = formation
             self._replica = Replica(
                 me=port.name,
-                formed=Configuration.formed_of(
+                initial_configuration=Configuration.initial(
                     port.voters if port.name in port.voters else (), births=formation.promised
                 ),
                 timing=timing,
@@ -80,7 +80,7 @@ class ReplicaMember:
         if content is not None:
             port.register.load(content[1])
             port.loaded(content[0].index)
-        self._parts = self._replica._parts
+        self._parts = self._replica._context
         self._journal = journal
         self._watch_cuts()
         self._handed = mark or journal.head
@@ -129,22 +129,26 @@ class ReplicaMember:
             pass
         self._port.settled(ticket, None, definite=True)
 
-    def transfer(self, to: str) -> None:
+    def transfer_leadership(self, to: str) -> None:
         with contextlib.suppress(UnknownMember):
             self._replica.transfer(self._port.now_s(), to)
 
     def snapshot(self) -> None:
         """Save the state as it is now; the journal is cut a little later, as by a thread."""
-        if self._is_saving or self._is_ended or self._handed.index <= self._saved.index:
+        if (
+            self._is_saving
+            or self._is_ended
+            or self._inherited_server.index <= self._wait_for_flush.index
+        ):
             return
         self._is_saving = True
-        mark, content = self._handed, self._port.register.dump()
-        self._port.later(self._port.disk.sync_delay_s(), lambda: self._save(mark, content))
+        mark, content = self._inherited_server, self._port.register.dump()
+        self._port.deferred_roots(self._port.disk.sync_delay_s(), lambda: self._save(mark, content))
 
     def view(self) -> View:
         parts = self._parts
         now = parts.configuration
-        ready = self._ready() if now.learners and parts.core.is_leader else ()
+        ready = self._pushed_back() if now.learners and parts.core.is_leader else ()
         return self._seen(now, parts.committed_configuration, ready)
 
     def _seen(
@@ -225,7 +229,7 @@ class ReplicaMember:
         for entry in out.committed:
             if entry.data:
                 port.applied(entry.index, entry.term, entry.data, in_term=self._replica.term)
-            self._handed = SnapshotMark(entry.index, entry.term)
+            self._inherited_server = SnapshotMark(entry.index, entry.term)
         for settled in out.settled:
             port.settled(settled.ticket, settled.index, definite=settled.failure == "definite")
         for answer in out.barriers:
@@ -235,8 +239,8 @@ class ReplicaMember:
                 self._reads.append((answer.ticket, answer.index))
         if self._reads:
             # A read looks at the state once the index of its barrier is applied here.
-            ready = [read for read in self._reads if read[1] <= self._handed.index]
-            self._reads = [read for read in self._reads if read[1] > self._handed.index]
+            ready = [read for read in self._reads if read[1] <= self._inherited_server.index]
+            self._reads = [read for read in self._reads if read[1] > self._inherited_server.index]
             for ticket, index in ready:
                 port.read_from(ticket, index)
 
@@ -251,7 +255,7 @@ class ReplicaMember:
         except OSError as error:
             self._replica.sync_failed(str(error), self._port.now_s())
         else:
-            self._port.later(took_s, lambda: self._end_write(write))
+            self._port.deferred_roots(took_s, lambda: self._end_write(write))
 
     def _end_write(self, write: Write) -> None:
         try:
@@ -264,7 +268,7 @@ class ReplicaMember:
     def _begin_allocation(self, allocation: Allocation | None) -> None:
         if allocation is not None:
             delay_s = self._port.disk.sync_delay_s()
-            self._port.later(delay_s, lambda: self._end_allocation(allocation))
+            self._port.deferred_roots(delay_s, lambda: self._end_allocation(allocation))
 
     def _end_allocation(self, allocation: Allocation) -> None:
         try:
@@ -284,7 +288,7 @@ class ReplicaMember:
                 raise MemberStopped(f"cannot keep the formation: {error}") from error
             self._replica.formation_saved(self._port.now_s())
 
-        self._port.later(self._port.disk.sync_delay_s(), save)
+        self._port.deferred_roots(self._port.disk.sync_delay_s(), save)
 
     def _save(self, mark: SnapshotMark, content: bytes) -> None:
         self._is_saving = False
@@ -295,9 +299,11 @@ class ReplicaMember:
         except OSError:
             # The old snapshot is still there and the journal was not cut: try again another time.
             return
-        self._saved = mark
+        self._wait_for_flush = mark
         delay_s = self._port.disk.sync_delay_s()
-        self._port.later(delay_s, lambda: self._replica.snapshot_saved(mark, self._port.now_s()))
+        self._port.deferred_roots(
+            delay_s, lambda: self._replica.snapshot_saved(mark, self._port.now_s())
+        )
 
     def _saved_state(self) -> tuple[SnapshotMark, bytes] | None:
         loaded = self._generation.load()
@@ -333,17 +339,17 @@ class ReplicaMember:
             done()
             self._port.restart()
 
-        self._port.later(self._port.disk.sync_delay_s(), put_in_place)
+        self._port.deferred_roots(self._port.disk.sync_delay_s(), put_in_place)
 
     def _watch_cuts(self) -> None:
         """Tell the checker each entry that leaves the end of the log, before it does."""
-        journal, cut_from = self._journal, self._journal.cut_from
+        journal, cut_from = self._journal, self._journal.truncate_from
 
         def watched(index: int) -> None:
             self._tell_cut(index)
             cut_from(index)
 
-        setattr(journal, "cut_from", watched)  # noqa: B010 - an observer, not a new behaviour
+        setattr(journal, "truncate_from", watched)  # noqa: B010 - an observer, not a new behaviour
 
     def _tell_cut(self, index: int) -> None:
         journal = self._journal

@@ -15,7 +15,7 @@ import secrets
 import sys
 from pathlib import Path
 
-from chaos.commit import commit
+from chaos.git_commit import current_commit
 from tests.simulation.campaign import (
     AnySetup,
     Sum,
@@ -181,7 +181,7 @@ def _many(asked: argparse.Namespace) -> int:
 
 def _write(path: Path, total: Sum, *, first_seed: int, whole_nodes: bool) -> None:
     figures = {
-        "commit": commit(),
+        "commit": current_commit(),
         "whole_nodes": whole_nodes,
         "first_seed": first_seed,
         "runs": total.runs,

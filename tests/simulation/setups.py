@@ -7,7 +7,7 @@ same run. What must stay true: a setup and a seed together name one run.
 from dataclasses import dataclass, replace
 from typing import Literal
 
-from molecule.raft.settings import Guards
+from molecule.raft.model.settings import Guards
 from tests.simulation.collecting import uncollected
 from tests.simulation.faults import Fault
 from tests.simulation.library_member import make_library_factory

@@ -32,7 +32,7 @@ def _good(checker: Checker) -> None:
         checker.acknowledged(ONE, index, b"a")
         apply(checker, TWO, index)
     checker.promised(TWO, 3)
-    checker.counted(ONE, TWO, 3, own=1, theirs=1)
+    checker.active_configuration(ONE, TWO, 3, own=1, theirs=1)
     checker.cut(THREE, 3, 2, in_term=2)
     # It still hears the leader before the one that committed this entry.
     checker.cut(THREE, 3, 1, in_term=1)
@@ -84,7 +84,7 @@ def _garbage_loaded(checker: Checker) -> None:
 
 
 def _miscounted(checker: Checker) -> None:
-    checker.counted(ONE, TWO, 3, own=1, theirs=None)
+    checker.active_configuration(ONE, TWO, 3, own=1, theirs=None)
 
 
 def _changed_entry(checker: Checker) -> None:

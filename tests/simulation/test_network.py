@@ -27,7 +27,7 @@ class Ends:
         while self.queue.run_next(end_s):
             pass
 
-    def say(self, *words: object) -> None:
+    def send(self, *words: object) -> None:
         for word in words:
             self.network.send(A, B, self.numbers[A], word, 100)
 

@@ -5,13 +5,13 @@ from dataclasses import replace
 
 import pytest
 
-from molecule.raft.configuration import Configuration, Member
-from molecule.raft.journal import Journal
-from molecule.raft.journal_view import JournalView
-from molecule.raft.log import CONFIGURATION
-from molecule.raft.outbox import SnapshotMark
-from molecule.raft.recovery import open_journal
-from molecule.raft.settings import Bounds
+from molecule.raft.core.journal_adapter import JournalAdapter
+from molecule.raft.model.configuration import Configuration, Member
+from molecule.raft.model.outbox import SnapshotMark
+from molecule.raft.model.settings import RaftLimits
+from molecule.raft.persistence.journal import Journal
+from molecule.raft.persistence.memory_log import CONFIGURATION
+from molecule.raft.persistence.recovery import open_journal
 from tests.simulation.disk import Disk, DiskProfile, Survival
 from tests.simulation.faults import Fault, FaultKind
 from tests.simulation.generations import DiskFiles
@@ -19,7 +19,7 @@ from tests.simulation.setups import Setup
 from tests.simulation.whole.member import NodeMember
 from tests.simulation.whole.setups import WholeSetup
 
-BOUNDS = Bounds(segment_bytes=4_096, reserve_bytes=256, entries_kept=0)
+BOUNDS = RaftLimits(segment_bytes=4_096, reserve_bytes=256, entries_kept=0)
 
 
 def a_disk() -> Disk:
@@ -97,7 +97,7 @@ def test_segment_stays_until_its_successor_is_durable() -> None:
     assert {name for name, _, _ in write.pieces} >= {"0000000002.segment"}
     write.write()
 
-    journal.cut_below(mark)
+    journal.compact(mark)
     allocation = journal.take_allocation()
     assert allocation is not None
     allocation.run()
@@ -168,7 +168,7 @@ def test_changes_of_members_leave_room_in_the_journal_for_everything_else() -> N
     _allocate(journal)
     members = tuple(Member(f"n{number}", f"n{number}:1", "x" * 15) for number in range(4))
     index = 1
-    while not journal.is_crowded:
+    while not journal.has_too_many_configurations:
         index += 1
         configuration = Configuration(voters=members[:1], learners=members[1:], index=index)
         journal.add((CONFIGURATION + configuration.encode(), index, 1))
@@ -187,7 +187,7 @@ def test_a_tail_behind_a_large_entry_is_cut_when_another_leader_wrote_over_it() 
     _allocate(journal)
     journal.add((b"\0" + b"x" * 999, 2, 1))
     journal.add((b"\0", 3, 1))
-    view = JournalView(journal, replace(BOUNDS, append_bytes_max=500))
+    view = JournalAdapter(journal, replace(BOUNDS, append_bytes_max=500))
 
     assert [entry[1] for entry in view[1:]] == [2, 3]
 
@@ -285,8 +285,8 @@ def test_a_learner_holds_nothing_that_was_lost_everywhere_else() -> None:
     assert report.violation is None, report.violation
 
 
-@pytest.mark.parametrize("bounds", [Bounds(), NodeMember.bounds], ids=["product", "simulator"])
-def test_a_new_segment_has_room_for_the_largest_append(bounds: Bounds) -> None:
+@pytest.mark.parametrize("bounds", [RaftLimits(), NodeMember.bounds], ids=["product", "simulator"])
+def test_a_new_segment_has_room_for_the_largest_append(bounds: RaftLimits) -> None:
     # The simulator's own mistake: with its small segments two large entries fitted into none, and
     # followers refused them until the leader sent a snapshot.
     journal = Journal.create(DiskFiles(a_disk(), "/journal"), bounds=bounds)

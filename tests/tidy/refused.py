@@ -18,7 +18,7 @@ FORKING_MODULES = frozenset({"multiprocessing"})
 
 NODE_PROCESSES = frozenset(
     {
-        "molecule.telemetry.lean",
+        "molecule.telemetry.startup_tuning",
         "molecule.gateway",
         "molecule.node.__main__",
         "molecule.worker.__main__",

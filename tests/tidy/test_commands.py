@@ -11,7 +11,7 @@ import pytest
 from cyclopts.exceptions import CoercionError, CycloptsError, MissingArgumentError
 
 from molecule.cli.main import app
-from molecule.model.alerts import ALERTS
+from molecule.model.alerting.alert_catalog import ALERTS
 from tests.tidy.source import ROOT, assert_none, tracked
 
 END: Final = re.compile(r"  | #| > | [|&]")

@@ -61,11 +61,11 @@ def _mapping() -> dict[str, dict[str, list[str]]]:
 
 
 def test_every_mapped_test_exists() -> None:
-    hold([problem for table in _mapping().values() for problem in missing_tests(table)])
+    assert_none([problem for table in _mapping().values() for problem in missing_tests(table)])
 
 
 def test_every_guarantee_is_mapped() -> None:
-    hold(coverage_gaps(CONTRACT.read_text(encoding="utf-8"), _mapping()["contract"]))
+    assert_none(coverage_gaps(CONTRACT.read_text(encoding="utf-8"), _mapping()["contract"]))
 
 
 def test_coverage_gaps_are_reported() -> None:

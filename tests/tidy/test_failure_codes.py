@@ -2,9 +2,10 @@
 
 import pytest
 
-from molecule.cluster import claims, key_tables
-from molecule.model import errors, failure_codes
+from molecule.cluster.rules import key_claims, table_changes
+from molecule.model import errors
 from molecule.model.effect import ErrorClass
+from molecule.model.runtime import failure_codes
 from tests.tidy import failure_codes as scanner
 from tests.tidy.source import Source
 
@@ -15,18 +16,18 @@ def test_every_error_code_is_explained() -> None:
     unexplained = {
         code: path
         for code, path in found.items()
-        if failure_codes.told(code) is None and not code.endswith("*")
+        if failure_codes.explain(code) is None and not code.endswith("*")
     }
-    assert not unexplained, "explain them in molecule/model/failure_codes.py"
+    assert not unexplained, "explain them in molecule/model/runtime/failure_codes.py"
 
 
 def test_codes_with_a_computed_end_are_known_families() -> None:
     assert {code for code in scanner.codes() if code.endswith("*")} == {"http_*", "table_*"}
-    assert failure_codes.told("http_503") == failure_codes.TEXTS["http_*"]
-    assert failure_codes.told("http_get") is None
-    for answer in (key_tables.CONFLICT, key_tables.TAKEN, key_tables.MISSING):
-        assert failure_codes.told(f"table_{answer}") is not None
-    assert claims.DUPLICATE not in failure_codes.TEXTS, "a duplicate is not an error"
+    assert failure_codes.explain("http_503") == failure_codes.EXPLANATIONS["http_*"]
+    assert failure_codes.explain("http_get") is None
+    for answer in (table_changes.CONFLICT, table_changes.TAKEN, table_changes.MISSING):
+        assert failure_codes.explain(f"table_{answer}") is not None
+    assert key_claims.DUPLICATE not in failure_codes.EXPLANATIONS, "a duplicate is not an error"
 
 
 @pytest.mark.parametrize("error_class", list(ErrorClass))
@@ -34,7 +35,7 @@ def test_error_classes_are_explained_because_they_are_default_codes(
     error_class: ErrorClass,
 ) -> None:
     assert errors.StepError("x", error_class=error_class).error_code == error_class.value
-    assert failure_codes.told(error_class.value) is not None
+    assert failure_codes.explain(error_class.value) is not None
 
 
 @pytest.mark.parametrize(

@@ -8,11 +8,11 @@ import pytest
 
 from molecule.component.formats.layouts import read_layout
 from molecule.component.formats.reading import read
-from molecule.component.formats.records import FORMATS, Declared, Record
+from molecule.component.formats.records import FORMATS, ReadOptions, Record
 from molecule.component.formats.writing import write
 from molecule.config import Limits
-from molecule.definition.findings import Findings
-from molecule.definition.yaml_guard import load
+from molecule.definition.syntax.findings import Findings
+from molecule.definition.syntax.safe_yaml import load
 from tests.components.calls import a_context, a_document, a_step
 from tests.tidy.source import ROOT
 
@@ -43,7 +43,7 @@ def binary_examples() -> list[tuple[str, str]]:
 
 
 def settings(text: str) -> dict[str, Any]:
-    findings = Findings("formats.md", bound=9)
+    findings = Findings("formats.md", limit=9)
     root = load(text.encode(), findings, Limits())
     assert root is not None, findings.all
     plain: dict[str, Any] = root.plain()
@@ -55,7 +55,7 @@ def test_a_text_example_round_trips(given: str, content: str, values: str) -> No
     fields = settings(given)
     format_ = fields["format"]
     layout = read_layout(format_, fields.get("layout"))
-    found = list(read([content.encode()], Declared(format_, layout=layout)))
+    found = list(read([content.encode()], ReadOptions(format_, layout=layout)))
     shown = json.loads(values)
     assert [record.value for record in found if isinstance(record, Record)] == shown
     assert len(found) == len(shown)
@@ -69,7 +69,7 @@ def test_a_binary_example_round_trips(given: str, values: str) -> None:
     layout = read_layout(fields["format"], fields.get("layout"))
     shown = json.loads(values)
     content = write(shown, fields["format"], layout=layout)
-    found = read([content], Declared(fields["format"], layout=layout))
+    found = read([content], ReadOptions(fields["format"], layout=layout))
     assert [record.value for record in found if isinstance(record, Record)] == shown
 
 

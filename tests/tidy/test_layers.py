@@ -43,17 +43,17 @@ def test_the_page_places_every_package_that_exists() -> None:
 @pytest.mark.parametrize(
     ("path", "text"),
     [
-        ("molecule/cluster/apply.py", "import molecule.raft.replica"),
+        ("molecule/cluster/apply.py", "import molecule.raft.protocol.replica"),
         ("molecule/cluster/apply.py", "from molecule.node import leader"),
-        ("molecule/cluster/apply.py", "from molecule.scheduler.plan import plan"),
-        ("molecule/raft/driver.py", "from molecule.storage import documents"),
-        ("molecule/steps/filter.py", "from molecule.cluster import state"),
-        ("molecule/steps/filter.py", "from molecule.wire.v1 import door_pb2"),
+        ("molecule/cluster/apply.py", "from molecule.scheduler.planner import plan"),
+        ("molecule/raft/runtime/driver.py", "from molecule.storage import documents"),
+        ("molecule/steps/transform/filter.py", "from molecule.cluster import state"),
+        ("molecule/steps/transform/filter.py", "from molecule.wire.v1 import door_pb2"),
         ("molecule/component/spec.py", "import molecule.wire.v1.door_pb2"),
         ("molecule/cli/main.py", "from molecule.raft import files"),
         ("molecule/cli/main.py", "def start():\n    from molecule.node import process"),
-        ("molecule/raft/driver.py", "import pysyncobj"),
-        ("molecule/raft/driver.py", "from pysyncobj.syncobj import SyncObj"),
+        ("molecule/raft/runtime/driver.py", "import pysyncobj"),
+        ("molecule/raft/runtime/driver.py", "from pysyncobj.syncobj import SyncObj"),
         ("molecule/elsewhere/thing.py", "x = 1"),
     ],
 )
@@ -64,12 +64,15 @@ def test_the_rule_finds_a_planted_import(path: str, text: str) -> None:
 @pytest.mark.parametrize(
     ("path", "text"),
     [
-        ("molecule/scheduler/plan.py", "from molecule.cluster.state import ClusterState"),
+        (
+            "molecule/scheduler/planner.py",
+            "from molecule.cluster.state.cluster_state import ClusterState",
+        ),
         ("molecule/cluster/apply.py", "from molecule.cluster import state"),
         ("molecule/cluster/apply.py", "from molecule.wire.v1 import commands_pb2"),
-        ("molecule/raft/library.py", "import pysyncobj"),
-        ("molecule/cli/local.py", "from molecule.raft import files"),
-        ("molecule/node/leader.py", "from molecule.scheduler import plan"),
+        ("molecule/raft/core/pysyncobj_adapter.py", "import pysyncobj"),
+        ("molecule/cli/local/local_cluster.py", "from molecule.raft import files"),
+        ("molecule/node/leader/service.py", "from molecule.scheduler import plan"),
     ],
 )
 def test_the_rule_lets_allowed_imports_pass(path: str, text: str) -> None:

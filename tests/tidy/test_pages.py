@@ -8,7 +8,7 @@ from molecule.component import registry
 from molecule.component.registry import Component
 from molecule.component.spec import ConnectorSpec, Example, Spec
 from molecule.config import Limits, NodeConfig
-from molecule.model.execution import TERMINAL, TRANSITIONS
+from molecule.model.runtime.execution_states import TERMINAL, TRANSITIONS
 from tests.tidy.source import ROOT, assert_none, tracked
 from tools import check_docs, component_reference, generated_sections, metric_reference
 from tools.markdown_format import slug

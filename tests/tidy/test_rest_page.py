@@ -15,7 +15,9 @@ METHODS: Final = frozenset({"GET", "POST", "PUT", "DELETE"})
 
 def served() -> set[str]:
     """Return the method and path of every route, with `*` for path parameters."""
-    paths = build(FakeDoor(), Limits(), patience=VirtualTime().patience()).openapi()["paths"]
+    paths = build(FakeDoor(), Limits(), retry_timing=VirtualTime().retry_timing()).openapi()[
+        "paths"
+    ]
     return {
         f"{method.upper()} {re.sub(r'{[^}]+}', '*', path.removeprefix('/api/v1'))}"
         for path, methods in paths.items()

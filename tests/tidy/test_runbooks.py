@@ -1,6 +1,6 @@
 """Every alert has a runbook, and every runbook has an alert."""
 
-from molecule.model.alerts import ALERTS
+from molecule.model.alerting.alert_catalog import ALERTS
 from tests.tidy.source import ROOT
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from molecule.cluster import since
+from molecule.cluster.rules import feature_gates
 from tests.upgrade import fixtures, releases
 from tests.upgrade.scripts.log_fields import fields
 
@@ -28,13 +28,15 @@ def test_fields_added_after_a_release_need_a_newer_rules_version(release: str) -
     added = {name for name in current - released if name.partition(".")[0] in messages}
     added_commands = {name for name in added if name.startswith("Command.")}
 
-    newer_commands = {f"Command.{kind}" for kind, first in since.COMMANDS.items() if first > rules}
+    newer_commands = {
+        f"Command.{kind}" for kind, first in feature_gates.COMMANDS.items() if first > rules
+    }
     assert added_commands == newer_commands, (
         f"declare each new command with a rules version above {rules}"
     )
     newer_fields = {
         name
-        for name, first in since.FIELDS.items()
+        for name, first in feature_gates.FIELDS.items()
         if first > rules and name.partition(".")[0] in messages
     }
     assert added - added_commands == newer_fields, (

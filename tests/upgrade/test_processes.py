@@ -2,7 +2,7 @@
 
 import pytest
 
-from molecule.cluster import since
+from molecule.cluster.rules import feature_gates
 from molecule.component.registry import discover
 from molecule.definition import package
 from tests.upgrade import fixtures, releases, surface
@@ -47,5 +47,5 @@ def test_components_added_after_a_release_need_a_newer_rules_version(release: st
     current = set(record_state.component_types())
     assert released - current == set(), "deployed versions may still use these components"
     assert current - released == {
-        name for name, first in since.COMPONENTS.items() if first > rules
+        name for name, first in feature_gates.COMPONENTS.items() if first > rules
     }, f"declare each new component with a rules version above {rules}"

@@ -3,12 +3,12 @@
 from collections.abc import Mapping
 from typing import Final
 
-from chaos.crashpoints.script import Script
+from chaos.crashpoints.script_protocol import Script
 from chaos.crashpoints.scripts.data_folder import DataFolderScript
 from chaos.crashpoints.scripts.documents import DocumentsScript
+from chaos.crashpoints.scripts.file_write import OutboxScript
 from chaos.crashpoints.scripts.journal import JournalScript
-from chaos.crashpoints.scripts.outbox import OutboxScript
-from chaos.crashpoints.scripts.state import StateScript
+from chaos.crashpoints.scripts.state_store import StateScript
 from chaos.crashpoints.scripts.voter import VoterScript
 
 SCRIPTS: Final[Mapping[str, Script]] = {

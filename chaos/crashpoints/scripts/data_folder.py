@@ -6,20 +6,20 @@ and no step that had not started. The journal and the state must belong to the s
 
 from pathlib import Path
 
-from chaos.crashpoints.script import begin, demand, done
-from molecule.raft.files import DiskFiles, replace_file, sync_folder
-from molecule.raft.formation import FormationRecord
-from molecule.raft.generation import DataFolder, open_data_folder
-from molecule.raft.log import COMMAND
-from molecule.raft.outbox import SnapshotMark
-from molecule.raft.settings import Bounds
+from chaos.crashpoints.script_protocol import begin, done, require
+from molecule.raft.model.outbox import SnapshotMark
+from molecule.raft.model.settings import RaftLimits
+from molecule.raft.persistence.disk_files import DiskFiles, replace_file, sync_directory
+from molecule.raft.persistence.memory_log import COMMAND
+from molecule.raft.protocol.cluster_formation import FormationRecord
+from molecule.raft.runtime.data_directory import DataDirectory, open_data_directory
 
-BOUNDS = Bounds(segment_bytes=1024, reserve_bytes=128)
+BOUNDS = RaftLimits(segment_bytes=1024, reserve_bytes=128)
 VOTERS = ("n1", "n2", "n3")
-BIRTH = "b0000001"
-_BIRTHS = {"n1": BIRTH, "n2": "b0000002", "n3": "b0000003"}
-_FORMATION = (FormationRecord({}, False), FormationRecord(_BIRTHS, False))
-_FORMED = FormationRecord(_BIRTHS, True)
+DIRECTORY_ID = "b0000001"
+_DIRECTORY_IDS = {"n1": DIRECTORY_ID, "n2": "b0000002", "n3": "b0000003"}
+_FORMATION = (FormationRecord({}, False), FormationRecord(_DIRECTORY_IDS, False))
+_FORMED = FormationRecord(_DIRECTORY_IDS, True)
 _FIRST_INSTALL = 4
 STEPS = 8
 
@@ -29,12 +29,12 @@ class DataFolderScript:
 
     def run(self, folder: Path) -> None:
         """Create the directory (1), save formation progress (2, 3), install snapshots (4+)."""
-        place = folder / "data"
-        place.mkdir()
-        sync_folder(folder)
+        directory = folder / "data"
+        directory.mkdir()
+        sync_directory(folder)
         begin(1)
-        data = _opened(place, BIRTH)
-        _state_of(data).write_bytes(b"1")
+        data = _open(directory, DIRECTORY_ID)
+        _state_path(data).write_bytes(b"1")
         done(1)
         begin(2)
         data.save_formation(_FORMATION[1])
@@ -44,42 +44,44 @@ class DataFolderScript:
         done(3)
         for step in range(_FIRST_INSTALL, STEPS + 1):
             begin(step)
-            data = _installed(data, place, step)
+            data = _install_snapshot(data, directory, step)
             done(step)
 
-    def check(self, folder: Path, begun: int, done: int) -> None:
+    def check(self, folder: Path, started: int, done: int) -> None:
         """Open and verify the directory, then install another snapshot and reopen it."""
-        place = folder / "data"
-        if not place.is_dir():
+        directory = folder / "data"
+        if not directory.is_dir():
             return  # The directory is created before a node starts.
-        data = _opened(place, "b9999999")
-        demand(
-            data.identity.birth == BIRTH or not done,
+        data = _open(directory, "b9999999")
+        require(
+            data.identity.birth == DIRECTORY_ID or not done,
             f"the data directory has a new ID: {data.identity.birth}",
         )
-        step = _step_of(data)
-        demand(done <= step <= begun or not begun, f"the data directory is at step {step}")
+        step = _reached_step(data)
+        require(done <= step <= started or not started, f"the data directory is at step {step}")
         journal, files = data.open_journal(BOUNDS)
         if step >= _FIRST_INSTALL:
-            demand(_state_of(data).read_bytes() == _state(step), "journal and state do not match")
-            demand(journal.head.index == step * 10, f"the journal begins at {journal.head.index}")
+            require(
+                _state_path(data).read_bytes() == _state(step), "journal and state do not match"
+            )
+            require(journal.head.index == step * 10, f"the journal begins at {journal.head.index}")
         files.close()
         # A snapshot that is installed after recovery must be durable too.
-        data = _installed(data, place, STEPS + 1)
-        demand(
-            _state_of(data).read_bytes() == _state(STEPS + 1),
+        data = _install_snapshot(data, directory, STEPS + 1)
+        require(
+            _state_path(data).read_bytes() == _state(STEPS + 1),
             "a snapshot installed after recovery is missing",
         )
         data.close()
 
 
-def _opened(place: Path, birth: str) -> DataFolder:
-    return open_data_folder(
-        place, cluster="c", node="n1", voters=VOTERS, new_birth=birth, bounds=BOUNDS
+def _open(directory: Path, directory_id: str) -> DataDirectory:
+    return open_data_directory(
+        directory, cluster="c", node="n1", voters=VOTERS, new_birth=directory_id, bounds=BOUNDS
     )
 
 
-def _state_of(data: DataFolder) -> Path:
+def _state_path(data: DataDirectory) -> Path:
     return data.generation.state
 
 
@@ -87,25 +89,25 @@ def _state(step: int) -> bytes:
     return b"state" * step
 
 
-def _installed(data: DataFolder, place: Path, step: int) -> DataFolder:
+def _install_snapshot(data: DataDirectory, directory: Path, step: int) -> DataDirectory:
     """Install a snapshot as a node does: fill a generation, activate it and reopen."""
     journal, old_files = data.open_journal(BOUNDS)
     generation = data.begin_install()
     replace_file(generation.state, _state(step))
     files = DiskFiles(generation.journal)
-    made = journal.install(files, SnapshotMark(step * 10, 1), bounds=BOUNDS)
-    made.add((COMMAND + bytes([step]), step * 10 + 1, 1))
-    write = made.take_write()
+    new_journal = journal.install(files, SnapshotMark(step * 10, 1), bounds=BOUNDS)
+    new_journal.add((COMMAND + bytes([step]), step * 10 + 1, 1))
+    write = new_journal.take_write()
     assert write is not None
     write.run()
-    data.put_in_use(generation)
+    data.activate(generation)
     files.close()
     old_files.close()
     data.close()
-    return _opened(place, "b9999999")
+    return _open(directory, "b9999999")
 
 
-def _step_of(data: DataFolder) -> int:
+def _reached_step(data: DataDirectory) -> int:
     """Return the step that the directory reached, from its formation and generation."""
     formation = data.identity.formation
     if data.generation.number > 1:

@@ -7,7 +7,7 @@ listed as present must never lack its bytes.
 import hashlib
 from pathlib import Path
 
-from chaos.crashpoints.script import begin, demand, done
+from chaos.crashpoints.script_protocol import begin, done, require
 from molecule.storage.document_disk import DocumentDisk, Put
 
 STEPS = 18
@@ -40,27 +40,29 @@ class DocumentsScript:
             removed = _removed_by(step)
             if removed:
                 disk.remove([_digest(removed)], before_ms=step * 1_000)
-                disk.note_time(step * 1_000)
+                disk.save_clock(step * 1_000)
             else:
                 disk.commit([_put(disk, step)], [], step * 1_000)
             done(step)
         disk.close()
 
-    def check(self, folder: Path, begun: int, done: int) -> None:
+    def check(self, folder: Path, started: int, done: int) -> None:
         """Verify every document, sweep the store, then store and verify them all again."""
         disk = DocumentDisk(folder / _FOLDER)
-        gone = {_removed_by(step) for step in range(begun + 1)}
+        gone = {_removed_by(step) for step in range(started + 1)}
         for step in range(2, STEPS + 1):
             if _removed_by(step):
                 continue
-            here = _is_here(disk, step)
-            demand(here or step > done or step in gone, f"document {step} is missing")
-            demand(not here or step <= begun, f"document {step} exists but was never stored")
+            is_present = _is_present(disk, step)
+            require(is_present or step > done or step in gone, f"document {step} is missing")
+            require(
+                not is_present or step <= started, f"document {step} exists but was never stored"
+            )
         for prefix in {_digest(step)[:2] for step in range(2, STEPS + 1)}:
-            disk.sweep(prefix)
+            disk.remove_orphans(prefix)
         for step in range(2, STEPS + 1):
             disk.commit([_put(disk, step)], [], 99_000)
-            demand(_is_here(disk, step), f"document {step} cannot be stored again")
+            require(_is_present(disk, step), f"document {step} cannot be stored again")
         disk.close()
 
 
@@ -71,9 +73,9 @@ def _put(disk: DocumentDisk, step: int) -> Put:
     return Put(digest, len(body), None, disk.write_temporary(f"{step}.new", body))
 
 
-def _is_here(disk: DocumentDisk, step: int) -> bool:
+def _is_present(disk: DocumentDisk, step: int) -> bool:
     digest = _digest(step)
     if digest not in disk.present([digest]):
         return False
-    demand(disk.read(digest) == _body(step), f"document {step} has the wrong contents")
+    require(disk.read(digest) == _body(step), f"document {step} has the wrong contents")
     return True

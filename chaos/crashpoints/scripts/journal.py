@@ -7,15 +7,15 @@ the journal must match a prefix of the steps that includes all acknowledged ones
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from chaos.crashpoints.script import begin, demand, done
-from molecule.raft.files import DiskFiles, sync_folder
-from molecule.raft.journal import Journal
-from molecule.raft.log import COMMAND
-from molecule.raft.outbox import SnapshotMark
-from molecule.raft.recovery import open_journal
-from molecule.raft.settings import Bounds
+from chaos.crashpoints.script_protocol import begin, done, require
+from molecule.raft.model.outbox import SnapshotMark
+from molecule.raft.model.settings import RaftLimits
+from molecule.raft.persistence.disk_files import DiskFiles, sync_directory
+from molecule.raft.persistence.journal import Journal
+from molecule.raft.persistence.memory_log import COMMAND
+from molecule.raft.persistence.recovery import open_journal
 
-BOUNDS = Bounds(segment_bytes=2048, reserve_bytes=256, entries_kept=4, bytes_kept=600)
+BOUNDS = RaftLimits(segment_bytes=2048, reserve_bytes=256, entries_kept=4, bytes_kept=600)
 STEPS = 60
 _FOLDER = "journal"
 _LONG = 200
@@ -38,10 +38,10 @@ class JournalScript:
 
     def run(self, folder: Path) -> None:
         """Run all steps in batches of one to four."""
-        place = folder / _FOLDER
-        place.mkdir()
-        sync_folder(folder)
-        files = DiskFiles(place)
+        directory = folder / _FOLDER
+        directory.mkdir()
+        sync_directory(folder)
+        files = DiskFiles(directory)
         begin(1)
         journal = Journal.create(files, term=1, voted_for="n1", bounds=BOUNDS)
         done(1)
@@ -50,51 +50,53 @@ class JournalScript:
             batch = range(step + 1, min(step + 2 + step % 4, STEPS + 1))
             begin(batch[-1])
             for step in batch:
-                _do(journal, step, saved)
+                _apply_step(journal, step, saved)
             _write(journal)
             done(step)
             if step % 3 == 0:
                 saved = journal.last_index
-                journal.cut_below(SnapshotMark(saved, journal.last_term))
+                journal.compact(SnapshotMark(saved, journal.last_term))
             allocation = journal.take_allocation()
             if allocation is not None:
                 allocation.run()
                 journal.allocated()
 
-    def check(self, folder: Path, begun: int, done: int) -> None:
+    def check(self, folder: Path, started: int, done: int) -> None:
         """Recover and verify the journal, then append an entry and recover again."""
-        place = folder / _FOLDER
+        directory = folder / _FOLDER
         if not done:
             # A journal is unused until it has been created; see the data directory script.
             return
-        journal = open_journal(DiskFiles(place), bounds=BOUNDS)
-        found = next((step for step in range(done, begun + 1) if _is_at(journal, step)), None)
-        demand(
-            found is not None,
-            f"term {journal.term}, vote {journal.voted_for} and entries up to "
-            f"{journal.last_index} match no step from {done} to {begun}",
+        journal = open_journal(DiskFiles(directory), bounds=BOUNDS)
+        matching_step = next(
+            (step for step in range(done, started + 1) if _matches_step(journal, step)), None
         )
-        again = open_journal(DiskFiles(place), bounds=BOUNDS)
-        demand(
-            (again.term, again.voted_for, again.log.entries, again.is_doubtful)
-            == (journal.term, journal.voted_for, journal.log.entries, journal.is_doubtful),
+        require(
+            matching_step is not None,
+            f"term {journal.term}, vote {journal.voted_for} and entries up to "
+            f"{journal.last_index} match no step from {done} to {started}",
+        )
+        again = open_journal(DiskFiles(directory), bounds=BOUNDS)
+        require(
+            (again.term, again.voted_for, again.log.entries, again.needs_repair)
+            == (journal.term, journal.voted_for, journal.log.entries, journal.needs_repair),
             "opening the journal twice gives different contents",
         )
-        _goes_on(again, place)
+        _check_append(again, directory)
 
 
-def _do(journal: Journal, step: int, saved: int) -> None:
+def _apply_step(journal: Journal, step: int, saved: int) -> None:
     if step % 7 == 0:
         journal.set_term(journal.term + 1, None if step % 2 else "n2")
     elif step % 11 == 0 and journal.last_index > saved + 1:
-        journal.cut_from(journal.last_index)
+        journal.truncate_from(journal.last_index)
     else:
-        _make_room(journal)
+        _ensure_space(journal)
         journal.add((_command(step), journal.last_index + 1, journal.term))
 
 
-def _make_room(journal: Journal) -> None:
-    allocation = None if journal.has_room(_LONG, 1) else journal.take_allocation()
+def _ensure_space(journal: Journal) -> None:
+    allocation = None if journal.has_space(_LONG, 1) else journal.take_allocation()
     if allocation is not None:
         allocation.run()
         journal.allocated()
@@ -113,39 +115,40 @@ def _write(journal: Journal) -> None:
 
 def _model(step: int) -> _Model:
     """Compute the expected contents after `step`, by the same rules as `_apply_step`."""
-    made = _Model()
+    expected = _Model()
     batch_end = 1
     for number in range(2, step + 1):
         if number > batch_end:
             batch_end = min(batch_end + 1 + batch_end % 4, STEPS)
         if number % 7 == 0:
-            made.term, made.vote = made.term + 1, None if number % 2 else "n2"
-        elif number % 11 == 0 and made.last > made.saved + 1:
-            del made.log[made.last]
-            made.last -= 1
+            expected.term, expected.vote = expected.term + 1, None if number % 2 else "n2"
+        elif number % 11 == 0 and expected.last > expected.saved + 1:
+            del expected.log[expected.last]
+            expected.last -= 1
         else:
-            made.last += 1
-            made.log[made.last] = (made.term, _command(number))
+            expected.last += 1
+            expected.log[expected.last] = (expected.term, _command(number))
         if number == batch_end and number % 3 == 0:
-            made.saved = made.last
-    return made
+            expected.saved = expected.last
+    return expected
 
 
-def _is_at(journal: Journal, step: int) -> bool:
-    made = _model(step)
+def _matches_step(journal: Journal, step: int) -> bool:
+    expected = _model(step)
     held = {index: (term, data) for data, index, term in journal.log.entries[1:]}
-    wanted = {index: entry for index, entry in made.log.items() if index > journal.head.index}
+    wanted = {index: entry for index, entry in expected.log.items() if index > journal.head.index}
     return (
-        (journal.term, journal.voted_for, journal.last_index) == (made.term, made.vote, made.last)
+        (journal.term, journal.voted_for, journal.last_index)
+        == (expected.term, expected.vote, expected.last)
         and held == wanted
-        and journal.head.index <= made.saved
+        and journal.head.index <= expected.saved
     )
 
 
-def _goes_on(journal: Journal, place: Path) -> None:
-    _make_room(journal)
+def _check_append(journal: Journal, directory: Path) -> None:
+    _ensure_space(journal)
     index = journal.last_index + 1
     journal.add((_command(1), index, journal.term))
     _write(journal)
-    last = open_journal(DiskFiles(place), bounds=BOUNDS)
-    demand(last.last_index == index, "an entry that was added after recovery is missing")
+    last = open_journal(DiskFiles(directory), bounds=BOUNDS)
+    require(last.last_index == index, "an entry that was added after recovery is missing")

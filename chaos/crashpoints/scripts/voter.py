@@ -11,20 +11,20 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from chaos.crashpoints.script import begin, demand, done
-from molecule.cluster.outcome import Applied
+from chaos.crashpoints.script_protocol import begin, done, require
+from molecule.cluster.state.outcome import Applied
 from molecule.config import Limits, NodeConfig, TlsFiles
-from molecule.model.ids import ExecutionId
-from molecule.model.keeping import Headroom
-from molecule.node.opening import Opened, open_data
-from molecule.node.replica import Replica
-from molecule.raft.driver import RaftDriver
-from molecule.raft.outbox import Role, SnapshotMark
-from molecule.raft.settings import Bounds, Timing
+from molecule.model.naming.ids import ExecutionId
+from molecule.model.settings.storage_settings import Headroom
+from molecule.node.replication.replica import Replica
+from molecule.node.wiring.startup import OpenedData, open_data
+from molecule.raft.model.outbox import Role, SnapshotMark
+from molecule.raft.model.settings import RaftLimits, Timing
+from molecule.raft.runtime.driver import RaftDriver
 from molecule.storage.rows import EMPTY_MARK
 from molecule.wire.v1 import commands_pb2 as c
 
-BOUNDS = Bounds(segment_bytes=2048, reserve_bytes=256, entries_kept=2, bytes_kept=600)
+BOUNDS = RaftLimits(segment_bytes=2048, reserve_bytes=256, entries_kept=2, bytes_kept=600)
 STEPS = 16
 _TIMING = Timing(election_min=0.01, election_max=0.02, step_down=5.0, keepalive=0.1)
 _LIMITS = Limits(flush_rows_max=12, flush_interval_ms=5, document_small_bytes_max=1_000)
@@ -40,19 +40,19 @@ _AT_MS = 1_700_000_000_000
 class _Voter:
     """One incarnation of the voter."""
 
-    opened: Opened
+    opened: OpenedData
     replica: Replica
     driver: RaftDriver
     saved: int = 0
     has_saved: asyncio.Event = field(default_factory=asyncio.Event)
 
-    async def say(self, **kind: Any) -> object:
+    async def commit(self, **kind: Any) -> object:
         """Commit one command and return its outcome."""
         entry = c.Entry(at_ms=_AT_MS, commands=[c.Command(version=1, **kind)])
         applied: Any = await self.driver.propose(entry.SerializeToString())
         return applied[1][0]
 
-    async def saves(self) -> None:
+    async def wait_until_saved(self) -> None:
         """Wait until the journal knows that everything accepted so far is in `state.db`."""
         while self.saved < self.replica.state.index:
             await self.has_saved.wait()
@@ -60,16 +60,16 @@ class _Voter:
 
     async def flush(self) -> None:
         """Flush the state continuously, and let the journal compact up to each flush."""
-        async for mark in self.replica.flushes():
-            self.driver.saved(SnapshotMark(mark.index, mark.term))
+        async for mark in self.replica.flush_loop():
+            self.driver.snapshot_saved(SnapshotMark(mark.index, mark.term))
             self.saved = mark.index
             self.has_saved.set()
 
 
-class _Alone:
+class _NullTransport:
     """A transport for a single-node cluster, which has no peers."""
 
-    def follow(self, addresses: Mapping[str, str]) -> None:
+    def set_peers(self, addresses: Mapping[str, str]) -> None:
         """Ignore peer addresses."""
 
     def send(self, peer: str, connection: int, frame: bytes) -> None:
@@ -83,9 +83,9 @@ class VoterScript:
         """Start the voter (1), then accept one execution per step while flushing the state."""
         asyncio.run(_run(folder))
 
-    def check(self, folder: Path, begun: int, done: int) -> None:
+    def check(self, folder: Path, started: int, done: int) -> None:
         """Restart, verify each execution and its input, accept another and restart again."""
-        asyncio.run(_check(folder, begun, done))
+        asyncio.run(_check(folder, started, done))
 
 
 async def _run(folder: Path) -> None:
@@ -98,44 +98,45 @@ async def _run(folder: Path) -> None:
             await _accept(voter, step)
             done(step)
             if step % 3 == 0:
-                await voter.saves()
+                await voter.wait_until_saved()
 
 
-async def _check(folder: Path, begun: int, done: int) -> None:
+async def _check(folder: Path, started: int, done: int) -> None:
     async with _started(folder) as voter:
         if not done:
             await _set_up(voter)
         for step in range(_SETUP + 1, STEPS + 1):
-            await _demand_kept(voter, step, begun, done)
+            await _require_durable(voter, step, started, done)
         await _accept(voter, STEPS + 1)
     async with _started(folder) as voter:
-        await _demand_kept(voter, STEPS + 1, STEPS + 1, STEPS + 1)
+        await _require_durable(voter, STEPS + 1, STEPS + 1, STEPS + 1)
 
 
-async def _demand_kept(voter: _Voter, step: int, begun: int, done: int) -> None:
-    known = voter.replica.state.executions.get(ExecutionId(f"e{step}"))
-    demand(known or step > done, f"the execution of step {step} is missing")
-    demand(
-        not known or step <= begun, f"the execution of step {step} exists but was never submitted"
+async def _require_durable(voter: _Voter, step: int, started: int, done: int) -> None:
+    execution = voter.replica.state.executions.get(ExecutionId(f"e{step}"))
+    require(execution or step > done, f"the execution of step {step} is missing")
+    require(
+        not execution or step <= started,
+        f"the execution of step {step} exists but was never submitted",
     )
-    if known:
-        row = await voter.opened.store.payload(known.id, "input")
-        demand(row is not None, f"the input row of step {step} is missing")
-        for digest in known.input.digests:
-            found = await voter.opened.documents.get(digest)
-            demand(
-                found == _body(step),
+    if execution:
+        row = await voter.opened.store.payload(execution.id, "input")
+        require(row is not None, f"the input row of step {step} is missing")
+        for digest in execution.input.digests:
+            content = await voter.opened.documents.get(digest)
+            require(
+                content == _body(step),
                 f"the input of step {step} is missing or has the wrong contents",
             )
 
 
 async def _set_up(voter: _Voter) -> None:
-    await voter.say(claim_leadership=c.ClaimLeadership(node="n1"))
-    await voter.say(register_node=c.RegisterNode(node="n1", life="1", voter=True))
-    await voter.say(put_environment=c.PutEnvironment(environment=_ENVIRONMENT, digest="1"))
+    await voter.commit(claim_leadership=c.ClaimLeadership(node="n1"))
+    await voter.commit(register_node=c.RegisterNode(node="n1", life="1", voter=True))
+    await voter.commit(put_environment=c.PutEnvironment(environment=_ENVIRONMENT, digest="1"))
     package = c.Payload(inline=b"package")
-    await voter.say(put_version=c.PutVersion(process=_PROCESS, version="v1", package=package))
-    await voter.say(
+    await voter.commit(put_version=c.PutVersion(process=_PROCESS, version="v1", package=package))
+    await voter.commit(
         activate_version=c.ActivateVersion(environment=_ENVIRONMENT, process=_PROCESS, version="v1")
     )
 
@@ -143,7 +144,7 @@ async def _set_up(voter: _Voter) -> None:
 async def _accept(voter: _Voter, step: int) -> None:
     reference = await voter.opened.documents.put(_body(step))
     stored = c.DocumentRef(digest=reference.digest, size_bytes=reference.size_bytes)
-    outcome = await voter.say(
+    outcome = await voter.commit(
         submit_execution=c.SubmitExecution(
             execution=f"e{step}",
             idempotency_key=f"k{step}",
@@ -153,7 +154,7 @@ async def _accept(voter: _Voter, step: int) -> None:
             input=c.Payload(stored=stored),
         )
     )
-    demand(isinstance(outcome, Applied), f"step {step} was not accepted: {outcome}")
+    require(isinstance(outcome, Applied), f"step {step} was not accepted: {outcome}")
 
 
 def _body(step: int) -> bytes:
@@ -172,7 +173,7 @@ async def _started(folder: Path) -> AsyncIterator[_Voter]:
         timing=_TIMING,
         snapshot=SnapshotMark(mark.index, mark.term) if mark != EMPTY_MARK else None,
         state_machine=replica,
-        transport=_Alone(),
+        transport=_NullTransport(),
         snapshot_sender=None,  # type: ignore[arg-type]  # no peer receives snapshots
         snapshot_store=None,  # type: ignore[arg-type]  # no peer sends snapshots
         on_fatal=fatal.append,
@@ -181,11 +182,11 @@ async def _started(folder: Path) -> AsyncIterator[_Voter]:
     )
     leads = asyncio.Event()
 
-    def heard(role: Role) -> None:
+    def on_role(role: Role) -> None:
         if role.is_leader:
             leads.set()
 
-    driver.on_role(heard)
+    driver.on_role(on_role)
     flushing = None
     try:
         await driver.start()
@@ -194,7 +195,7 @@ async def _started(folder: Path) -> AsyncIterator[_Voter]:
         await leads.wait()
         await driver.barrier()
         yield voter
-        demand(not fatal, f"the voter stopped with a fatal error: {fatal}")
+        require(not fatal, f"the voter stopped with a fatal error: {fatal}")
     finally:
         if flushing is not None:
             flushing.cancel()

@@ -9,64 +9,69 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from molecule.component.formats.edi_segments import Raw, Segment, Source, parsed
+from molecule.component.formats.edi_segments import (
+    RawSegment,
+    Segment,
+    SegmentScanner,
+    parse_segment,
+)
 from molecule.component.formats.edi_standards import (
     DELIMITERS,
     X12,
-    Level,
+    EnvelopeLevel,
     NoInterchange,
     Standard,
-    begin_reading,
-    isa_shape,
+    detect_delimiters,
+    parse_isa,
 )
 from molecule.component.formats.records import (
-    KEPT_BYTES,
+    EXCERPT_BYTES,
     BadRecord,
-    Declared,
-    Read,
+    ReadOptions,
+    ReadResult,
     Record,
-    Unreadable,
+    UnreadableInput,
 )
 
 
 def edi_records(
     chunks: Iterable[bytes],
-    declared: Declared,
+    options: ReadOptions,
     standard: Standard,
     below: Mapping[str, frozenset[str]],
-) -> Iterator[Read]:
+) -> Iterator[ReadResult]:
     """Yield the messages of all interchanges. Raises `UnreadableInput`."""
-    reader = _Reader(Source(chunks, declared.record_bytes_max), declared, standard, below)
+    reader = _Reader(SegmentScanner(chunks, options.record_bytes_max), options, standard, below)
     try:
-        while reader.source.ahead(1):
-            yield from reader.interchange()
+        while reader.source.peek(1):
+            yield from reader.read_interchange()
     except NoInterchange as error:
-        raise Unreadable(f"expected the start of an interchange: {error}") from None
+        raise UnreadableInput(f"expected the start of an interchange: {error}") from None
     if not reader.number and not reader.interchanges:
-        raise Unreadable("the input contains no interchange")
+        raise UnreadableInput("the input contains no interchange")
 
 
 @dataclass(slots=True)
 class _Envelope:
     """An open interchange, group or message, with the number of items read in it so far."""
 
-    level: Level
+    level: EnvelopeLevel
     header: Segment
-    raw: Raw
+    raw: RawSegment
     count: int = 0
 
-    def mismatch(self, end: Segment) -> str:
+    def mismatch(self, trailer: Segment) -> str:
         """Describe how the trailer segment disagrees with the envelope; empty if it matches."""
-        count, control = _text(end, 1), _text(end, 2)
-        own = _text(self.header, self.level.control)
+        count, control = _element_value(trailer, 1), _element_value(trailer, 2)
+        header_control = _element_value(self.header, self.level.control)
         if not _equal(count, str(self.count)):
             return (
                 f"the trailer's count is {count or 'missing'}, but the actual count is {self.count}"
             )
-        if not _equal(control, own):
+        if not _equal(control, header_control):
             return (
                 f"the trailer's control number is {control or 'missing'}, but "
-                f"{self.level.begin} has {own}"
+                f"{self.level.begin} has {header_control}"
             )
         return ""
 
@@ -79,35 +84,35 @@ class _Message(_Envelope):
     open: list[Segment] = field(default_factory=list)
     """The open parent segments that later segments can nest under, outermost first."""
     size_bytes: int = 0
-    fault: tuple[Raw, str] | None = None
+    fault: tuple[RawSegment, str] | None = None
     """The first invalid segment and the reason."""
 
 
-class _Spoiled(ValueError):
+class _InvalidSegment(ValueError):
     """The bytes between two terminators are not a valid segment."""
 
 
 class _Reader:
     def __init__(
         self,
-        source: Source,
-        declared: Declared,
+        source: SegmentScanner,
+        options: ReadOptions,
         standard: Standard,
         below: Mapping[str, frozenset[str]],
     ) -> None:
         self.source = source
         self.number = 0
         self.interchanges = 0
-        self._declared = declared
+        self._options = options
         self._standard = standard
         self._below = below
         self._delimiters = DELIMITERS[standard.name]
         self._group: _Envelope | None = None
         self._message: _Message | None = None
 
-    def interchange(self) -> Iterator[Read]:
+    def read_interchange(self) -> Iterator[ReadResult]:
         """Yield all records of the next interchange."""
-        self._delimiters = begin_reading(self.source, self._standard)
+        self._delimiters = detect_delimiters(self.source, self._standard)
         standard = self._standard
         first = self._next(standard.interchange)
         if self._tag(first) != standard.interchange.begin:
@@ -115,9 +120,11 @@ class _Reader:
                 f"found {self._tag(first)!r} instead of {standard.interchange.begin}"
             )
         try:
-            interchange = _Envelope(standard.interchange, self._shape(first), first)
-        except _Spoiled as error:
-            raise Unreadable(f"{_place(first, self._tag(first))}: {error}") from None
+            interchange = _Envelope(standard.interchange, self._parse_segment(first), first)
+        except _InvalidSegment as error:
+            raise UnreadableInput(
+                f"{_describe_position(first, self._tag(first))}: {error}"
+            ) from None
         self.interchanges += 1
         group = standard.group
         envelopes = {standard.message.begin, group.begin, group.end, standard.interchange.end}
@@ -125,101 +132,106 @@ class _Reader:
             raw = self._next(standard.interchange)
             tag = self._tag(raw)
             if tag == standard.interchange.begin:
-                raise Unreadable(
-                    f"{_place(raw, tag)}: a new interchange starts before the previous one "
+                raise UnreadableInput(
+                    f"{_describe_position(raw, tag)}: a new interchange starts before the previous one "
                     "has ended"
                 )
             if tag == standard.message.end and self._message is not None:
                 yield self._end_message(interchange, self._message, raw)
             elif tag in envelopes:
-                yield from self._unended(raw)
-                yield from self._envelope(interchange, raw, tag)
+                yield from self._close_unterminated_message(raw)
+                yield from self._handle_envelope(interchange, raw, tag)
                 if tag == standard.interchange.end:
                     return
             elif self._message is not None:
-                self._take(self._message, raw)
+                self._add_segment(self._message, raw)
             else:
-                yield self._bad(raw, f"{_place(raw, tag)}: the segment is outside any message")
+                yield self._bad_record(
+                    raw, f"{_describe_position(raw, tag)}: the segment is outside any message"
+                )
 
-    def _envelope(self, interchange: _Envelope, raw: Raw, tag: str) -> Iterator[Read]:
+    def _handle_envelope(
+        self, interchange: _Envelope, raw: RawSegment, tag: str
+    ) -> Iterator[ReadResult]:
         """Handle a group or message header, or a group or interchange trailer."""
         standard = self._standard
         if tag == standard.message.begin:
             (self._group or interchange).count += 1
-            self._message = self._begin_message(raw)
+            self._message = self._start_message(raw)
         elif tag == standard.group.begin:
             if self._group is not None:
-                yield self._no_end(self._group, raw)
+                yield self._missing_trailer(self._group, raw)
             interchange.count += 1
             self._group = _Envelope(standard.group, {"tag": tag}, raw)
             try:
-                self._group.header = self._shape(raw)
-            except _Spoiled as error:
-                yield self._bad(raw, f"{_place(raw, tag)}: {error}")
+                self._group.header = self._parse_segment(raw)
+            except _InvalidSegment as error:
+                yield self._bad_record(raw, f"{_describe_position(raw, tag)}: {error}")
         elif tag == standard.group.end:
-            yield from self._end(self._group, raw, tag)
+            yield from self._check_trailer(self._group, raw, tag)
             self._group = None
         else:
             if self._group is not None:
-                yield self._no_end(self._group, raw)
+                yield self._missing_trailer(self._group, raw)
                 self._group = None
-            yield from self._end(interchange, raw, tag)
+            yield from self._check_trailer(interchange, raw, tag)
 
-    def _end(self, envelope: _Envelope | None, raw: Raw, tag: str) -> Iterator[Read]:
-        wrong = self._mismatch(envelope, raw) if envelope else "the trailer has no matching header"
-        if wrong:
-            yield self._bad(raw, f"{_place(raw, tag)}: {wrong}")
+    def _check_trailer(
+        self, envelope: _Envelope | None, raw: RawSegment, tag: str
+    ) -> Iterator[ReadResult]:
+        mismatch = (
+            self._mismatch(envelope, raw) if envelope else "the trailer has no matching header"
+        )
+        if mismatch:
+            yield self._bad_record(raw, f"{_describe_position(raw, tag)}: {mismatch}")
 
-    def _mismatch(self, envelope: _Envelope, raw: Raw) -> str:
+    def _mismatch(self, envelope: _Envelope, raw: RawSegment) -> str:
         try:
-            return envelope.mismatch(self._shape(raw))
-        except _Spoiled as error:
+            return envelope.mismatch(self._parse_segment(raw))
+        except _InvalidSegment as error:
             return str(error)
 
-    def _unended(self, raw: Raw) -> Iterator[Read]:
+    def _close_unterminated_message(self, raw: RawSegment) -> Iterator[ReadResult]:
         if self._message is not None:
-            yield self._no_end(self._message, raw)
+            yield self._missing_trailer(self._message, raw)
             self._message = None
 
-    def _no_end(self, envelope: _Envelope, raw: Raw) -> BadRecord:
-        told = (
-            f"{_place(envelope.raw, envelope.level.begin)}: missing the {envelope.level.end} "
+    def _missing_trailer(self, envelope: _Envelope, raw: RawSegment) -> BadRecord:
+        reason = (
+            f"{_describe_position(envelope.raw, envelope.level.begin)}: missing the {envelope.level.end} "
             "trailer"
         )
-        return self._bad(envelope.raw, f"{told} before segment {raw.number}")
+        return self._bad_record(envelope.raw, f"{reason} before segment {raw.number}")
 
-    def _begin_message(self, raw: Raw) -> _Message:
+    def _start_message(self, raw: RawSegment) -> _Message:
         standard = self._standard
         message = _Message(standard.message, {"tag": standard.message.begin}, raw, count=1)
         message.size_bytes = raw.size_bytes
         try:
-            message.header = self._shape(raw)
-        except _Spoiled as error:
+            message.header = self._parse_segment(raw)
+        except _InvalidSegment as error:
             message.fault = (raw, str(error))
         if standard.has_groups and self._group is None:
             message.fault = (raw, f"the message is not inside a {standard.group.begin} group")
         return message
 
-    def _take(self, message: _Message, raw: Raw) -> None:
+    def _add_segment(self, message: _Message, raw: RawSegment) -> None:
         message.count += 1
         message.size_bytes += raw.size_bytes
-        if message.size_bytes > self._declared.record_bytes_max and message.fault is None:
+        if message.size_bytes > self._options.record_bytes_max and message.fault is None:
             message.fault = (
                 raw,
-                (
-                    f"the message is longer than the limit of {self._declared.record_bytes_max} "
-                    "bytes"
-                ),
+                (f"the message is longer than the limit of {self._options.record_bytes_max} bytes"),
             )
         if message.fault is not None:
             message.segments.clear()
             return
         try:
-            self._place_below(message, self._shape(raw))
-        except _Spoiled as error:
+            self._nest_segment(message, self._parse_segment(raw))
+        except _InvalidSegment as error:
             message.fault = (raw, str(error))
 
-    def _place_below(self, message: _Message, segment: Segment) -> None:
+    def _nest_segment(self, message: _Message, segment: Segment) -> None:
         tag = segment["tag"]
         # Never nest a segment under one with the same tag. This keeps the nesting depth finite.
         while message.open and (
@@ -227,21 +239,25 @@ class _Reader:
             or any(tag == above["tag"] for above in message.open)
         ):
             message.open.pop()
-        place = message.open[-1].setdefault("segments", []) if message.open else message.segments
-        place.append(segment)
+        siblings = message.open[-1].setdefault("segments", []) if message.open else message.segments
+        siblings.append(segment)
         if segment["tag"] in self._below:
             message.open.append(segment)
 
-    def _end_message(self, interchange: _Envelope, message: _Message, raw: Raw) -> Read:
+    def _end_message(
+        self, interchange: _Envelope, message: _Message, raw: RawSegment
+    ) -> ReadResult:
         self._message = None
         message.count += 1
         message.size_bytes += raw.size_bytes
-        wrong = self._mismatch(message, raw)
-        if message.fault is None and wrong:
-            message.fault = (raw, wrong)
+        mismatch = self._mismatch(message, raw)
+        if message.fault is None and mismatch:
+            message.fault = (raw, mismatch)
         if message.fault is not None:
             at, reason = message.fault
-            return self._bad(at, f"{_place(at, self._tag(at))}: {reason}", message.raw.content)
+            return self._bad_record(
+                at, f"{_describe_position(at, self._tag(at))}: {reason}", message.raw.content
+            )
         value: dict[str, Any] = {"interchange": interchange.header}
         if self._group is not None:
             value["group"] = self._group.header
@@ -249,52 +265,52 @@ class _Reader:
         self.number += 1
         return Record(self.number - 1, message.raw.line, value, message.size_bytes)
 
-    def _bad(self, raw: Raw, reason: str, content: bytes | None = None) -> BadRecord:
-        kept = (content or raw.content)[:KEPT_BYTES]
+    def _bad_record(self, raw: RawSegment, reason: str, content: bytes | None = None) -> BadRecord:
+        excerpt = (content or raw.content)[:EXCERPT_BYTES]
         self.number += 1
-        return BadRecord(self.number - 1, raw.line, reason, kept, raw.column)
+        return BadRecord(self.number - 1, raw.line, reason, excerpt, raw.column)
 
-    def _next(self, interchange: Level) -> Raw:
+    def _next(self, interchange: EnvelopeLevel) -> RawSegment:
         raw = self.source.next()
         if raw is None:
-            raise Unreadable(
+            raise UnreadableInput(
                 f"the interchange is truncated: the input ends before the {interchange.end} trailer"
             )
         return raw
 
-    def _tag(self, raw: Raw) -> str:
+    def _tag(self, raw: RawSegment) -> str:
         element = self._delimiters.element.encode()
         return raw.content.partition(element)[0].decode("latin-1")
 
-    def _shape(self, raw: Raw) -> Segment:
+    def _parse_segment(self, raw: RawSegment) -> Segment:
         if raw.is_long:
-            raise _Spoiled(
-                f"the segment is longer than the limit of {self._declared.record_bytes_max} bytes"
+            raise _InvalidSegment(
+                f"the segment is longer than the limit of {self._options.record_bytes_max} bytes"
             )
         try:
-            text = raw.content.decode(self._declared.codec)
+            text = raw.content.decode(self._options.codec)
             if self._standard is X12 and text.startswith("ISA"):
-                return isa_shape(text, self._delimiters)
-            return parsed(text, self._delimiters)
+                return parse_isa(text, self._delimiters)
+            return parse_segment(text, self._delimiters)
         except UnicodeDecodeError as error:
-            raise _Spoiled(
-                f"invalid {self._declared.charset} at byte {error.start} of the segment"
+            raise _InvalidSegment(
+                f"invalid {self._options.charset} at byte {error.start} of the segment"
             ) from None
         except ValueError as error:
-            raise _Spoiled(str(error)) from None
+            raise _InvalidSegment(str(error)) from None
 
 
-def _place(raw: Raw, tag: str) -> str:
+def _describe_position(raw: RawSegment, tag: str) -> str:
     return f"segment {raw.number} ({tag[:10]})"
 
 
-def _text(segment: Segment, place: int) -> str:
-    found = segment.get(f"e{place}")
-    return str(found[0].get("c1", "")) if found else ""
+def _element_value(segment: Segment, position: int) -> str:
+    element = segment.get(f"e{position}")
+    return str(element[0].get("c1", "")) if element else ""
 
 
-def _equal(one: str, other: str) -> bool:
+def _equal(left: str, right: str) -> bool:
     """Compare two values, ignoring leading zeros if both are numbers."""
-    if one.isdecimal() and other.isdecimal():
-        return one.lstrip("0") == other.lstrip("0")
-    return one == other
+    if left.isdecimal() and right.isdecimal():
+        return left.lstrip("0") == right.lstrip("0")
+    return left == right

@@ -7,15 +7,15 @@ from typing import Any, Final, Literal
 from molecule.component.formats.edi_segments import (
     Delimiters,
     Segment,
-    Source,
-    Unwritable,
-    segment_text,
-    single,
+    SegmentScanner,
+    UnwritableSegment,
+    format_segment,
+    simple_element,
 )
 
 
 @dataclass(frozen=True, slots=True)
-class Level:
+class EnvelopeLevel:
     """One envelope level, with the tags of its header and trailer segments.
 
     `control` is the position of the control number in the header. The trailer holds a count and
@@ -33,25 +33,25 @@ class Standard:
     """An EDI standard and its three envelope levels, outermost first."""
 
     name: Literal["x12", "edifact"]
-    interchange: Level
-    group: Level
-    message: Level
+    interchange: EnvelopeLevel
+    group: EnvelopeLevel
+    message: EnvelopeLevel
     has_groups: bool
     """True if every message must be inside a group."""
 
 
 X12: Final = Standard(
     "x12",
-    Level("interchange", "ISA", "IEA", 13),
-    Level("group", "GS", "GE", 6),
-    Level("message", "ST", "SE", 2),
+    EnvelopeLevel("interchange", "ISA", "IEA", 13),
+    EnvelopeLevel("group", "GS", "GE", 6),
+    EnvelopeLevel("message", "ST", "SE", 2),
     has_groups=True,
 )
 EDIFACT: Final = Standard(
     "edifact",
-    Level("interchange", "UNB", "UNZ", 5),
-    Level("group", "UNG", "UNE", 5),
-    Level("message", "UNH", "UNT", 1),
+    EnvelopeLevel("interchange", "UNB", "UNZ", 5),
+    EnvelopeLevel("group", "UNG", "UNE", 5),
+    EnvelopeLevel("message", "UNH", "UNT", 1),
     has_groups=False,
 )
 STANDARDS: Final = {standard.name: standard for standard in (X12, EDIFACT)}
@@ -64,8 +64,8 @@ DELIMITERS: Final = {
 _ISA_WIDTHS: Final = (2, 10, 2, 10, 2, 15, 2, 15, 6, 4, 1, 5, 9, 1, 1, 1)
 _ISA_PADDED: Final = frozenset({2, 4, 6, 8})
 _ISA_LENGTH: Final = 106
-_ISA_USUAL: Final = {"e1": "00", "e3": "00", "e14": "0"}
-_ISA_NEEDED: Final = {
+_ISA_DEFAULTS: Final = {"e1": "00", "e3": "00", "e14": "0"}
+_ISA_REQUIRED: Final = {
     "e5": "sender ID qualifier, such as ZZ",
     "e7": "receiver ID qualifier",
     "e9": "date, such as 260301",
@@ -84,50 +84,59 @@ class NoInterchange(ValueError):
     """The input at the current position is not the start of an interchange."""
 
 
-def begin_reading(source: Source, standard: Standard) -> Delimiters:
+def detect_delimiters(source: SegmentScanner, standard: Standard) -> Delimiters:
     """Detect and return the delimiters that the interchange declares. Raises `NoInterchange`.
 
     The UNA segment of EDIFACT is consumed. The ISA segment of X12 is left in the input.
     """
-    found = _isa_delimiters(source) if standard is X12 else _una_delimiters(source)
-    used = [one for one in (found.element, found.component, found.repetition, found.segment) if one]
-    odd = [one for one in used if not one.isascii() or one.isalnum()]
-    if odd or len(set(used)) < len(used):
+    delimiters = _isa_delimiters(source) if standard is X12 else _una_delimiters(source)
+    used = [
+        character
+        for character in (
+            delimiters.element,
+            delimiters.component,
+            delimiters.repetition,
+            delimiters.segment,
+        )
+        if character
+    ]
+    invalid = [character for character in used if not character.isascii() or character.isalnum()]
+    if invalid or len(set(used)) < len(used):
         raise NoInterchange(
             "the delimiters must be distinct ASCII characters other than letters and digits, "
             f"got {' '.join(map(repr, used))}"
         )
-    source.delimit(found)
-    return found
+    source.set_delimiters(delimiters)
+    return delimiters
 
 
-def _isa_delimiters(source: Source) -> Delimiters:
-    text = source.ahead(_ISA_LENGTH).decode("latin-1")
-    is_whole = text.startswith("ISA") and len(text) == _ISA_LENGTH
-    elements = text[:-1].split(text[3]) if is_whole else []
+def _isa_delimiters(source: SegmentScanner) -> Delimiters:
+    text = source.peek(_ISA_LENGTH).decode("latin-1")
+    is_complete = text.startswith("ISA") and len(text) == _ISA_LENGTH
+    elements = text[:-1].split(text[3]) if is_complete else []
     if tuple(map(len, elements[1:])) != _ISA_WIDTHS:
         raise NoInterchange(
             f"found {text[:20]!r} instead of an ISA segment of {_ISA_LENGTH} characters"
         )
     repetition = elements[11]
-    is_letter = repetition.isalnum() or repetition == " "
-    return Delimiters(text[3], elements[16], "" if is_letter else repetition, text[-1])
+    is_not_separator = repetition.isalnum() or repetition == " "
+    return Delimiters(text[3], elements[16], "" if is_not_separator else repetition, text[-1])
 
 
-def _una_delimiters(source: Source) -> Delimiters:
-    found = DELIMITERS["edifact"]
-    text = source.ahead(_UNA_LENGTH).decode("latin-1")
+def _una_delimiters(source: SegmentScanner) -> Delimiters:
+    delimiters = DELIMITERS["edifact"]
+    text = source.peek(_UNA_LENGTH).decode("latin-1")
     if text.startswith("UNA") and len(text) == _UNA_LENGTH:
         source.drop(_UNA_LENGTH)
         component, element, _, release, repetition, segment = tuple(text[3:])
-        found = Delimiters(element, component, repetition.strip(), segment, release.strip())
+        delimiters = Delimiters(element, component, repetition.strip(), segment, release.strip())
     elif not text.startswith("UNB"):
         raise NoInterchange(f"found {text!r} instead of UNA or UNB")
     # Before version 4 the repetition position is reserved. Some senders put `*` there and still use
     # `*` as ordinary data.
-    version = source.ahead(_UNA_LENGTH + 2).decode("latin-1").rpartition(found.component)[2]
+    version = source.peek(_UNA_LENGTH + 2).decode("latin-1").rpartition(delimiters.component)[2]
     repeats = version[:1] >= _REPEATING_SINCE["edifact"]
-    return found if repeats else without_repetition(found)
+    return delimiters if repeats else without_repetition(delimiters)
 
 
 def without_repetition(delimiters: Delimiters) -> Delimiters:
@@ -135,17 +144,17 @@ def without_repetition(delimiters: Delimiters) -> Delimiters:
     return replace(delimiters, repetition="")
 
 
-def isa_shape(text: str, delimiters: Delimiters) -> Segment:
+def parse_isa(text: str, delimiters: Delimiters) -> Segment:
     """Parse an ISA segment, omitting its padding and the elements that declare delimiters."""
     elements = text.split(delimiters.element)[1:]
     return {"tag": "ISA"} | {
-        f"e{place}": [{"c1": element.rstrip(" ")}]
-        for place, element in enumerate(elements, start=1)
-        if element.strip(" ") and place not in {11, 16}
+        f"e{position}": [{"c1": element.rstrip(" ")}]
+        for position, element in enumerate(elements, start=1)
+        if element.strip(" ") and position not in {11, 16}
     }
 
 
-def begin_writing(
+def format_interchange_header(
     header: Mapping[str, Any], standard: Standard, delimiters: Delimiters
 ) -> tuple[list[str], Delimiters]:
     """Return the opening segments of an interchange and the delimiters for the rest of it.
@@ -153,10 +162,10 @@ def begin_writing(
     Raises `UnwritableSegment`.
     """
     if standard is X12:
-        version = single(header.get("e12"), "interchange.e12")
+        version = simple_element(header.get("e12"), "interchange.e12")
         if version < _REPEATING_SINCE["x12"]:
             delimiters = without_repetition(delimiters)
-        return [_isa_text(header, delimiters)], delimiters
+        return [_format_isa(header, delimiters)], delimiters
     syntax = header.get("e1")
     first = syntax[0] if isinstance(syntax, list) and syntax else syntax
     version = str(first.get("c2", "")) if isinstance(first, Mapping) else ""
@@ -165,30 +174,30 @@ def begin_writing(
     repetition = delimiters.repetition or " "
     declared = f"{delimiters.component}{delimiters.element}{delimiters.decimal}{delimiters.release}"
     una = f"UNA{declared}{repetition}{delimiters.segment}"
-    return [una, segment_text(header, delimiters, "interchange")], delimiters
+    return [una, format_segment(header, delimiters, "interchange")], delimiters
 
 
-def _isa_text(header: Mapping[str, Any], delimiters: Delimiters) -> str:
+def _format_isa(header: Mapping[str, Any], delimiters: Delimiters) -> str:
     missing = [
         f"{name} ({meaning})"
-        for name, meaning in _ISA_NEEDED.items()
-        if not single(header.get(name), f"interchange.{name}")
+        for name, meaning in _ISA_REQUIRED.items()
+        if not simple_element(header.get(name), f"interchange.{name}")
     ]
     if missing:
-        raise Unwritable("interchange", f"missing required elements: {', '.join(missing)}")
+        raise UnwritableSegment("interchange", f"missing required elements: {', '.join(missing)}")
     elements = ["ISA"]
     declared = {11: delimiters.repetition or "U", 16: delimiters.component}
-    for place, width in enumerate(_ISA_WIDTHS, start=1):
-        name = f"e{place}"
-        text = single(header.get(name, _ISA_USUAL.get(name)), f"interchange.{name}")
-        if place in declared:
-            text = declared[place]
-        elif place in _ISA_PADDED:
+    for position, width in enumerate(_ISA_WIDTHS, start=1):
+        name = f"e{position}"
+        text = simple_element(header.get(name, _ISA_DEFAULTS.get(name)), f"interchange.{name}")
+        if position in declared:
+            text = declared[position]
+        elif position in _ISA_PADDED:
             text = text.ljust(width)
-        elif place == X12.interchange.control:
+        elif position == X12.interchange.control:
             text = text.zfill(width)
         if len(text) != width or not text.isascii() or {delimiters.element, "\n"} & set(text):
-            raise Unwritable(
+            raise UnwritableSegment(
                 f"interchange.{name}",
                 f"must be {width} ASCII characters with no element delimiter or newline, got "
                 f"{text!r}",

@@ -9,22 +9,26 @@ from collections.abc import Iterable, Iterator, Mapping
 from itertools import groupby
 from typing import Any, Final
 
-from molecule.component.formats.edi_segments import Unwritable, segment_text, single
-from molecule.component.formats.edi_standards import X12, Level, begin_writing
+from molecule.component.formats.edi_segments import (
+    UnwritableSegment,
+    format_segment,
+    simple_element,
+)
+from molecule.component.formats.edi_standards import X12, EnvelopeLevel, format_interchange_header
 from molecule.component.formats.layouts import EdiLayout
 from molecule.expression.expression import data_error
 
-_PARTS: Final = frozenset({"interchange", "group", "message", "segments"})
+_MESSAGE_KEYS: Final = frozenset({"interchange", "group", "message", "segments"})
 _CONTROL_WIDTH: Final = 4
 """The number of digits in generated message control numbers."""
 _ISA_CONTROL_WIDTH: Final = 9
 
 
-def edi_text(rows: list[Any], layout: EdiLayout) -> str:
+def format_edi(rows: list[Any], layout: EdiLayout) -> str:
     """Format the messages as one or more interchanges. Raises `StepError` (data)."""
     try:
         return "".join(segment + layout.line_end for segment in _Writer(layout).segments(rows))
-    except Unwritable as error:
+    except UnwritableSegment as error:
         raise data_error(str(error), field="format") from None
 
 
@@ -36,15 +40,17 @@ class _Writer:
 
     def segments(self, rows: list[Any]) -> Iterator[str]:
         """Yield every segment, including its terminator."""
-        messages = [self._checked(row, at) for at, row in enumerate(rows)]
+        messages = [self._validate_message(row, at) for at, row in enumerate(rows)]
         used: set[str] = set()
         for header, inner in groupby(messages, key=lambda each: each["interchange"]):
-            begin, self._delimiters = begin_writing(header, self._standard, self._layout.delimiters)
+            begin, self._delimiters = format_interchange_header(
+                header, self._standard, self._layout.delimiters
+            )
             level = self._standard.interchange
-            control = _once(self._control(header, level), used, level)
+            control = _require_unique(self._control_number(header, level), used, level)
             yield from begin
             count = yield from self._groups(inner)
-            yield self._end(level, count, control)
+            yield self._trailer(level, count, control)
 
     def _groups(self, messages: Iterable[dict[str, Any]]) -> Any:
         """Yield the segments of all groups and ungrouped messages, and return their count."""
@@ -55,9 +61,9 @@ class _Writer:
             if header is None:
                 count += yield from self._messages(inner, controls)
                 continue
-            control = _once(self._control(header, level), used, level)
-            yield segment_text(header, self._delimiters, level.name)
-            yield self._end(level, (yield from self._messages(inner, set())), control)
+            control = _require_unique(self._control_number(header, level), used, level)
+            yield format_segment(header, self._delimiters, level.name)
+            yield self._trailer(level, (yield from self._messages(inner, set())), control)
             count += 1
         return count
 
@@ -67,74 +73,74 @@ class _Writer:
             written += 1
             header = message["message"]
             name = f"e{level.control}"
-            if not single(header.get(name), f"{level.name}.{name}"):
+            if not simple_element(header.get(name), f"{level.name}.{name}"):
                 header = header | {name: str(len(used) + 1).zfill(_CONTROL_WIDTH)}
-            control = _once(self._control(header, level), used, level)
-            yield segment_text(header, self._delimiters, level.name)
+            control = _require_unique(self._control_number(header, level), used, level)
+            yield format_segment(header, self._delimiters, level.name)
             count = 2
-            for text in self._flat(message["segments"], "segments"):
+            for text in self._flatten(message["segments"], "segments"):
                 yield text
                 count += 1
-            yield self._end(level, count, control)
+            yield self._trailer(level, count, control)
         return written
 
-    def _flat(self, segments: Any, place: str) -> Iterator[str]:
+    def _flatten(self, segments: Any, path: str) -> Iterator[str]:
         """Yield the segments and their nested segments, depth first."""
         if not isinstance(segments, list):
-            raise Unwritable(place, "must be a list of segments")
+            raise UnwritableSegment(path, "must be a list of segments")
         for at, segment in enumerate(segments):
-            here = f"{place}[{at}]"
+            here = f"{path}[{at}]"
             own, inner = segment, None
             if isinstance(segment, Mapping):
                 own = {name: value for name, value in segment.items() if name != "segments"}
                 inner = segment.get("segments")
-            yield segment_text(own, self._delimiters, here)
+            yield format_segment(own, self._delimiters, here)
             if inner is not None:
-                yield from self._flat(inner, f"{here}.segments")
+                yield from self._flatten(inner, f"{here}.segments")
 
-    def _checked(self, row: Any, at: int) -> dict[str, Any]:
+    def _validate_message(self, row: Any, at: int) -> dict[str, Any]:
         """Validate a message document and fill in the optional tags of its headers."""
         if not isinstance(row, Mapping):
-            raise Unwritable(
+            raise UnwritableSegment(
                 f"document {at + 1}",
                 "must be a map with the keys interchange, message and segments",
             )
-        unknown = row.keys() - _PARTS
+        unknown = row.keys() - _MESSAGE_KEYS
         if unknown:
-            raise Unwritable(
-                min(unknown), f"unknown key; valid keys are {', '.join(sorted(_PARTS))}"
+            raise UnwritableSegment(
+                min(unknown), f"unknown key; valid keys are {', '.join(sorted(_MESSAGE_KEYS))}"
             )
-        found = {"segments": row.get("segments")}
+        message = {"segments": row.get("segments")}
         standard = self._standard
         for level in (standard.interchange, standard.group, standard.message):
             header = row.get(level.name)
             if header is None and level is standard.group and not standard.has_groups:
                 continue
             if not isinstance(header, Mapping):
-                raise Unwritable(
+                raise UnwritableSegment(
                     level.name, f"must be a map of the elements of the {level.begin} segment"
                 )
             if header.get("tag", level.begin) != level.begin:
-                raise Unwritable(f"{level.name}.tag", f"must be {level.begin}")
-            found[level.name] = {"tag": level.begin} | dict(header)
-        return found
+                raise UnwritableSegment(f"{level.name}.tag", f"must be {level.begin}")
+            message[level.name] = {"tag": level.begin} | dict(header)
+        return message
 
-    def _control(self, header: Mapping[str, Any], level: Level) -> str:
-        place = f"{level.name}.e{level.control}"
-        text = single(header.get(f"e{level.control}"), place)
+    def _control_number(self, header: Mapping[str, Any], level: EnvelopeLevel) -> str:
+        path = f"{level.name}.e{level.control}"
+        text = simple_element(header.get(f"e{level.control}"), path)
         if not text:
-            raise Unwritable(place, "the control number is required")
+            raise UnwritableSegment(path, "the control number is required")
         return text.zfill(_ISA_CONTROL_WIDTH) if level is X12.interchange else text
 
-    def _end(self, level: Level, count: int, control: str) -> str:
-        return segment_text(
+    def _trailer(self, level: EnvelopeLevel, count: int, control: str) -> str:
+        return format_segment(
             {"tag": level.end, "e1": count, "e2": control}, self._delimiters, level.name
         )
 
 
-def _once(control: str, used: set[str], level: Level) -> str:
+def _require_unique(control: str, used: set[str], level: EnvelopeLevel) -> str:
     if control in used:
-        raise Unwritable(
+        raise UnwritableSegment(
             f"{level.name}.e{level.control}", f"the control number {control} is used more than once"
         )
     used.add(control)

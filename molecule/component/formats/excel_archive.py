@@ -15,17 +15,17 @@ from io import BytesIO
 from typing import Final
 from xml.parsers import expat
 
-from molecule.component.formats.records import Unreadable
+from molecule.component.formats.records import UnreadableInput
 
 _UNPACKED_BYTES_MAX: Final = 1024 * 1024 * 1024
 _PARTS_MAX: Final = 10_000
 _ELEMENTS_MAX: Final = 3_000_000
 """Elements held in memory at once: three strings for each of a sheet's one million rows."""
 _TAGLESS_BYTES_MAX: Final = 16 * 1024 * 1024
-_PIECE_BYTES: Final = 256 * 1024
-_OLD: Final = b"\xd0\xcf\x11\xe0"
-_READ: Final = (".xml", ".rels")
-_LEFT_ALONE: Final = (
+_CHUNK_BYTES: Final = 256 * 1024
+_OLE_SIGNATURE: Final = b"\xd0\xcf\x11\xe0"
+_PARSED_SUFFIXES: Final = (".xml", ".rels")
+_IGNORED_PREFIXES: Final = (
     "customXml/", "xl/charts/", "xl/comments", "xl/drawings/", "xl/embeddings/", "xl/media/",
     "xl/pivotCache/", "xl/pivotTables/", "xl/queryTables/", "xl/tables/",
 )  # fmt: skip
@@ -36,10 +36,10 @@ _CLEARED: Final = frozenset({f"{_MAIN}row", f"{_MAIN}si"})
 """Elements whose children openpyxl discards after parsing them."""
 _STRICT: Final = "http://purl.oclc.org/ooxml/"
 _IS_ENCRYPTED: Final = 1
-_PLAIN_FORMS: Final = (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED)
-_LOCAL: Final = struct.Struct("<26x2H")
+_SUPPORTED_METHODS: Final = (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED)
+_LOCAL_HEADER: Final = struct.Struct("<26x2H")
 """The local file header, reduced to the lengths of the name and the extra field."""
-_DAMAGED: Final = (
+_CORRUPTION_ERRORS: Final = (
     zipfile.BadZipFile, zlib.error, struct.error, ValueError, RuntimeError, expat.ExpatError,
 )  # fmt: skip
 
@@ -49,95 +49,99 @@ def has_formulas(content: bytes) -> bool:
 
     Raises `UnreadableInput` if the file is corrupt or exceeds a limit.
     """
-    if content.startswith(_OLD):
-        raise Unreadable(
+    if content.startswith(_OLE_SIGNATURE):
+        raise UnreadableInput(
             "legacy .xls and password-protected files are not supported; save the file as "
             ".xlsx without a password"
         )
-    found, left = False, _UNPACKED_BYTES_MAX
+    any_formulas, bytes_left = False, _UNPACKED_BYTES_MAX
     try:
         with zipfile.ZipFile(BytesIO(content)) as archive:
             parts = archive.infolist()
         if len(parts) > _PARTS_MAX:
-            raise Unreadable(f"invalid Excel file: the archive has more than {_PARTS_MAX} parts")
+            raise UnreadableInput(
+                f"invalid Excel file: the archive has more than {_PARTS_MAX} parts"
+            )
         for part in parts:
             name = part.filename
-            is_read = name.endswith(_READ) and not name.startswith(_LEFT_ALONE)
-            elements = _Elements(name) if is_read else None
-            for piece in _unpacked(content, part):
-                left -= len(piece)
-                if left < 0:
-                    raise Unreadable(
+            is_read = name.endswith(_PARSED_SUFFIXES) and not name.startswith(_IGNORED_PREFIXES)
+            elements = _ElementCounter(name) if is_read else None
+            for piece in _decompress_part(content, part):
+                bytes_left -= len(piece)
+                if bytes_left < 0:
+                    raise UnreadableInput(
                         "the Excel file decompresses to more than the limit of "
                         f"{_UNPACKED_BYTES_MAX} bytes"
                     )
                 if elements is not None:
                     elements.feed(piece)
-            found = found or (elements is not None and elements.has_formulas)
-    except _DAMAGED as error:
-        raise Unreadable(f"invalid Excel file: {error}") from None
-    return found
+            any_formulas = any_formulas or (elements is not None and elements.has_formulas)
+    except _CORRUPTION_ERRORS as error:
+        raise UnreadableInput(f"invalid Excel file: {error}") from None
+    return any_formulas
 
 
-class _Elements:
+class _ElementCounter:
     """Counts the XML elements of one part that openpyxl would keep in memory."""
 
     def __init__(self, name: str) -> None:
         self._name = name
-        self._kept = 0
+        self._retained = 0
         self._open: list[int] = []
         """The element count at the start of each row or shared string that is still open."""
         self._tagless_bytes = 0
         self.has_formulas = False
         self._parser = expat.ParserCreate(namespace_separator=" ")
-        self._parser.StartElementHandler = self._begin
-        self._parser.EndElementHandler = self._end
-        self._parser.StartDoctypeDeclHandler = self._refuse
+        self._parser.StartElementHandler = self._on_start
+        self._parser.EndElementHandler = self._on_end
+        self._parser.StartDoctypeDeclHandler = self._reject_doctype
 
     def feed(self, piece: bytes) -> None:
         """Parse the next chunk of the part. Raises `UnreadableInput` or `ExpatError`."""
         self._tagless_bytes += len(piece)
         self._parser.Parse(piece)
         if self._tagless_bytes > _TAGLESS_BYTES_MAX:
-            raise Unreadable(
+            raise UnreadableInput(
                 f"{self._name}: more than {_TAGLESS_BYTES_MAX} bytes without an XML tag"
             )
 
-    def _begin(self, tag: str, attributes: dict[str, str]) -> None:
+    def _on_start(self, tag: str, attributes: dict[str, str]) -> None:
         del attributes
         self._tagless_bytes = 0
-        self._kept += 1
+        self._retained += 1
         if tag in _CLEARED:
-            self._open.append(self._kept)
+            self._open.append(self._retained)
         elif tag == _FORMULA:
             self.has_formulas = True
         elif tag.startswith(_STRICT):
-            raise Unreadable(
+            raise UnreadableInput(
                 "Strict Open XML files are not supported; save the file as a regular .xlsx workbook"
             )
-        if self._kept > _ELEMENTS_MAX:
-            raise Unreadable(f"{self._name}: more XML elements than the limit of {_ELEMENTS_MAX}")
+        if self._retained > _ELEMENTS_MAX:
+            raise UnreadableInput(
+                f"{self._name}: more XML elements than the limit of {_ELEMENTS_MAX}"
+            )
 
-    def _end(self, tag: str) -> None:
+    def _on_end(self, tag: str) -> None:
         if tag in _CLEARED:
-            self._kept = self._open.pop()
+            self._retained = self._open.pop()
 
-    def _refuse(self, *_: object) -> None:
-        raise Unreadable(
+    def _reject_doctype(self, *_: object) -> None:
+        raise UnreadableInput(
             f"{self._name} has a DOCTYPE; DTDs and entity declarations are not supported"
         )
 
 
-def _unpacked(content: bytes, part: zipfile.ZipInfo) -> Iterator[bytes]:
+def _decompress_part(content: bytes, part: zipfile.ZipInfo) -> Iterator[bytes]:
     """Yield a part's decompressed bytes, without trusting its declared uncompressed size."""
-    start = part.header_offset + _LOCAL.size
-    start += sum(_LOCAL.unpack_from(content, part.header_offset))
+    start = part.header_offset + _LOCAL_HEADER.size
+    start += sum(_LOCAL_HEADER.unpack_from(content, part.header_offset))
     end = start + part.compress_size
-    packed = (content[at : min(at + _PIECE_BYTES, end)] for at in range(start, end, _PIECE_BYTES))
-    if part.flag_bits & _IS_ENCRYPTED or part.compress_type not in _PLAIN_FORMS:
+    packed = (content[at : min(at + _CHUNK_BYTES, end)] for at in range(start, end, _CHUNK_BYTES))
+    if part.flag_bits & _IS_ENCRYPTED or part.compress_type not in _SUPPORTED_METHODS:
         raise ValueError(f"{part.filename} is encrypted or uses an unsupported compression method")
     size = 0
-    for piece in packed if part.compress_type == zipfile.ZIP_STORED else _inflated(packed):
+    for piece in packed if part.compress_type == zipfile.ZIP_STORED else _inflate(packed):
         size += len(piece)
         yield piece
     if size != part.file_size:
@@ -146,10 +150,10 @@ def _unpacked(content: bytes, part: zipfile.ZipInfo) -> Iterator[bytes]:
         )
 
 
-def _inflated(packed: Iterable[bytes]) -> Iterator[bytes]:
+def _inflate(packed: Iterable[bytes]) -> Iterator[bytes]:
     inflate = zlib.decompressobj(-zlib.MAX_WBITS)
-    for some in packed:
-        rest = some
+    for chunk in packed:
+        rest = chunk
         while rest and not inflate.eof:
-            yield inflate.decompress(rest, _PIECE_BYTES)
+            yield inflate.decompress(rest, _CHUNK_BYTES)
             rest = inflate.unconsumed_tail

@@ -11,16 +11,16 @@ from decimal import Decimal
 from io import BytesIO
 from typing import Any, Final
 
-from molecule.component.formats import decimals
-from molecule.component.formats.excel_reading import COLUMNS_MAX, ROWS_MAX, missing
+from molecule.component.formats import decimal_strings
+from molecule.component.formats.excel_reading import COLUMNS_MAX, ROWS_MAX, missing_library_error
 from molecule.component.formats.layouts import ExcelLayout
 from molecule.expression.expression import data_error
 
 _TEXT_LENGTH_MAX: Final = 32_767
 _UNWRITABLE: Final = re.compile("[\x00-\x08\x0b-\x1f\ufffe\uffff\ud800-\udfff]")
 _FIRST_YEAR: Final = 1900
-_MADE: Final = dt.datetime(2000, 1, 1, tzinfo=dt.UTC)
-_FORMS: Final = {"date": "yyyy-mm-dd", "date_time": "yyyy-mm-dd hh:mm:ss"}
+_FIXED_CREATION_TIME: Final = dt.datetime(2000, 1, 1, tzinfo=dt.UTC)
+_NUMBER_FORMATS: Final = {"date": "yyyy-mm-dd", "date_time": "yyyy-mm-dd hh:mm:ss"}
 
 
 def excel_bytes(names: Sequence[str], rows: Sequence[Any], layout: ExcelLayout) -> bytes:
@@ -28,31 +28,33 @@ def excel_bytes(names: Sequence[str], rows: Sequence[Any], layout: ExcelLayout) 
     try:
         import xlsxwriter
     except ImportError:
-        raise missing("xlsxwriter") from None
+        raise missing_library_error("xlsxwriter") from None
     if len(rows) + layout.first_row > ROWS_MAX or len(names) > COLUMNS_MAX:
-        told = f"Excel's limit of {ROWS_MAX} rows and {COLUMNS_MAX} columns per sheet"
-        raise data_error(f"format excel: the data exceeds {told}", field="format")
-    packed = BytesIO()
-    book = xlsxwriter.Workbook(packed, {"in_memory": True})
-    book.set_properties({"created": _MADE})
+        limit = f"Excel's limit of {ROWS_MAX} rows and {COLUMNS_MAX} columns per sheet"
+        raise data_error(f"format excel: the data exceeds {limit}", field="format")
+    output = BytesIO()
+    book = xlsxwriter.Workbook(output, {"in_memory": True})
+    book.set_properties({"created": _FIXED_CREATION_TIME})
     writer = _Writer(book, book.add_worksheet(layout.sheet or None), layout)
     line = layout.first_row - 1
     if layout.has_header:
         for at, name in enumerate(names):
             writer.write(line, at, name, "text", name=name)
         line += 1
-    for place, row in enumerate(rows):
+    for index, row in enumerate(rows):
         for at, name in enumerate(names):
             if row.get(name) is not None:
-                writer.write(line + place, at, row[name], layout.kinds.get(name, ""), name=name)
+                writer.write(line + index, at, row[name], layout.kinds.get(name, ""), name=name)
     book.close()
-    return packed.getvalue()
+    return output.getvalue()
 
 
 class _Writer:
     def __init__(self, book: Any, sheet: Any, layout: ExcelLayout) -> None:
         self._sheet = sheet
-        self._forms = {kind: book.add_format({"num_format": form}) for kind, form in _FORMS.items()}
+        self._forms = {
+            kind: book.add_format({"num_format": form}) for kind, form in _NUMBER_FORMATS.items()
+        }
         self._layout = layout
 
     def write(self, line: int, column: int, value: Any, kind: str, *, name: str) -> None:
@@ -66,7 +68,7 @@ class _Writer:
         match kind:
             case "boolean":
                 if not isinstance(value, bool):
-                    raise ValueError(f"expected true or false, got {_shown(value)}")  # noqa: TRY004
+                    raise ValueError(f"expected true or false, got {_preview(value)}")  # noqa: TRY004
                 self._sheet.write_boolean(line, column, value)
             case "number":
                 self._sheet.write_number(line, column, _number(value))
@@ -84,18 +86,18 @@ def _kind_of(value: Any) -> str:
 
 
 def _text(value: Any) -> str:
-    text = value if isinstance(value, str) else decimals.written(value)
+    text = value if isinstance(value, str) else decimal_strings.format_decimal(value)
     if len(text) > _TEXT_LENGTH_MAX:
         raise ValueError(
             f"the string is longer than Excel's limit of {_TEXT_LENGTH_MAX} characters per cell"
         )
-    if found := _UNWRITABLE.search(text):
-        raise ValueError(f"an Excel cell cannot contain the character {found[0]!r}")
+    if match := _UNWRITABLE.search(text):
+        raise ValueError(f"an Excel cell cannot contain the character {match[0]!r}")
     return text
 
 
 def _number(value: Any) -> float:
-    text = decimals.written(value)
+    text = decimal_strings.format_decimal(value)
     number = float(text)
     if Decimal(repr(number)) != Decimal(text):
         raise ValueError(
@@ -107,17 +109,19 @@ def _number(value: Any) -> float:
 
 def _instant(value: Any, kind: str) -> dt.date:
     try:
-        found = dt.date.fromisoformat(value) if kind == "date" else dt.datetime.fromisoformat(value)
+        instant = (
+            dt.date.fromisoformat(value) if kind == "date" else dt.datetime.fromisoformat(value)
+        )
     except (TypeError, ValueError):
         raise ValueError(
-            f"expected an ISO 8601 {kind.replace('_', ' and ')}, got {_shown(value)}"
+            f"expected an ISO 8601 {kind.replace('_', ' and ')}, got {_preview(value)}"
         ) from None
-    if isinstance(found, dt.datetime) and (found.tzinfo or found.microsecond % 1_000):
-        raise ValueError(f"Excel cannot store time zones or microseconds, got {_shown(value)}")
-    if found.year < _FIRST_YEAR:
-        raise ValueError(f"Excel cannot store dates before {_FIRST_YEAR}, got {_shown(value)}")
-    return found
+    if isinstance(instant, dt.datetime) and (instant.tzinfo or instant.microsecond % 1_000):
+        raise ValueError(f"Excel cannot store time zones or microseconds, got {_preview(value)}")
+    if instant.year < _FIRST_YEAR:
+        raise ValueError(f"Excel cannot store dates before {_FIRST_YEAR}, got {_preview(value)}")
+    return instant
 
 
-def _shown(value: Any) -> str:
+def _preview(value: Any) -> str:
     return repr(value)[:40]

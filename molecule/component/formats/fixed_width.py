@@ -8,13 +8,19 @@ are never truncated.
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from molecule.component.formats import decimals
+from molecule.component.formats import decimal_strings
 from molecule.component.formats.layouts import Column, FixedLayout
-from molecule.component.formats.records import KEPT_BYTES, BadRecord, Declared, Read, Record
+from molecule.component.formats.records import (
+    EXCERPT_BYTES,
+    BadRecord,
+    ReadOptions,
+    ReadResult,
+    Record,
+)
 from molecule.expression.expression import data_error
 
 
-class _Bad(ValueError):
+class _InvalidLine(ValueError):
     """A line does not match the layout. `column` is the 1-based position, or 0 if unknown."""
 
     def __init__(self, reason: str, column: int = 0) -> None:
@@ -22,76 +28,76 @@ class _Bad(ValueError):
         self.column = column
 
 
-def fixed_records(
-    lines: Iterator[bytes], declared: Declared, layout: FixedLayout
-) -> Iterator[Read]:
+def fixed_width_records(
+    lines: Iterator[bytes], options: ReadOptions, layout: FixedLayout
+) -> Iterator[ReadResult]:
     """Yield each line as a mapping of column names to strings, skipping empty lines."""
     number = 0
     for line, content in enumerate(lines, start=1):
         if not content.strip(b"\r\n"):
             continue
         try:
-            if len(content) > declared.record_bytes_max:
-                raise _Bad(
-                    f"the line is longer than the limit of {declared.record_bytes_max} bytes"
+            if len(content) > options.record_bytes_max:
+                raise _InvalidLine(
+                    f"the line is longer than the limit of {options.record_bytes_max} bytes"
                 )
-            value = _values(_text(content, declared), layout)
+            value = _parse_line(_decode_line(content, options), layout)
             yield Record(number, line, value, len(content))
-        except _Bad as error:
-            yield BadRecord(number, line, str(error), content[:KEPT_BYTES], error.column)
+        except _InvalidLine as error:
+            yield BadRecord(number, line, str(error), content[:EXCERPT_BYTES], error.column)
         number += 1
 
 
-def _text(content: bytes, declared: Declared) -> str:
+def _decode_line(content: bytes, options: ReadOptions) -> str:
     try:
-        return content.decode(declared.codec).removesuffix("\n").removesuffix("\r")
+        return content.decode(options.codec).removesuffix("\n").removesuffix("\r")
     except UnicodeDecodeError as error:
-        before = len(content[: error.start].decode(declared.codec))
-        raise _Bad(f"invalid {declared.charset} byte sequence", before + 1) from None
+        before = len(content[: error.start].decode(options.codec))
+        raise _InvalidLine(f"invalid {options.charset} byte sequence", before + 1) from None
 
 
-def _values(text: str, layout: FixedLayout) -> dict[str, str]:
+def _parse_line(text: str, layout: FixedLayout) -> dict[str, str]:
     if layout.trimmed:
         text = text.ljust(layout.code_width)
     code = text[: layout.code_width]
     columns = layout.records.get(code)
     if columns is None:
-        raise _Bad(f"the record code {code!r} is not defined in layout.records", 1)
+        raise _InvalidLine(f"the record code {code!r} is not defined in layout.records", 1)
     width = sum(column.width for column in columns)
     if len(text) < width:
         if not layout.trimmed:
-            raise _Bad(
+            raise _InvalidLine(
                 f"the line has {len(text)} characters, but the layout requires {width}",
                 len(text) + 1,
             )
         text = text.ljust(width)
     if text[width:].strip(" "):
-        raise _Bad(
+        raise _InvalidLine(
             f"unexpected data after the last column, which ends at position {width}", width + 1
         )
-    found, at = {}, 0
+    fields, at = {}, 0
     for column in columns:
         try:
-            found[column.name] = _value(text[at : at + column.width], column)
+            fields[column.name] = _parse_field(text[at : at + column.width], column)
         except ValueError as error:
-            raise _Bad(f"{column.name}: {error}", at + 1) from None
+            raise _InvalidLine(f"{column.name}: {error}", at + 1) from None
         at += column.width
-    return found
+    return fields
 
 
-def _value(text: str, column: Column) -> str:
+def _parse_field(text: str, column: Column) -> str:
     if column.is_number:
         number = text.strip(" ")
-        return decimals.shifted(number, column.decimals) if number else ""
+        return decimal_strings.insert_implied_point(number, column.decimals) if number else ""
     return text.rstrip(column.pad) if column.align == "left" else text.lstrip(column.pad)
 
 
-def fixed_text(rows: list[Any], layout: FixedLayout) -> str:
+def format_fixed_width(rows: list[Any], layout: FixedLayout) -> str:
     """Format the rows as lines. Raises `StepError` (data) if a value does not fit."""
-    return "".join(_line(row, layout) + layout.line_end for row in rows)
+    return "".join(_format_line(row, layout) + layout.line_end for row in rows)
 
 
-def _line(row: Any, layout: FixedLayout) -> str:
+def _format_line(row: Any, layout: FixedLayout) -> str:
     if not isinstance(row, dict):
         raise data_error(
             "format fixed_width requires each document to be an object", field="format"
@@ -104,7 +110,7 @@ def _line(row: Any, layout: FixedLayout) -> str:
             f"{name}: this field is not a column in the layout; remove the field or add the column",
             field=name,
         )
-    line = "".join(_field(row.get(column.name), column) for column in columns)
+    line = "".join(_format_field(row.get(column.name), column) for column in columns)
     # Keep one space, because an empty line is skipped when reading.
     return line.rstrip(" ") or " " if layout.trimmed else line
 
@@ -115,21 +121,23 @@ def _columns(row: Mapping[str, Any], layout: FixedLayout) -> tuple[Column, ...]:
     name = next(iter(layout.records.values()))[0].name
     columns = layout.records.get(str(row.get(name)))
     if columns is None:
-        known = ", ".join(layout.records)
+        codes = ", ".join(layout.records)
         raise data_error(
-            f"{name}: must be one of the record codes in layout.records: {known}", field=name
+            f"{name}: must be one of the record codes in layout.records: {codes}", field=name
         )
     return columns
 
 
-def _field(value: Any, column: Column) -> str:
+def _format_field(value: Any, column: Column) -> str:
     if value is None or value == "":
         return (" " if column.is_number else column.pad) * column.width
     try:
         if column.is_number:
-            text = decimals.unshifted(decimals.written(value), column.decimals)
+            text = decimal_strings.remove_implied_point(
+                decimal_strings.format_decimal(value), column.decimals
+            )
         else:
-            text = value if isinstance(value, str) else decimals.written(value)
+            text = value if isinstance(value, str) else decimal_strings.format_decimal(value)
         if "\n" in text or "\r" in text:
             raise ValueError("a fixed-width value cannot contain a line break")
         if len(text) > column.width:

@@ -10,8 +10,8 @@ from typing import Any, Final
 
 from molecule.component.formats.edi_segments import Delimiters
 from molecule.component.formats.edi_standards import DELIMITERS, STANDARDS, Standard
-from molecule.component.formats.settings import Settings
-from molecule.component.formats.xml_names import Names
+from molecule.component.formats.settings_reader import SettingsReader
+from molecule.component.formats.xml_names import XmlNames
 from molecule.component.sql_columns import TYPES
 from molecule.model.errors import InvalidConfig
 
@@ -85,7 +85,7 @@ class XmlLayout:
     """XML settings. `record` is the record element's path, or a name that matches at any depth."""
 
     record: tuple[str, ...]
-    names: Names = field(default_factory=Names)
+    names: XmlNames = field(default_factory=XmlNames)
     lists: frozenset[str] = frozenset()
     """The elements that are always read as lists, even if they occur once."""
     order: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
@@ -114,226 +114,224 @@ class ParquetLayout:
 Layout = CsvLayout | FixedLayout | EdiLayout | XmlLayout | ExcelLayout | ParquetLayout
 
 
-def read_layout(format_: str, given: Any) -> Layout | None:
+def read_layout(format_: str, value: Any) -> Layout | None:
     """Validate and return a format's layout, or None if the format has no settings.
 
     Raises `InvalidConfig`.
     """
     if format_ == "csv":
-        return _csv(Settings({} if given is None else given, "layout"))
+        return _csv(SettingsReader({} if value is None else value, "layout"))
     if format_ == "fixed_width":
-        if given is None:
+        if value is None:
             raise InvalidConfig(
                 "layout is missing: format fixed_width requires layout.columns or layout.records"
             )
-        return _fixed(Settings(given, "layout"))
+        return _fixed(SettingsReader(value, "layout"))
     if format_ == "xml":
-        if given is None:
+        if value is None:
             raise InvalidConfig(
                 "layout is missing: format xml requires layout.record, the name of the "
                 "record element"
             )
-        return _xml(Settings(given, "layout"))
+        return _xml(SettingsReader(value, "layout"))
     if format_ in STANDARDS:
-        return _edi(Settings({} if given is None else given, "layout"), STANDARDS[format_])
+        return _edi(SettingsReader({} if value is None else value, "layout"), STANDARDS[format_])
     if format_ == "excel":
-        return _excel(Settings({} if given is None else given, "layout"))
+        return _excel(SettingsReader({} if value is None else value, "layout"))
     if format_ == "parquet":
-        return _parquet(Settings({} if given is None else given, "layout"))
-    if given is not None and not format_:
+        return _parquet(SettingsReader({} if value is None else value, "layout"))
+    if value is not None and not format_:
         raise InvalidConfig(
             "layout: cannot be used without `format`; set the format or remove `layout`"
         )
-    if given is not None:
+    if value is not None:
         raise InvalidConfig(f"layout: format {format_} has no layout settings; remove `layout`")
     return None
 
 
-def _csv(given: Settings) -> CsvLayout:
-    given.only("delimiter", "quote", "header", "columns", "line_end")
-    delimiter = given.character("delimiter", ",")
-    quote = "" if given.is_word("quote", "none") else given.character("quote", '"')
+def _csv(settings: SettingsReader) -> CsvLayout:
+    settings.reject_unknown("delimiter", "quote", "header", "columns", "line_end")
+    delimiter = settings.character("delimiter", ",")
+    quote = "" if settings.is_word("quote", "none") else settings.character("quote", '"')
     for name, character in (("delimiter", delimiter), ("quote", quote)):
         if not character.isascii() or character.isalnum():
-            raise given.refuse(
+            raise settings.error(
                 name, f"must be an ASCII character other than a letter or digit, got {character!r}"
             )
     if delimiter == quote:
-        raise given.refuse("quote", "must be different from the delimiter")
-    columns, has_header = _named_columns(given)
-    line_end = _LINE_ENDS[given.choice("line_end", tuple(_LINE_ENDS), "crlf")]
+        raise settings.error("quote", "must be different from the delimiter")
+    columns, has_header = _named_columns(settings)
+    line_end = _LINE_ENDS[settings.choice("line_end", tuple(_LINE_ENDS), "crlf")]
     return CsvLayout(delimiter, quote, columns, has_header, line_end)
 
 
-def _named_columns(given: Settings) -> tuple[tuple[str, ...], bool]:
+def _named_columns(settings: SettingsReader) -> tuple[tuple[str, ...], bool]:
     """Return the column names and whether the file has a header."""
-    columns = given.texts("columns") if given.has("columns") else ()
-    has_header = given.flag("header", default=True)
+    columns = settings.texts("columns") if settings.has("columns") else ()
+    has_header = settings.boolean("header", default=True)
     if not has_header and not columns:
-        raise given.refuse("columns", "is required when `header` is false")
+        raise settings.error("columns", "is required when `header` is false")
     if not all(columns) or len(set(columns)) < len(columns):
-        raise given.refuse("columns", "column names must be unique and non-empty")
+        raise settings.error("columns", "column names must be unique and non-empty")
     return columns, has_header
 
 
-def _excel(given: Settings) -> ExcelLayout:
-    given.only("sheet", "header", "columns", "first_row", "kinds")
-    sheet = given.text("sheet") if given.has("sheet") else ""
+def _excel(settings: SettingsReader) -> ExcelLayout:
+    settings.reject_unknown("sheet", "header", "columns", "first_row", "kinds")
+    sheet = settings.text("sheet") if settings.has("sheet") else ""
     if sheet and not _SHEET.fullmatch(sheet):
-        raise given.refuse(
+        raise settings.error(
             "sheet",
             "invalid Excel sheet name: use at most 31 characters, none of [ ] : * ? / \\, "
             "and no apostrophe at either end",
         )
-    columns, has_header = _named_columns(given)
-    first_row = given.whole("first_row", minimum=1, maximum=_ROWS_MAX, default=1)
+    columns, has_header = _named_columns(settings)
+    first_row = settings.integer("first_row", minimum=1, maximum=_ROWS_MAX, default=1)
     kinds = {}
-    if given.has("kinds"):
-        inner = given.inner("kinds")
+    if settings.has("kinds"):
+        inner = settings.nested("kinds")
         kinds = {name: inner.choice(name, CELL_KINDS, "") for name in inner.names()}
         if columns and (unknown := kinds.keys() - set(columns)):
-            raise inner.refuse(min(unknown), "this column is not listed in layout.columns")
+            raise inner.error(min(unknown), "this column is not listed in layout.columns")
     return ExcelLayout(sheet, columns, has_header, first_row, kinds)
 
 
-def _parquet(given: Settings) -> ParquetLayout:
-    given.only("columns")
-    if not given.has("columns"):
+def _parquet(settings: SettingsReader) -> ParquetLayout:
+    settings.reject_unknown("columns")
+    if not settings.has("columns"):
         return ParquetLayout()
-    inner = given.inner("columns")
+    inner = settings.nested("columns")
     columns = {name: inner.text(name) for name in inner.names()}
     for name, kind in columns.items():
         if not TYPES.fullmatch(kind):
-            raise inner.refuse(
+            raise inner.error(
                 name,
                 f"{kind} is not a supported column type; use a type such as VARCHAR, BIGINT "
                 "or DECIMAL(12,2)",
             )
         if kind == "HUGEINT":
-            raise inner.refuse(
-                name, "HUGEINT values would be rounded in Parquet; use DECIMAL(38,0)"
-            )
+            raise inner.error(name, "HUGEINT values would be rounded in Parquet; use DECIMAL(38,0)")
     return ParquetLayout(columns)
 
 
-def _fixed(given: Settings) -> FixedLayout:
-    given.only("columns", "records", "trimmed", "line_end")
-    if given.has("columns") == given.has("records"):
-        raise given.refuse(
+def _fixed(settings: SettingsReader) -> FixedLayout:
+    settings.reject_unknown("columns", "records", "trimmed", "line_end")
+    if settings.has("columns") == settings.has("records"):
+        raise settings.error(
             "columns",
             "set exactly one of `columns` (all lines alike) and `records` (columns per "
             "record code)",
         )
-    if given.has("columns"):
-        records = {"": _columns(given, "columns")}
+    if settings.has("columns"):
+        records = {"": _columns(settings, "columns")}
     else:
-        inner = given.inner("records")
+        inner = settings.nested("records")
         records = {code: _columns(inner, code) for code in inner.names()}
-        _check_codes(given, records)
-    line_end = _LINE_ENDS[given.choice("line_end", tuple(_LINE_ENDS), "lf")]
-    return FixedLayout(records, given.flag("trimmed", default=False), line_end)
+        _check_codes(settings, records)
+    line_end = _LINE_ENDS[settings.choice("line_end", tuple(_LINE_ENDS), "lf")]
+    return FixedLayout(records, settings.boolean("trimmed", default=False), line_end)
 
 
-def _columns(given: Settings, name: str) -> tuple[Column, ...]:
-    columns = tuple(_column(item) for item in given.items(name))
+def _columns(settings: SettingsReader, name: str) -> tuple[Column, ...]:
+    columns = tuple(_column(item) for item in settings.items(name))
     names = [column.name for column in columns]
-    for at, one in enumerate(names):
-        if one in names[:at]:
-            raise given.refuse(f"{name}[{at}].name", f"duplicate column name {one}")
+    for at, column_name in enumerate(names):
+        if column_name in names[:at]:
+            raise settings.error(f"{name}[{at}].name", f"duplicate column name {column_name}")
     if sum(column.width for column in columns) > _WIDTH_MAX:
-        raise given.refuse(
+        raise settings.error(
             name, f"the total column width exceeds the limit of {_WIDTH_MAX} characters"
         )
     return columns
 
 
-def _column(given: Settings) -> Column:
-    given.only("name", "width", "kind", "align", "pad", "decimals")
-    is_number = given.choice("kind", ("text", "number"), "text") == "number"
+def _column(settings: SettingsReader) -> Column:
+    settings.reject_unknown("name", "width", "kind", "align", "pad", "decimals")
+    is_number = settings.choice("kind", ("text", "number"), "text") == "number"
     column = Column(
-        given.text("name"),
-        given.whole("width", minimum=1, maximum=_WIDTH_MAX),
-        given.choice("align", ("left", "right"), "right" if is_number else "left"),
-        given.character("pad", " "),
+        settings.text("name"),
+        settings.integer("width", minimum=1, maximum=_WIDTH_MAX),
+        settings.choice("align", ("left", "right"), "right" if is_number else "left"),
+        settings.character("pad", " "),
         is_number,
-        given.whole("decimals", minimum=0, maximum=_WIDTH_MAX, default=0),
+        settings.integer("decimals", minimum=0, maximum=_WIDTH_MAX, default=0),
     )
     if is_number and (column.pad not in " 0" or (column.pad == "0" and column.align == "left")):
-        raise given.refuse(
+        raise settings.error(
             "pad",
             "a number column must be padded with spaces, or with zeros if it is right-aligned",
         )
     if column.decimals and not is_number:
-        raise given.refuse("decimals", "is only allowed on a column with `kind: number`")
+        raise settings.error("decimals", "is only allowed on a column with `kind: number`")
     if column.decimals >= column.width:
-        raise given.refuse(
+        raise settings.error(
             "decimals",
             "must be less than `width`, to leave room for a digit before the decimal point",
         )
     return column
 
 
-def _check_codes(given: Settings, records: Mapping[str, tuple[Column, ...]]) -> None:
+def _check_codes(settings: SettingsReader, records: Mapping[str, tuple[Column, ...]]) -> None:
     """Check that every record type starts with the same text column, which holds its code."""
     if not records:
-        raise given.refuse("records", "must map at least one record code to its columns")
+        raise settings.error("records", "must map at least one record code to its columns")
     first = next(iter(records.values()))[0]
     for code, (column, *_) in records.items():
         if column != first or column.is_number:
-            told = (
+            message = (
                 "the first column holds the record code, so it must be the same text column "
                 "in every record"
             )
-            raise given.refuse(f"records.{code}[0]", told)
+            raise settings.error(f"records.{code}[0]", message)
         if len(code) != column.width:
-            told = (
+            message = (
                 f"the code {code} must have {column.width} characters, the width of column "
                 f"{column.name}"
             )
-            raise given.refuse(f"records.{code}", told)
+            raise settings.error(f"records.{code}", message)
 
 
-def _edi(given: Settings, standard: Standard) -> EdiLayout:
-    usual = DELIMITERS[standard.name]
+def _edi(settings: SettingsReader, standard: Standard) -> EdiLayout:
+    defaults = DELIMITERS[standard.name]
     names = ["element", "component", "repetition", "segment"]
-    if usual.release:
+    if defaults.release:
         names += ["release", "decimal"]
-    given.only(*names, "line_end", "below")
-    found = {name: given.character(name, getattr(usual, name, ".")) for name in names}
-    for at, (name, character) in enumerate(found.items()):
+    settings.reject_unknown(*names, "line_end", "below")
+    characters = {name: settings.character(name, getattr(defaults, name, ".")) for name in names}
+    for at, (name, character) in enumerate(characters.items()):
         if not character.isascii() or character.isalnum() or character in " \t":
-            raise given.refuse(
+            raise settings.error(
                 name, "must be an ASCII character other than a letter, digit, space or tab"
             )
-        if name != "decimal" and character in list(found.values())[:at]:
-            raise given.refuse(name, f"{character} is already used as another delimiter")
+        if name != "decimal" and character in list(characters.values())[:at]:
+            raise settings.error(name, f"{character} is already used as another delimiter")
     line_ends = {"none": "", **_LINE_ENDS}
-    line_end = line_ends[given.choice("line_end", tuple(line_ends), "none")]
-    return EdiLayout(standard, Delimiters(**found), line_end, _below(given))
+    line_end = line_ends[settings.choice("line_end", tuple(line_ends), "none")]
+    return EdiLayout(standard, Delimiters(**characters), line_end, _below(settings))
 
 
-def _below(given: Settings) -> dict[str, frozenset[str]]:
-    if not given.has("below"):
+def _below(settings: SettingsReader) -> dict[str, frozenset[str]]:
+    if not settings.has("below"):
         return {}
-    inner = given.inner("below")
+    inner = settings.nested("below")
     return {tag: frozenset(inner.texts(tag)) for tag in inner.names()}
 
 
-def _xml(given: Settings) -> XmlLayout:
-    given.only("record", "lists", "namespace", "namespaces", "order")
-    record = tuple(given.text("record").split("/"))
+def _xml(settings: SettingsReader) -> XmlLayout:
+    settings.reject_unknown("record", "lists", "namespace", "namespaces", "order")
+    record = tuple(settings.text("record").split("/"))
     if not all(record):
-        raise given.refuse(
+        raise settings.error(
             "record", "must be an element name, or a path from the root such as orders/order"
         )
     namespaces = {}
-    if given.has("namespaces"):
-        inner = given.inner("namespaces")
+    if settings.has("namespaces"):
+        inner = settings.nested("namespaces")
         namespaces = {prefix: inner.text(prefix) for prefix in inner.names()}
-    default = given.text("namespace") if given.has("namespace") else ""
+    default = settings.text("namespace") if settings.has("namespace") else ""
     order = {}
-    if given.has("order"):
-        inner = given.inner("order")
+    if settings.has("order"):
+        inner = settings.nested("order")
         order = {name: inner.texts(name) for name in inner.names()}
-    lists = frozenset(given.texts("lists") if given.has("lists") else ())
-    return XmlLayout(record, Names(namespaces, default), lists, order)
+    lists = frozenset(settings.texts("lists") if settings.has("lists") else ())
+    return XmlLayout(record, XmlNames(namespaces, default), lists, order)

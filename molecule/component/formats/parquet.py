@@ -9,10 +9,16 @@ import datetime as dt
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final, Self
 
+from molecule.component.formats.decompression import join_chunks
 from molecule.component.formats.layouts import ParquetLayout
-from molecule.component.formats.records import BadRecord, Declared, Read, Record, Unreadable
-from molecule.component.formats.unpacking import gathered
-from molecule.component.sql_cells import Reader, Untellable, readers
+from molecule.component.formats.records import (
+    BadRecord,
+    ReadOptions,
+    ReadResult,
+    Record,
+    UnreadableInput,
+)
+from molecule.component.sql_cells import CellReader, UnsupportedValue, cell_readers
 from molecule.component.sql_columns import columns_of
 from molecule.expression.expression import data_error
 from molecule.model.effect import ErrorClass
@@ -28,21 +34,21 @@ _SETTINGS: Final[dict[str, Any]] = {
     "threads": "1",
     "memory_limit": "512MB",
 }
-_SHUT: Final = """
+_LOCKDOWN_SQL: Final = """
 SET TimeZone = 'UTC';
 SET allowed_directories = ['memory://'];
 SET enable_external_access = false;
 SET lock_configuration = true;
 """
-_ALL: Final = f"SELECT * FROM read_parquet('{_PATH}')"  # noqa: S608 - a constant
-_EXACT: Final = "TIMESTAMP_NS"
+_SELECT_ALL: Final = f"SELECT * FROM read_parquet('{_PATH}')"  # noqa: S608 - a constant
+_NANOSECOND_TYPE: Final = "TIMESTAMP_NS"
 """The timestamp type that pandas writes. DuckDB's Python API would drop its nanoseconds."""
-_PLACES: Final = 6
-_ROWS_AT_ONCE: Final = 1_000
-_TOLD_LENGTH: Final = 200
+_MICROSECOND_DIGITS: Final = 6
+_BATCH_ROWS: Final = 1_000
+_MESSAGE_LENGTH_MAX: Final = 200
 
 
-class _Memory:
+class _InMemoryDatabase:
     """A context manager for an in-memory DuckDB database with one in-memory file."""
 
     def __init__(self, content: bytes | None = None) -> None:
@@ -64,7 +70,7 @@ class _Memory:
             self._files.pipe_file(_PATH, content)
         self._database = duckdb.connect(":memory:", config=_SETTINGS)
         self._database.register_filesystem(self._files)
-        self._database.execute(_SHUT)
+        self._database.execute(_LOCKDOWN_SQL)
 
     def __enter__(self) -> Self:
         return self
@@ -72,35 +78,41 @@ class _Memory:
     def __exit__(self, *_: object) -> None:
         self._database.close()
 
-    def ask(self, statement: str, *values: Any) -> Any:
+    def execute(self, statement: str, *values: Any) -> Any:
         """Execute a statement and return its cursor."""
         return self._database.execute(statement, values or None)
 
     def content(self) -> bytes:
         """Return the bytes of the in-memory file."""
-        found: bytes = self._files.cat_file(_PATH)
-        return found
+        content: bytes = self._files.cat_file(_PATH)
+        return content
 
 
-def parquet_records(chunks: Iterable[bytes], declared: Declared) -> Iterator[Read]:
+def parquet_records(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[ReadResult]:
     """Yield the rows in order. Raises `UnreadableInput` for corruption or unsupported types."""
-    with _Memory(gathered(chunks)) as memory:
+    with _InMemoryDatabase(join_chunks(chunks)) as memory:
         try:
-            found = memory.ask(_ALL)
-            exact = [str(name) for name, kind, *_ in found.description if str(kind) == _EXACT]
+            cursor = memory.execute(_SELECT_ALL)
+            exact = [
+                str(name) for name, kind, *_ in cursor.description if str(kind) == _NANOSECOND_TYPE
+            ]
             if exact:
-                texts = ", ".join(f"{one}::VARCHAR AS {one}" for one in map(_quoted, exact))
-                found = memory.ask(_ALL.replace("*", f"* REPLACE ({texts})"))
-            columns = [(str(column[0]), column[1]) for column in found.description]
-            read = dict(zip((name for name, _ in columns), readers(columns), strict=True))
+                texts = ", ".join(
+                    f"{identifier}::VARCHAR AS {identifier}" for identifier in map(_quoted, exact)
+                )
+                cursor = memory.execute(_SELECT_ALL.replace("*", f"* REPLACE ({texts})"))
+            columns = [(str(column[0]), column[1]) for column in cursor.description]
+            read = dict(zip((name for name, _ in columns), cell_readers(columns), strict=True))
             read.update(dict.fromkeys(exact, _instant))
             number = 0
-            while rows := found.fetchmany(_ROWS_AT_ONCE):
+            while rows := cursor.fetchmany(_BATCH_ROWS):
                 for row in rows:
-                    yield _record(number, row, read, declared.record_bytes_max)
+                    yield _record(number, row, read, options.record_bytes_max)
                     number += 1
-        except (memory.error, Untellable) as error:
-            raise Unreadable(f"cannot read the Parquet file: {_flat(error)}") from None
+        except (memory.error, UnsupportedValue) as error:
+            raise UnreadableInput(
+                f"cannot read the Parquet file: {_error_summary(error)}"
+            ) from None
 
 
 def _instant(cell: str | None) -> str | None:
@@ -108,15 +120,17 @@ def _instant(cell: str | None) -> str | None:
     if cell is None:
         return None
     _, _, part = cell.partition(".")
-    is_longer = len(part) > _PLACES
+    is_longer = len(part) > _MICROSECOND_DIGITS
     return cell.replace(" ", "T") if is_longer else dt.datetime.fromisoformat(cell).isoformat()
 
 
-def _record(number: int, row: Sequence[Any], read: Mapping[str, Reader], bytes_max: int) -> Read:
+def _record(
+    number: int, row: Sequence[Any], read: Mapping[str, CellReader], bytes_max: int
+) -> ReadResult:
     line = number + 1
     try:
         value = {name: to(cell) for (name, to), cell in zip(read.items(), row, strict=True)}
-    except Untellable as error:
+    except UnsupportedValue as error:
         return BadRecord(number, line, str(error), b"")
     size = sum(len(str(cell)) for cell in row)
     if size > bytes_max:
@@ -135,34 +149,35 @@ def parquet_bytes(rows: Sequence[Any], layout: ParquetLayout) -> bytes:
         raise data_error(
             "format parquet requires at least one column; declare one in layout.columns"
         )
-    for one in columns:
-        if one.kind == "HUGEINT":
+    for column in columns:
+        if column.kind == "HUGEINT":
             # DuckDB would write these integers as floats.
-            told = (
-                f"{one.name} has integers beyond 2^63; declare its type in layout.columns, "
+            text = (
+                f"{column.name} has integers beyond 2^63; declare its type in layout.columns, "
                 "such as DECIMAL(38,0)"
             )
-            raise data_error(f"format parquet: {told}", field=one.name)
-    told = ", ".join(f"{_quoted(one.name)} {one.kind}" for one in columns)
+            raise data_error(f"format parquet: {text}", field=column.name)
+    text = ", ".join(f"{_quoted(column.name)} {column.kind}" for column in columns)
     lists = ", ".join(
-        f"unnest(${at}::{one.given}[]::{one.kind}[])" for at, one in enumerate(columns, 1)
+        f"unnest(${at}::{column.input_type}[]::{column.kind}[])"
+        for at, column in enumerate(columns, 1)
     )
-    with _Memory() as memory:
+    with _InMemoryDatabase() as memory:
         try:
-            memory.ask(f"CREATE TABLE rows ({told})")
+            memory.execute(f"CREATE TABLE rows ({text})")
             if rows:
-                cells = [one.cells(rows) for one in columns]
-                memory.ask(f"INSERT INTO rows SELECT {lists}", *cells)
-            memory.ask(f"COPY rows TO '{_PATH}' (FORMAT parquet)")
+                cells = [column.cells(rows) for column in columns]
+                memory.execute(f"INSERT INTO rows SELECT {lists}", *cells)
+            memory.execute(f"COPY rows TO '{_PATH}' (FORMAT parquet)")
             return memory.content()
         except memory.error as error:
-            raise data_error(f"format parquet: {_flat(error)}", field="format") from None
+            raise data_error(f"format parquet: {_error_summary(error)}", field="format") from None
 
 
 def _quoted(name: str) -> str:
     return '"' + name.replace('"', '""') + '"'
 
 
-def _flat(error: Exception) -> str:
+def _error_summary(error: Exception) -> str:
     """Return the error on one line, without the SQL statement, which the user did not write."""
-    return " ".join(str(error).partition("LINE 1:")[0].split())[:_TOLD_LENGTH]
+    return " ".join(str(error).partition("LINE 1:")[0].split())[:_MESSAGE_LENGTH_MAX]

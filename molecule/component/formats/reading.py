@@ -12,10 +12,11 @@ from dataclasses import replace
 from itertools import chain
 from typing import Any, Final
 
-from molecule.component.formats.csv_records import csv_records
+from molecule.component.formats.csv_reading import csv_records
+from molecule.component.formats.decompression import decompress
 from molecule.component.formats.edi_reading import edi_records
 from molecule.component.formats.excel_reading import excel_records
-from molecule.component.formats.fixed_width import fixed_records
+from molecule.component.formats.fixed_width import fixed_width_records
 from molecule.component.formats.layouts import (
     CsvLayout,
     EdiLayout,
@@ -26,18 +27,17 @@ from molecule.component.formats.layouts import (
 )
 from molecule.component.formats.parquet import parquet_records
 from molecule.component.formats.records import (
-    KEPT_BYTES,
+    EXCERPT_BYTES,
     LINES,
-    RECODED,
+    TRANSCODED_CHARSETS,
     BadRecord,
-    Declared,
-    Read,
+    ReadOptions,
+    ReadResult,
     Record,
-    Unreadable,
+    UnreadableInput,
 )
-from molecule.component.formats.unpacking import unpacked
 from molecule.component.formats.xml_reading import xml_records
-from molecule.model import json_numbers
+from molecule.model.encoding import lossless_json
 
 _EXACT_MAX: Final = 2**53 - 1
 _RECORD_BYTES: Final = 600
@@ -45,39 +45,43 @@ _FIELD_BYTES: Final = 100
 """The estimated memory overhead of a document and of a field, excluding their text."""
 
 
-class Memory:
+class MemoryLimit:
     """The memory limit at which this process is killed. Readers must stop before reaching it."""
 
     bytes_max: int = 4 * 1024 * 1024 * 1024
 
-    def know(self, environ: Mapping[str, str]) -> None:
+    def load_from_environment(self, environ: Mapping[str, str]) -> None:
         """Load the limit that the supervisor passed in the worker's environment."""
-        if told := environ.get("MOLECULE_WORKER_MEMORY"):
-            self.bytes_max = int(told)
+        if limit := environ.get("MOLECULE_WORKER_MEMORY"):
+            self.bytes_max = int(limit)
 
 
-MEMORY: Final = Memory()
+MEMORY_LIMIT: Final = MemoryLimit()
 
 
-def read(chunks: Iterable[bytes], declared: Declared) -> Iterator[Read]:
+def read(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[ReadResult]:
     """Return an iterator over the records in the input. Raises `UnreadableInput`."""
-    plain = unpacked(chunks, declared.compression)
-    layout = declared.layout
+    plain = decompress(chunks, options.compression)
+    layout = options.layout
     if isinstance(layout, XmlLayout):
-        plain = plain if declared.charset == "utf-8" else recoded(plain, declared.charset)
-        return xml_records(plain, declared, layout)
+        plain = plain if options.charset == "utf-8" else transcode_to_utf8(plain, options.charset)
+        return xml_records(plain, options, layout)
     if isinstance(layout, ExcelLayout):
-        return excel_records(plain, declared, layout)
+        return excel_records(plain, options, layout)
     if isinstance(layout, ParquetLayout):
-        return parquet_records(plain, declared)
-    if declared.charset in RECODED and declared.format not in {"json", "json_lines", "bytes"}:
-        plain = recoded(plain, declared.charset)
-    if declared.format in {"text", "bytes"}:
-        return _whole(plain, declared)
-    return _unmarked(plain, declared)
+        return parquet_records(plain, options)
+    if options.charset in TRANSCODED_CHARSETS and options.format not in {
+        "json",
+        "json_lines",
+        "bytes",
+    }:
+        plain = transcode_to_utf8(plain, options.charset)
+    if options.format in {"text", "bytes"}:
+        return _single_record(plain, options)
+    return _read_without_bom(plain, options)
 
 
-def _unmarked(chunks: Iterable[bytes], declared: Declared) -> Iterator[Read]:
+def _read_without_bom(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[ReadResult]:
     """Remove a leading UTF-8 byte order mark (BOM), then read the records.
 
     A BOM overrides the configured charset. Otherwise every non-ASCII character would be silently
@@ -89,48 +93,50 @@ def _unmarked(chunks: Iterable[bytes], declared: Declared) -> Iterator[Read]:
         beginning += chunk
         if len(beginning) >= len(codecs.BOM_UTF8):
             break
-    if beginning.startswith(codecs.BOM_UTF8) and not declared.is_middle:
+    if beginning.startswith(codecs.BOM_UTF8) and not options.is_middle:
         beginning = beginning.removeprefix(codecs.BOM_UTF8)
-        declared = replace(declared, charset="utf-8")
-    yield from _parted(chain((beginning,), rest), declared)
+        options = replace(options, charset="utf-8")
+    yield from _read_sequential(chain((beginning,), rest), options)
 
 
-def _parted(plain: Iterable[bytes], declared: Declared) -> Iterator[Read]:
+def _read_sequential(plain: Iterable[bytes], options: ReadOptions) -> Iterator[ReadResult]:
     """Dispatch to the reader of a format that is read sequentially."""
-    bound, layout = declared.record_bytes_max, declared.layout
-    if declared.format == "json":
-        return _whole(plain, declared)
-    if declared.format == "json_lines":
+    bound, layout = options.record_bytes_max, options.layout
+    if options.format == "json":
+        return _single_record(plain, options)
+    if options.format == "json_lines":
         return _json_lines(lines(plain, bound), bound)
-    if declared.format == LINES:
-        return _texts(lines(plain, bound), declared)
+    if options.format == LINES:
+        return _text_lines(lines(plain, bound), options)
     if isinstance(layout, FixedLayout):
-        return fixed_records(lines(plain, bound), declared, layout)
+        return fixed_width_records(lines(plain, bound), options, layout)
     if isinstance(layout, EdiLayout):
-        return edi_records(plain, declared, layout.standard, layout.below)
+        return edi_records(plain, options, layout.standard, layout.below)
     layout = layout if isinstance(layout, CsvLayout) else CsvLayout()
-    return csv_records(lines(plain, bound), declared, layout)
+    return csv_records(lines(plain, bound), options, layout)
 
 
-def read_all(chunks: Iterable[bytes], declared: Declared) -> Iterator[Read]:
+def read_all(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[ReadResult]:
     """Read records like `read`, for callers that keep all of them in memory.
 
     Also raises `UnreadableInput` if the records would use more than half the memory limit, however
     small the compressed input is.
     """
-    left = kept_max = MEMORY.bytes_max // 2
-    for found in read(chunks, declared):
-        if isinstance(found, BadRecord):
-            left -= len(found.content) + _RECORD_BYTES
+    left = budget = MEMORY_LIMIT.bytes_max // 2
+    for record in read(chunks, options):
+        if isinstance(record, BadRecord):
+            left -= len(record.content) + _RECORD_BYTES
         else:
-            fields = len(found.value) if isinstance(found.value, dict) else 1
-            left -= found.size_bytes + fields * _FIELD_BYTES + _RECORD_BYTES
+            fields = len(record.value) if isinstance(record.value, dict) else 1
+            left -= record.size_bytes + fields * _FIELD_BYTES + _RECORD_BYTES
         if left < 0:
-            raise Unreadable(f"the file has too many records to fit in {kept_max} bytes of memory")
-        yield found
+            raise UnreadableInput(
+                f"the file has too many records to fit in {budget} bytes of memory"
+            )
+        yield record
 
 
-def recoded(chunks: Iterable[bytes], charset: str) -> Iterator[bytes]:
+def transcode_to_utf8(chunks: Iterable[bytes], charset: str) -> Iterator[bytes]:
     """Transcode the input from `charset` to UTF-8.
 
     An unpaired UTF-16 surrogate is passed through as invalid UTF-8, so only its own record fails.
@@ -141,39 +147,39 @@ def recoded(chunks: Iterable[bytes], charset: str) -> Iterator[bytes]:
             yield decoder.decode(chunk).encode("utf-8", "surrogatepass")
         yield decoder.decode(b"", final=True).encode("utf-8", "surrogatepass")
     except UnicodeDecodeError as error:
-        raise Unreadable(f"invalid {charset}: {error.reason}") from None
+        raise UnreadableInput(f"invalid {charset}: {error.reason}") from None
     except UnicodeError as error:  # UTF-16 without a byte order mark
-        raise Unreadable(f"invalid {charset}: {error}") from None
+        raise UnreadableInput(f"invalid {charset}: {error}") from None
 
 
 def lines(chunks: Iterable[bytes], bytes_max: int) -> Iterator[bytes]:
     """Yield lines with their line endings, truncating long lines to `bytes_max + 1` bytes."""
-    waiting = bytearray()
+    buffer = bytearray()
     skipping = False
     for chunk in chunks:
-        waiting += chunk
+        buffer += chunk
         start = 0
-        while (end := waiting.find(b"\n", start)) >= 0:
+        while (end := buffer.find(b"\n", start)) >= 0:
             if not skipping:
-                yield bytes(waiting[start : min(end + 1, start + bytes_max + 1)])
+                yield bytes(buffer[start : min(end + 1, start + bytes_max + 1)])
             skipping = False
             start = end + 1
-        del waiting[:start]
-        if len(waiting) > bytes_max:
+        del buffer[:start]
+        if len(buffer) > bytes_max:
             if not skipping:
-                yield bytes(waiting[: bytes_max + 1])
+                yield bytes(buffer[: bytes_max + 1])
             skipping = True
-            waiting.clear()
-    if waiting and not skipping:
-        yield bytes(waiting)
+            buffer.clear()
+    if buffer and not skipping:
+        yield bytes(buffer)
 
 
-def exact(value: Any) -> Any:
+def stringify_large_integers(value: Any) -> Any:
     """Convert integers beyond 2^53 to strings, recursively, so expressions cannot round them."""
     if isinstance(value, dict):
-        return {key: exact(item) for key, item in value.items()}
+        return {key: stringify_large_integers(item) for key, item in value.items()}
     if isinstance(value, list):
-        return [exact(item) for item in value]
+        return [stringify_large_integers(item) for item in value]
     if isinstance(value, int) and not isinstance(value, bool) and abs(value) > _EXACT_MAX:
         return str(value)
     return value
@@ -181,12 +187,12 @@ def exact(value: Any) -> Any:
 
 def parse_json(content: bytes) -> Any:
     """Parse JSON without losing digits. Raises `ValueError` with the position of the error."""
-    return exact(json_numbers.loads(content, str))
+    return stringify_large_integers(lossless_json.loads(content, str))
 
 
-def _json_lines(found: Iterator[bytes], bytes_max: int) -> Iterator[Read]:
+def _json_lines(raw_lines: Iterator[bytes], bytes_max: int) -> Iterator[ReadResult]:
     number = 0
-    for line, content in enumerate(found, start=1):
+    for line, content in enumerate(raw_lines, start=1):
         text = content.strip()
         if not text:
             continue
@@ -196,52 +202,52 @@ def _json_lines(found: Iterator[bytes], bytes_max: int) -> Iterator[Read]:
                     number,
                     line,
                     f"the line is longer than the limit of {bytes_max} bytes",
-                    content[:KEPT_BYTES],
+                    content[:EXCERPT_BYTES],
                 )
             else:
                 yield Record(number, line, parse_json(text), len(content))
         except ValueError as error:
-            yield BadRecord(number, line, f"invalid JSON: {error}", content[:KEPT_BYTES])
+            yield BadRecord(number, line, f"invalid JSON: {error}", content[:EXCERPT_BYTES])
         number += 1
 
 
-def _texts(found: Iterator[bytes], declared: Declared) -> Iterator[Read]:
+def _text_lines(raw_lines: Iterator[bytes], options: ReadOptions) -> Iterator[ReadResult]:
     """Yield each line as a string without its line ending."""
-    for number, content in enumerate(found):
-        if len(content) > declared.record_bytes_max:
-            reason = f"the line is longer than the limit of {declared.record_bytes_max} bytes"
-            yield BadRecord(number, number + 1, reason, content[:KEPT_BYTES])
+    for number, content in enumerate(raw_lines):
+        if len(content) > options.record_bytes_max:
+            reason = f"the line is longer than the limit of {options.record_bytes_max} bytes"
+            yield BadRecord(number, number + 1, reason, content[:EXCERPT_BYTES])
             continue
         try:
-            text = content.decode(declared.codec).removesuffix("\n").removesuffix("\r")
+            text = content.decode(options.codec).removesuffix("\n").removesuffix("\r")
             yield Record(number, number + 1, text, len(content))
         except UnicodeDecodeError as error:
-            reason = f"invalid {declared.charset} at byte {error.start} of the line"
-            yield BadRecord(number, number + 1, reason, content[:KEPT_BYTES])
+            reason = f"invalid {options.charset} at byte {error.start} of the line"
+            yield BadRecord(number, number + 1, reason, content[:EXCERPT_BYTES])
 
 
-def _whole(chunks: Iterable[bytes], declared: Declared) -> Iterator[Read]:
+def _single_record(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[ReadResult]:
     content = bytearray()
     for chunk in chunks:
         content += chunk
-        if len(content) > declared.record_bytes_max:
-            raise Unreadable(
-                f"the content is larger than the limit of {declared.record_bytes_max} bytes "
+        if len(content) > options.record_bytes_max:
+            raise UnreadableInput(
+                f"the content is larger than the limit of {options.record_bytes_max} bytes "
                 "for one record"
             )
     try:
-        yield Record(0, 1, _value(bytes(content), declared), len(content))
+        yield Record(0, 1, _value(bytes(content), options), len(content))
     except UnicodeDecodeError as error:
-        kept = bytes(content[:KEPT_BYTES])
+        excerpt = bytes(content[:EXCERPT_BYTES])
         line = content[: error.start].count(b"\n") + 1
-        yield BadRecord(0, line, f"invalid {declared.charset} at byte {error.start}", kept)
+        yield BadRecord(0, line, f"invalid {options.charset} at byte {error.start}", excerpt)
     except ValueError as error:
-        yield BadRecord(0, 1, f"invalid JSON: {error}", bytes(content[:KEPT_BYTES]))
+        yield BadRecord(0, 1, f"invalid JSON: {error}", bytes(content[:EXCERPT_BYTES]))
 
 
-def _value(content: bytes, declared: Declared) -> Any:
-    if declared.format == "bytes":
+def _value(content: bytes, options: ReadOptions) -> Any:
+    if options.format == "bytes":
         return content
-    if declared.format == "json":
+    if options.format == "json":
         return parse_json(content)
-    return content.decode(declared.codec)
+    return content.decode(options.codec)

@@ -26,20 +26,20 @@ MEDIA_TYPES: Final[Mapping[str, str]] = {
 """The media type of the output of each format."""
 LINES: Final = "lines"
 """A pseudo-format that `split` uses to read a string as one record per line."""
-WHOLE: Final = frozenset({"json", "text", "bytes"})
+SINGLE_RECORD_FORMATS: Final = frozenset({"json", "text", "bytes"})
 """The formats whose whole content is a single record."""
 COMPRESSIONS: Final = ("none", "gzip", "bzip2", "zip")
-KEPT_BYTES: Final = 1024
+EXCERPT_BYTES: Final = 1024
 """The number of bytes of a bad record that are kept for diagnosis."""
 CHARSETS: Final = (
     "utf-8", "ascii", "iso-8859-1", "iso-8859-15", "windows-1252", "cp437", "cp850", "utf-16",
 )  # fmt: skip
-RECODED: Final = frozenset({"utf-16"})
+TRANSCODED_CHARSETS: Final = frozenset({"utf-16"})
 """Charsets that are transcoded to UTF-8 first. In all others, byte 10 always ends a line."""
 
 
 @dataclass(frozen=True, slots=True)
-class Declared:
+class ReadOptions:
     """The options for reading an input. `record_bytes_max` limits the size of one record."""
 
     format: str
@@ -55,7 +55,7 @@ class Declared:
     @property
     def codec(self) -> str:
         """The encoding of the bytes that the format readers receive, after any transcoding."""
-        return "utf-8" if self.charset in RECODED else self.charset
+        return "utf-8" if self.charset in TRANSCODED_CHARSETS else self.charset
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,11 +92,11 @@ class BadRecord:
         return f"{self.line}:{self.column}" if self.column else str(self.line)
 
 
-class Unreadable(Exception):
+class UnreadableInput(Exception):
     """The rest of the input cannot be read.
 
     Causes include corrupt compression, a missing header and an oversized single record.
     """
 
 
-Read = Record | BadRecord
+ReadResult = Record | BadRecord

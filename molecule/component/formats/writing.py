@@ -8,9 +8,9 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.component.formats.edi_writing import edi_text
+from molecule.component.formats.edi_writing import format_edi
 from molecule.component.formats.excel_writing import excel_bytes
-from molecule.component.formats.fixed_width import fixed_text
+from molecule.component.formats.fixed_width import format_fixed_width
 from molecule.component.formats.layouts import (
     CsvLayout,
     EdiLayout,
@@ -21,7 +21,7 @@ from molecule.component.formats.layouts import (
     XmlLayout,
 )
 from molecule.component.formats.parquet import parquet_bytes
-from molecule.component.formats.xml_writing import xml_text
+from molecule.component.formats.xml_writing import format_xml
 from molecule.expression.expression import data_error
 
 
@@ -35,7 +35,7 @@ def write(
         raise data_error("format bytes requires the value to be bytes", field="format")
     if format_ == "text":
         if isinstance(value, str):
-            return _encoded(value, charset)
+            return _encode(value, charset)
         raise data_error("format text requires the value to be a string", field="format")
     try:
         if format_ == "json":
@@ -46,17 +46,17 @@ def write(
     except orjson.JSONEncodeError as error:
         raise data_error(f"the value cannot be written as JSON: {error}", field="format") from None
     if isinstance(layout, FixedLayout):
-        return _encoded(fixed_text(rows, layout), charset)
+        return _encode(format_fixed_width(rows, layout), charset)
     if isinstance(layout, XmlLayout):
-        text = xml_text(rows, layout, charset)
-        return _encoded(text, charset, otherwise="xmlcharrefreplace")
+        text = format_xml(rows, layout, charset)
+        return _encode(text, charset, errors="xmlcharrefreplace")
     if isinstance(layout, EdiLayout):
-        return _encoded(edi_text(rows, layout), charset)
+        return _encode(format_edi(rows, layout), charset)
     if isinstance(layout, ExcelLayout):
         return excel_bytes(_columns(rows, layout.columns, format_), rows, layout)
     if isinstance(layout, ParquetLayout):
         return parquet_bytes(rows, layout)
-    return _encoded(_csv(rows, layout or CsvLayout()), charset)
+    return _encode(_csv(rows, layout or CsvLayout()), charset)
 
 
 def _columns(rows: list[Any], declared: Sequence[str], format_: str) -> list[str]:
@@ -88,7 +88,7 @@ def _columns(rows: list[Any], declared: Sequence[str], format_: str) -> list[str
 _CRLF: Final = "\r\n"
 
 
-class _Lines:
+class _RowBuffer:
     """A minimal file object for `csv.writer` that replaces the CRLF at the end of each row."""
 
     def __init__(self, line_end: str) -> None:
@@ -101,7 +101,7 @@ class _Lines:
 
 def _csv(rows: list[Any], layout: CsvLayout) -> str:
     names = _columns(rows, layout.columns, "csv")
-    out = _Lines(layout.line_end)
+    out = _RowBuffer(layout.line_end)
     writer = csv.writer(
         out,
         delimiter=layout.delimiter,
@@ -116,11 +116,11 @@ def _csv(rows: list[Any], layout: CsvLayout) -> str:
             writer.writerow(names)
         writer.writerows([[_cell(row.get(name)) for name in names] for row in rows])
     except csv.Error:
-        told = (
+        message = (
             "format csv: a field contains the delimiter or a line break, but quoting is "
             "disabled; set layout.quote to a quote character"
         )
-        raise data_error(told, field="format") from None
+        raise data_error(message, field="format") from None
     return "".join(out.parts)
 
 
@@ -131,11 +131,11 @@ def _cell(value: Any) -> Any:
     return "" if value is None else value
 
 
-def _encoded(text: str, charset: str, otherwise: str = "strict") -> bytes:
+def _encode(text: str, charset: str, errors: str = "strict") -> bytes:
     try:
         if charset == "utf-16":  # Python's default byte order depends on the machine.
             return codecs.BOM_UTF16_LE + text.encode("utf-16-le")
-        return text.encode(charset, otherwise)
+        return text.encode(charset, errors)
     except UnicodeEncodeError as error:
         character = text[error.start]
         raise data_error(

@@ -18,7 +18,7 @@ _XML: Final = {"xml": "http://www.w3.org/XML/1998/namespace"}
 _TAG: Final = re.compile(r"(?:\{(.*)\})?(.*)", re.DOTALL)
 
 
-def library() -> Any:
+def import_etree() -> Any:
     """Import and return `lxml.etree`. Raises `StepError` (permanent) if it is not installed."""
     try:
         from lxml import etree  # type: ignore[import-untyped]  # lxml ships no type stubs
@@ -33,25 +33,25 @@ def library() -> Any:
 
 
 @dataclass(frozen=True, slots=True)
-class Names:
+class XmlNames:
     """The layout's namespace prefixes, and the default namespace used when writing."""
 
     namespaces: Mapping[str, str] = field(default_factory=dict)
     default: str = ""
-    _known: dict[str, str] = field(default_factory=dict, compare=False)
+    _cache: dict[str, str] = field(default_factory=dict, compare=False)
 
-    def of(self, tag: str) -> str:
+    def field_name(self, tag: str) -> str:
         """Convert an lxml tag (`{namespace}local`) to a document field name."""
-        found = self._known.get(tag)
-        if found is None:
-            whole = _TAG.fullmatch(tag)
-            namespace, local = (whole[1], whole[2]) if whole else ("", tag)
+        name = self._cache.get(tag)
+        if name is None:
+            match = _TAG.fullmatch(tag)
+            namespace, local = (match[1], match[2]) if match else ("", tag)
             spaces = {**self.namespaces, **_XML}
             prefix = next((each for each, uri in spaces.items() if uri == namespace), "")
-            found = f"{prefix}:{local}" if prefix else local
-            if len(self._known) < 10_000:
-                self._known[tag] = found
-        return found
+            name = f"{prefix}:{local}" if prefix else local
+            if len(self._cache) < 10_000:
+                self._cache[tag] = name
+        return name
 
     def tag(self, name: str, *, is_attribute: bool = False) -> str:
         """Convert a field name to an lxml tag. Raises `ValueError` for an undeclared prefix."""

@@ -12,30 +12,30 @@ from typing import Any, Final
 
 from molecule.component.formats.layouts import XmlLayout
 from molecule.component.formats.records import (
-    KEPT_BYTES,
+    EXCERPT_BYTES,
     BadRecord,
-    Declared,
-    Read,
+    ReadOptions,
+    ReadResult,
     Record,
-    Unreadable,
+    UnreadableInput,
 )
-from molecule.component.formats.xml_names import TEXT, library
+from molecule.component.formats.xml_names import TEXT, import_etree
 
-_FED_BYTES: Final = 32 * 1024
+_FEED_BYTES: Final = 32 * 1024
 """A fixed feed size, so that results do not depend on how the input is chunked."""
 _TAGLESS_BYTES_MAX: Final = 12 * 1024 * 1024
 """lxml accepts text nodes of up to 10 MB. A longer tag or comment would exhaust memory."""
 _DEPTH_MAX: Final = 100
 """Keeps records within the nesting limit of documents, where each list also adds a level."""
-_REMARKS_MAX: Final = 1_000
-_FATAL_REMARKS: Final = {
+_WARNINGS_MAX: Final = 1_000
+_FATAL_WARNINGS: Final = {
     "WAR_UNDECLARED_ENTITY": "an entity is not declared",
     "NS_ERR_UNDEFINED_NAMESPACE": "a namespace prefix is not declared",
 }
 """Problems that lxml only logs, although they cause content to be lost or misread."""
 
 
-class _Bad(ValueError):
+class _InvalidElement(ValueError):
     """An element cannot be converted to a document. `line` is its line in the input."""
 
     def __init__(self, line: int, reason: str) -> None:
@@ -43,15 +43,17 @@ class _Bad(ValueError):
         self.line = line
 
 
-def xml_records(chunks: Iterable[bytes], declared: Declared, layout: XmlLayout) -> Iterator[Read]:
+def xml_records(
+    chunks: Iterable[bytes], options: ReadOptions, layout: XmlLayout
+) -> Iterator[ReadResult]:
     """Yield the record elements in order. Raises `UnreadableInput` for invalid XML.
 
     A single thread must consume the whole iterator, because lxml interns names in a dictionary
     owned by the thread that started parsing. The input is read as UTF-8, except that its own
     encoding declaration applies if the process sets no charset.
     """
-    etree = library()
-    is_declared = declared.charset == "utf-8" and not declared.is_text
+    etree = import_etree()
+    is_declared = options.charset == "utf-8" and not options.is_text
     parser = etree.XMLPullParser(
         events=("start", "end"),
         encoding=None if is_declared else "utf-8",
@@ -62,40 +64,40 @@ def xml_records(chunks: Iterable[bytes], declared: Declared, layout: XmlLayout) 
         remove_comments=True,
         remove_pis=True,
     )
-    reading = _Reading(parser, declared, layout)
-    for piece in _pieces(chunks):
+    reader = _RecordReader(parser, options, layout)
+    for piece in _rechunk(chunks):
         try:
             parser.feed(piece)
         except etree.XMLSyntaxError as error:
             # Yield the records before the error first, so the result does not depend on chunking.
-            yield from reading.records(0)
-            raise Unreadable(f"invalid XML: {reading.first_error() or error}") from None
-        yield from reading.records(len(piece))
+            yield from reader.records(0)
+            raise UnreadableInput(f"invalid XML: {reader.first_error() or error}") from None
+        yield from reader.records(len(piece))
     try:
         parser.close()
     except etree.XMLSyntaxError as error:
         # Closing the parser makes unclosed elements look complete, so do not yield them.
-        raise Unreadable(f"invalid XML: {reading.first_error() or error}") from None
-    yield from reading.records(0)
+        raise UnreadableInput(f"invalid XML: {reader.first_error() or error}") from None
+    yield from reader.records(0)
 
 
-def _pieces(chunks: Iterable[bytes]) -> Iterator[bytes]:
-    waiting = bytearray()
+def _rechunk(chunks: Iterable[bytes]) -> Iterator[bytes]:
+    buffer = bytearray()
     for chunk in chunks:
-        waiting += chunk
-        while len(waiting) >= _FED_BYTES:
-            yield bytes(waiting[:_FED_BYTES])
-            del waiting[:_FED_BYTES]
-    if waiting:
-        yield bytes(waiting)
+        buffer += chunk
+        while len(buffer) >= _FEED_BYTES:
+            yield bytes(buffer[:_FEED_BYTES])
+            del buffer[:_FEED_BYTES]
+    if buffer:
+        yield bytes(buffer)
 
 
-class _Reading:
+class _RecordReader:
     """Consumes parser events and converts each completed record element to a record."""
 
-    def __init__(self, parser: Any, declared: Declared, layout: XmlLayout) -> None:
+    def __init__(self, parser: Any, options: ReadOptions, layout: XmlLayout) -> None:
         self._parser = parser
-        self._bytes_max = declared.record_bytes_max
+        self._bytes_max = options.record_bytes_max
         self._layout = layout
         self._path: list[str] = []
         self._record: Any = None
@@ -104,24 +106,24 @@ class _Reading:
         self._tagless = 0
         self._record_fed = 0
 
-    def records(self, fed: int) -> Iterator[Read]:
+    def records(self, fed: int) -> Iterator[ReadResult]:
         """Yield the records that were completed by the last `fed` bytes."""
         self._fed += fed
         self._tagless += fed
-        self._check_remarks()
+        self._check_warnings()
         for event, element in self._parser.read_events():
             self._tagless = 0
             if event == "start":
-                self._begin(element)
+                self._on_start(element)
                 continue
             if element is self._record:
-                yield self._ended(element)
+                yield self._finish_record(element)
                 self._record = None
             self._path.pop()
             if self._record is None or self._is_long():
-                _forget(element)
+                _free_element(element)
         if self._tagless > _TAGLESS_BYTES_MAX:
-            raise Unreadable(f"more than {_TAGLESS_BYTES_MAX} bytes without an XML tag")
+            raise UnreadableInput(f"more than {_TAGLESS_BYTES_MAX} bytes without an XML tag")
 
     def first_error(self) -> str:
         """Return the parser's first error. Later errors are usually caused by it."""
@@ -129,114 +131,116 @@ class _Reading:
         return f"line {errors[0].line}: {errors[0].message.strip()}" if len(errors) else ""
 
     def _is_long(self) -> bool:
-        return self._fed - self._record_fed > self._bytes_max + _FED_BYTES
+        return self._fed - self._record_fed > self._bytes_max + _FEED_BYTES
 
-    def _begin(self, element: Any) -> None:
+    def _on_start(self, element: Any) -> None:
         path = self._layout.record
-        self._path.append(self._layout.names.of(element.tag))
+        self._path.append(self._layout.names.field_name(element.tag))
         if len(self._path) == 1:
             subset = element.getroottree().docinfo.internalDTD
             if subset is not None and next(iter(subset.iterentities()), None) is not None:
-                raise Unreadable("the file declares XML entities, which are not supported")
+                raise UnreadableInput("the file declares XML entities, which are not supported")
             if len(path) > 1 and self._path[0] != path[0]:
-                raise Unreadable(
+                raise UnreadableInput(
                     f"the root element is {self._path[0]}, but layout.record expects {path[0]}"
                 )
-        found = self._path[-1:] if len(path) == 1 else self._path
-        if self._record is None and tuple(found) == path:
+        candidate = self._path[-1:] if len(path) == 1 else self._path
+        if self._record is None and tuple(candidate) == path:
             self._record = element
             self._record_fed = self._fed
 
-    def _ended(self, element: Any) -> Read:
+    def _finish_record(self, element: Any) -> ReadResult:
         number, line = self._number, element.sourceline
         self._number += 1
-        shaping = _Shaping(self._layout, self._bytes_max)
+        converter = _ElementConverter(self._layout, self._bytes_max)
         try:
             if self._is_long():
-                raise _Bad(line, shaping.too_long)
-            value = shaping.shape(element, 1)
-        except _Bad as error:
-            content = library().tostring(element, encoding="utf-8", with_tail=False)
-            return BadRecord(number, error.line, str(error), content[:KEPT_BYTES])
-        return Record(number, line, value, self._bytes_max - shaping.left)
+                raise _InvalidElement(line, converter.too_long)
+            value = converter.convert(element, 1)
+        except _InvalidElement as error:
+            content = import_etree().tostring(element, encoding="utf-8", with_tail=False)
+            return BadRecord(number, error.line, str(error), content[:EXCERPT_BYTES])
+        return Record(number, line, value, self._bytes_max - converter.bytes_left)
 
-    def _check_remarks(self) -> None:
+    def _check_warnings(self) -> None:
         remarks = self._parser.feed_error_log
-        if len(remarks) > _REMARKS_MAX:
-            raise Unreadable(
-                f"invalid XML: more than {_REMARKS_MAX} parser warnings; the first is {remarks[0]}"
+        if len(remarks) > _WARNINGS_MAX:
+            raise UnreadableInput(
+                f"invalid XML: more than {_WARNINGS_MAX} parser warnings; the first is {remarks[0]}"
             )
         for remark in remarks:
-            if remark.type_name in _FATAL_REMARKS:
-                told = _FATAL_REMARKS[remark.type_name]
-                raise Unreadable(f"invalid XML: {told}: line {remark.line}: {remark.message}")
+            if remark.type_name in _FATAL_WARNINGS:
+                reason = _FATAL_WARNINGS[remark.type_name]
+                raise UnreadableInput(
+                    f"invalid XML: {reason}: line {remark.line}: {remark.message}"
+                )
 
 
-class _Shaping:
+class _ElementConverter:
     """Converts one record element to a map while enforcing the record size limit."""
 
     def __init__(self, layout: XmlLayout, bytes_max: int) -> None:
         self._names = layout.names
         self._lists = layout.lists
-        self.left = bytes_max
+        self.bytes_left = bytes_max
         self.too_long = f"the record is longer than the limit of {bytes_max} bytes"
 
-    def shape(self, element: Any, depth: int) -> dict[str, Any]:
+    def convert(self, element: Any, depth: int) -> dict[str, Any]:
         """Convert an element to a map. Raises `_InvalidElement`."""
         line = element.sourceline
         if depth > _DEPTH_MAX:
-            raise _Bad(line, f"elements are nested more than {_DEPTH_MAX} levels deep")
-        found: dict[str, Any] = {}
+            raise _InvalidElement(line, f"elements are nested more than {_DEPTH_MAX} levels deep")
+        fields: dict[str, Any] = {}
         for tag, text in element.attrib.items():
-            name = f"_{self._names.of(tag)}"
-            if name in found:
-                raise _Bad(line, _two_of(name))
+            name = f"_{self._names.field_name(tag)}"
+            if name in fields:
+                raise _InvalidElement(line, _ambiguous_name_message(name))
             self._count(line, name, text)
-            found[name] = text
+            fields[name] = text
         text = element.text or ""
         tags: dict[str, str] = {}
         for child in element:
-            name = self._names.of(child.tag)
+            name = self._names.field_name(child.tag)
             if name.startswith("_"):
-                raise _Bad(
+                raise _InvalidElement(
                     child.sourceline,
                     f"{name}: element names cannot start with _, which is reserved for attributes",
                 )
             if tags.setdefault(name, child.tag) != child.tag:
-                raise _Bad(child.sourceline, _two_of(name))
+                raise _InvalidElement(child.sourceline, _ambiguous_name_message(name))
             self._count(line, name)
-            self._add(found, name, self.shape(child, depth + 1))
+            self._add(fields, name, self.convert(child, depth + 1))
             text += child.tail or ""
         if tags and text.strip():
-            told = (
+            reason = (
                 "mixed content (text between child elements) is not supported: "
                 f"{text.strip()[:40]!r}"
             )
-            raise _Bad(line, f"{self._names.of(element.tag)}: {told}")
+            raise _InvalidElement(line, f"{self._names.field_name(element.tag)}: {reason}")
         if text and not tags:
             self._count(line, text)
-            found[TEXT] = text
-        return found
+            fields[TEXT] = text
+        return fields
 
-    def _add(self, found: dict[str, Any], name: str, value: dict[str, Any]) -> None:
-        if name not in found:
-            found[name] = [value] if name in self._lists else value
-        elif isinstance(found[name], list):
-            found[name].append(value)
+    def _add(self, fields: dict[str, Any], name: str, value: dict[str, Any]) -> None:
+        if name not in fields:
+            fields[name] = [value] if name in self._lists else value
+        elif isinstance(fields[name], list):
+            fields[name].append(value)
         else:
-            found[name] = [found[name], value]
+            fields[name] = [fields[name], value]
 
     def _count(self, line: int, *texts: str) -> None:
-        self.left -= sum(map(len, texts))
-        if self.left < 0:
-            raise _Bad(line, self.too_long)
+        self.bytes_left -= sum(map(len, texts))
+        if self.bytes_left < 0:
+            raise _InvalidElement(line, self.too_long)
 
 
-def _two_of(name: str) -> str:
+def _ambiguous_name_message(name: str) -> str:
     return f"the name {name} is used in two namespaces; assign them prefixes in layout.namespaces"
 
 
-def _forget(element: Any) -> None:
+def _free_element(element: Any) -> None:
     """Free the element's content and earlier siblings. The parser still needs the element."""
     element.clear()
     parent = element.getparent()

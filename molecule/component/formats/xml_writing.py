@@ -7,32 +7,32 @@ sorted by name. Equal documents therefore produce equal bytes.
 from collections.abc import Mapping
 from typing import Any, Final
 
-from molecule.component.formats import decimals
+from molecule.component.formats import decimal_strings
 from molecule.component.formats.layouts import XmlLayout
-from molecule.component.formats.xml_names import TEXT, library
+from molecule.component.formats.xml_names import TEXT, import_etree
 from molecule.expression.expression import data_error
 
 _DEPTH_MAX: Final = 100
-_DECLARED: Final = {"cp437": "IBM437", "cp850": "IBM850"}
+_XML_CHARSET_NAMES: Final = {"cp437": "IBM437", "cp850": "IBM850"}
 """Charsets whose name in an XML declaration differs from ours."""
 
 
-def xml_text(rows: list[Any], layout: XmlLayout, charset: str) -> str:
+def format_xml(rows: list[Any], layout: XmlLayout, charset: str) -> str:
     """Format the rows as record elements, nested in the ancestors from `layout.record`.
 
     Raises `StepError` (data). Characters outside the charset can occur in text, but never in names.
     """
     writer = _Writer(layout, charset)
-    *around, record = layout.record
-    if not around and len(rows) != 1:
-        told = (
+    *ancestors, record = layout.record
+    if not ancestors and len(rows) != 1:
+        message = (
             f"{len(rows)} documents need an enclosing root element; use a path such as "
             f"`record: ROOT/{record}`"
         )
-        raise data_error(f"layout.record: {told}", field="format")
+        raise data_error(f"layout.record: {message}", field="format")
     try:
         root = parent = None
-        for name in around:
+        for name in ancestors:
             parent = writer.element(parent, name)
             root = parent if root is None else root
         for row in rows:
@@ -41,15 +41,15 @@ def xml_text(rows: list[Any], layout: XmlLayout, charset: str) -> str:
             writer.fill(element, record, row, depth=1)
     except ValueError as error:
         raise data_error(f"format xml: {error}", field="format") from None
-    declared = _DECLARED.get(charset, charset)
-    content: str = library().tostring(root, encoding="unicode")
-    return f'<?xml version="1.0" encoding="{declared}"?>\n{content}\n'
+    encoding_name = _XML_CHARSET_NAMES.get(charset, charset)
+    content: str = import_etree().tostring(root, encoding="unicode")
+    return f'<?xml version="1.0" encoding="{encoding_name}"?>\n{content}\n'
 
 
 class _Writer:
     def __init__(self, layout: XmlLayout, charset: str) -> None:
         self._charset = charset
-        self._etree = library()
+        self._etree = import_etree()
         self._layout = layout
         names = layout.names
         self._prefixes: dict[str | None, str] = {}
@@ -83,9 +83,9 @@ class _Writer:
             raise ValueError(f"{name}: an element cannot have both text and child elements")
         for key in self._ordered(name, children):
             inner = value[key] if isinstance(value[key], list) else [value[key]]
-            for one in inner:
-                if one is not None:
-                    self.fill(self.element(element, key), key, one, depth=depth + 1)
+            for item in inner:
+                if item is not None:
+                    self.fill(self.element(element, key), key, item, depth=depth + 1)
 
     def _tag(self, name: str, *, is_attribute: bool = False) -> str:
         # Text can use character references for what the charset lacks, but a name cannot.
@@ -104,7 +104,7 @@ class _Writer:
         return sorted(children, key=order.index)
 
 
-def _text(value: Any, place: str) -> str:
+def _text(value: Any, path: str) -> str:
     if value is None:
         return ""
     if isinstance(value, bool):
@@ -112,6 +112,6 @@ def _text(value: Any, place: str) -> str:
     if isinstance(value, str):
         return value
     try:
-        return decimals.written(value)
+        return decimal_strings.format_decimal(value)
     except ValueError as error:
-        raise ValueError(f"{place}: {error}") from None
+        raise ValueError(f"{path}: {error}") from None

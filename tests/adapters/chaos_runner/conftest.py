@@ -14,4 +14,4 @@ def volume(tmp_path: Path) -> Iterator[Volume]:
     made = volumes.make(tmp_path / "n1")
     yield made
     if made.root.is_mount():
-        volumes.take_away(made.root)
+        volumes.force_unmount(made.root)

@@ -12,13 +12,13 @@ from typing import cast
 import httpx2
 import pytest
 
-from chaos.faults.at_once import FreezeInOnce
-from chaos.faults.at_snapshots import held_in
-from chaos.faults.at_target import TooLate
-from chaos.faults.fault import NotConfirmed
-from chaos.runner.recording import Recording
-from chaos.runner.site import Site
-from chaos.runner.target import Target
+from chaos.faults.base import NotConfirmed
+from chaos.faults.during_snapshots import held_call
+from chaos.faults.freeze_in_once import FreezeInOnce
+from chaos.faults.target_system import TargetRespondsTooLate
+from chaos.runner.cluster_under_test import ClusterUnderTest
+from chaos.runner.history_recorder import HistoryRecorder
+from chaos.runner.recording_target import RecordingTarget
 
 SOON_S = 0.2
 CALLER = """import sys, urllib.request
@@ -29,7 +29,7 @@ urllib.request.build_opener(urllib.request.ProxyHandler({})).open(sys.argv[1], b
 class OneWorker:
     """A real target, and a node whose only worker is a process that calls it once."""
 
-    def __init__(self, target: Target) -> None:
+    def __init__(self, target: RecordingTarget) -> None:
         self.target = target
         self.worker: asyncio.subprocess.Process | None = None
 
@@ -55,7 +55,7 @@ class OneWorker:
 
 @pytest.fixture
 async def node() -> AsyncIterator[OneWorker]:
-    made = OneWorker(Target(Recording(), random.Random(1)))
+    made = OneWorker(RecordingTarget(HistoryRecorder(), random.Random(1)))
     await made.target.start()
     yield made
     if made.worker is not None and made.worker.returncode is None:
@@ -65,7 +65,7 @@ async def node() -> AsyncIterator[OneWorker]:
 
 
 async def test_who_sent_a_once_request_is_stopped_before_it_is_answered(node: OneWorker) -> None:
-    site, fault = cast("Site", node), FreezeInOnce(("n1",), False, 0.0)
+    site, fault = cast("ClusterUnderTest", node), FreezeInOnce(("n1",), False, 0.0)
     async with asyncio.TaskGroup() as group:
         group.create_task(fault.begin(site))
         worker = await node.call("/plain/pay/x")
@@ -78,7 +78,7 @@ async def test_who_sent_a_once_request_is_stopped_before_it_is_answered(node: On
 
 
 async def test_who_sent_a_request_with_a_key_is_not_stopped(node: OneWorker) -> None:
-    site, fault = cast("Site", node), FreezeInOnce(("n1",), False, 0.0)
+    site, fault = cast("ClusterUnderTest", node), FreezeInOnce(("n1",), False, 0.0)
     beginning = asyncio.create_task(fault.begin(site))
     assert await (await node.call("/keyed/pay/x")).wait() == 0
     beginning.cancel()
@@ -89,7 +89,7 @@ async def test_who_sent_a_request_with_a_key_is_not_stopped(node: OneWorker) -> 
 
 
 async def test_a_caller_that_is_answered_too_late_has_had_its_effect(node: OneWorker) -> None:
-    site, fault = cast("Site", node), TooLate(0.0, timed_out_s=0.0)
+    site, fault = cast("ClusterUnderTest", node), TargetRespondsTooLate(0.0, timed_out_s=0.0)
     await fault.begin(site)
     async with httpx2.AsyncClient(base_url=node.target.url, trust_env=False) as http:
         with pytest.raises(httpx2.ReadTimeout):
@@ -101,7 +101,10 @@ async def test_a_caller_that_is_answered_too_late_has_had_its_effect(node: OneWo
 
 
 async def test_a_caller_that_outwaits_the_target_confirms_nothing(node: OneWorker) -> None:
-    site, fault = cast("Site", node), TooLate(0.0, held_s_max=0.0, timed_out_s=0.0)
+    site, fault = (
+        cast("ClusterUnderTest", node),
+        TargetRespondsTooLate(0.0, held_s_max=0.0, timed_out_s=0.0),
+    )
     await fault.begin(site)
     await (await node.call("/plain/pay/x")).wait()
 
@@ -120,4 +123,4 @@ async def test_a_caller_that_outwaits_the_target_confirms_nothing(node: OneWorke
     ],
 )
 def test_a_call_is_held_while_it_has_no_result(record: str, held: str | None) -> None:
-    assert held_in(record, nth=2) == held
+    assert held_call(record, nth=2) == held

@@ -10,13 +10,13 @@ from typing import cast
 
 import pytest
 
-from chaos.faults.clock import Moved
-from chaos.faults.fault import NotConfirmed
+from chaos.faults.base import NotConfirmed
+from chaos.faults.clock import ClockSkew
 from chaos.runner import clocks
 from chaos.runner.clocks import Clock
-from chaos.runner.site import Site
+from chaos.runner.cluster_under_test import ClusterUnderTest
 
-_REFUSAL = clocks.why_not()
+_REFUSAL = clocks.unavailable_reason()
 pytestmark = pytest.mark.skipif(bool(_REFUSAL), reason=_REFUSAL or "-")
 
 HOUR_NS = 3_600 * 10**9
@@ -64,7 +64,7 @@ class Victim:
 
 @pytest.fixture
 def victim(tmp_path: Path) -> Iterator[Victim]:
-    made = Victim(clocks.make(clocks.compiled(tmp_path), tmp_path / "clock"))
+    made = Victim(clocks.make(clocks.compile_library(tmp_path), tmp_path / "clock"))
     yield made
     made.process.kill()
     made.process.communicate()
@@ -80,7 +80,7 @@ def test_a_clock_jumps_and_jumps_back(victim: Victim, offset_ns: int) -> None:
     assert abs(wall - offset_ns) < FAR_NS
     assert monotonic < FAR_NS
     assert clock.reads() == 1
-    assert clock.told_off_by_ns() == offset_ns
+    assert clock.last_offset_ns() == offset_ns
     clock.right()
     wall, monotonic = victim.passed_ns()
     assert abs(wall - monotonic) < FAR_NS
@@ -93,33 +93,33 @@ def test_a_clock_drifts_away_from_the_monotonic_one(victim: Victim) -> None:
     clock.move(drift_ppm=1_000_000_000)
     victim.passed_ns()
 
-    first = clock.told_off_by_ns()
+    first = clock.last_offset_ns()
     victim.passed_ns()
 
-    assert 0 < first < clock.told_off_by_ns()
+    assert 0 < first < clock.last_offset_ns()
 
 
-def a_fault(**fields: float) -> Moved:
-    return Moved(("n1",), HOUR_NS, 0, seconds=0.0, **fields)  # type: ignore[arg-type]
+def a_fault(**fields: float) -> ClockSkew:
+    return ClockSkew(("n1",), HOUR_NS, 0, seconds=0.0, **fields)  # type: ignore[arg-type]
 
 
 async def test_a_moved_clock_that_nobody_read_is_not_confirmed(victim: Victim) -> None:
     fault = a_fault(seen_within_s=SOON_S)
-    await fault.begin(cast("Site", victim))
+    await fault.begin(cast("ClusterUnderTest", victim))
 
     with pytest.raises(NotConfirmed):
-        await fault.confirm(cast("Site", victim))
+        await fault.confirm(cast("ClusterUnderTest", victim))
 
 
 async def test_a_moved_clock_that_was_read_is_confirmed_and_put_right(victim: Victim) -> None:
     fault = a_fault()
-    await fault.begin(cast("Site", victim))
+    await fault.begin(cast("ClusterUnderTest", victim))
     victim.passed_ns()
 
-    told = await fault.confirm(cast("Site", victim))
+    told = await fault.confirm(cast("ClusterUnderTest", victim))
 
     assert told == {"reads": 1, "told_off_by_ms": HOUR_NS // 10**6}
-    await fault.end(cast("Site", victim))
+    await fault.end(cast("ClusterUnderTest", victim))
     assert abs(victim.passed_ns()[0]) < FAR_NS
 
 
@@ -132,7 +132,7 @@ def test_a_node_is_started_under_its_clock_and_nothing_else_is(
     before = dict(os.environ)
     clock = clocks.make(tmp_path / "library", tmp_path / "clock")
     parts = {"local": local, "links": None, "target": None, "http": None}
-    site = Site(**parts, clocks={"n1": clock})  # type: ignore[arg-type]
+    site = ClusterUnderTest(**parts, clocks={"n1": clock})  # type: ignore[arg-type]
 
     site.launch("n1")
     site.launch("n2")

@@ -13,16 +13,16 @@ from typing import Any, cast
 import pytest
 
 from chaos.crashpoints.scripts import voter
-from chaos.faults import wounds
-from chaos.faults.damage import Damage, OlderCopy
-from chaos.faults.fault import NotConfirmed
-from chaos.faults.wounds import MENDED, REFUSED, NothingToDamage
-from chaos.runner.site import Site
+from chaos.faults import file_damage
+from chaos.faults.base import NotConfirmed
+from chaos.faults.disk_corruption import CorruptFile, RestoreOlderCopy
+from chaos.faults.file_damage import FATAL, REPAIRABLE, NothingToDamage
+from chaos.runner.cluster_under_test import ClusterUnderTest
 from molecule.config import NodeConfig, TlsFiles
 from molecule.model.errors import DamagedData
-from molecule.node.opening import open_data
-from molecule.raft.records import HEADER_BYTES
-from molecule.raft.settings import Bounds
+from molecule.node.wiring.startup import open_data
+from molecule.raft.model.settings import RaftLimits
+from molecule.raft.persistence.record_format import HEADER_BYTES
 
 SEEDS = range(4)
 SOON_S = 0.2
@@ -53,7 +53,7 @@ async def opened(data: Path) -> None:
     config = NodeConfig(id="n1", data=str(data), tls=nothing, admin_token_file="")
     found = await open_data(config)
     try:
-        _, files = found.folder.open_journal(Bounds())
+        _, files = found.folder.open_journal(RaftLimits())
         files.close()
     finally:
         await found.close()
@@ -108,54 +108,54 @@ class Started:
                 log.write(f"molecule: node n1 cannot run: {error}\n")
 
 
-def a_damage(what: str, **fields: Any) -> Damage:
-    return Damage("damage", ("n1",), False, what, random.Random(1), **fields)
+def a_damage(what: str, **fields: Any) -> CorruptFile:
+    return CorruptFile("damage", ("n1",), False, what, random.Random(1), **fields)
 
 
-@pytest.mark.parametrize("what", REFUSED)
+@pytest.mark.parametrize("what", FATAL)
 async def test_a_wound_is_refused_with_a_message(folder: Path, what: str) -> None:
     for seed in SEEDS:
         data = folder / f"data{seed}"
         shutil.copytree(folder / "data", data)
-        done = REFUSED[what](random.Random(seed), data)
+        done = FATAL[what](random.Random(seed), data)
         assert done
         with pytest.raises(DamagedData):
             await opened(data)
 
 
-@pytest.mark.parametrize("what", MENDED)
+@pytest.mark.parametrize("what", REPAIRABLE)
 async def test_a_wound_is_mended_and_told_in_the_journal(folder: Path, what: str) -> None:
     for seed in SEEDS:
         data = folder / f"data{seed}"
         shutil.copytree(folder / "data", data)
-        before = wounds.doubts(data)
-        MENDED[what](random.Random(seed), data)
+        before = file_damage.last_doubt_position(data)
+        REPAIRABLE[what](random.Random(seed), data)
         await opened(data)
-        assert wounds.doubts(data) > before
+        assert file_damage.last_doubt_position(data) > before
 
 
 def test_a_disk_without_a_record_cannot_be_wounded(folder: Path) -> None:
     for path in (folder / "data").rglob("*.segment"):
         path.write_bytes(path.read_bytes()[:HEADER_BYTES])
-    for wound in (wounds.torn_tail, wounds.flipped_in_journal):
+    for wound in (file_damage.tear_tail, file_damage.flip_journal_bit):
         with pytest.raises(NothingToDamage):
             wound(random.Random(1), folder / "data")
 
 
-@pytest.mark.parametrize("what", REFUSED)
+@pytest.mark.parametrize("what", FATAL)
 async def test_what_was_refused_is_told_and_gets_its_files_back(folder: Path, what: str) -> None:
     node = Started(folder)
     before = contents(node.data)
     damage = a_damage(what)
-    await damage.begin(cast("Site", node))
+    await damage.begin(cast("ClusterUnderTest", node))
     assert contents(node.data) != before
     await node.look()
 
-    evidence = await damage.confirm(cast("Site", node))
+    evidence = await damage.confirm(cast("ClusterUnderTest", node))
 
     assert "cannot run" in evidence["told"]
     assert "long ago" not in evidence["told"]
-    await damage.end(cast("Site", node))
+    await damage.end(cast("ClusterUnderTest", node))
     assert node.starts == 1
     assert node.signals == [signal.SIGKILL]
     assert not list(folder.glob("*.kept"))
@@ -172,9 +172,9 @@ async def test_clients_go_on_while_a_wound_is_made(
         assert went_on.wait(timeout=30), "the loop stood still"
         return "a wound"
 
-    monkeypatch.setitem(REFUSED, "slow", slow)
+    monkeypatch.setitem(FATAL, "slow", slow)
 
-    await a_damage("slow").begin(cast("Site", Started(folder)))
+    await a_damage("slow").begin(cast("ClusterUnderTest", Started(folder)))
 
     assert went_on.is_set()
 
@@ -182,14 +182,14 @@ async def test_clients_go_on_while_a_wound_is_made(
 async def test_what_was_mended_is_not_put_back(folder: Path) -> None:
     node = Started(folder)
     damage = a_damage("torn tail")
-    await damage.begin(cast("Site", node))
+    await damage.begin(cast("ClusterUnderTest", node))
     await node.look()
 
-    evidence = await damage.confirm(cast("Site", node))
+    evidence = await damage.confirm(cast("ClusterUnderTest", node))
 
     assert "a doubt" in evidence["told"]
     mended = contents(node.data)
-    await damage.end(cast("Site", node))
+    await damage.end(cast("ClusterUnderTest", node))
     assert contents(node.data) == mended
 
 
@@ -197,10 +197,10 @@ async def test_what_was_mended_is_not_put_back(folder: Path) -> None:
 async def test_damage_that_nobody_spoke_of_is_not_confirmed(folder: Path, what: str) -> None:
     node = Started(folder)
     damage = a_damage(what, seen_within_s=SOON_S)
-    await damage.begin(cast("Site", node))
+    await damage.begin(cast("ClusterUnderTest", node))
 
     with pytest.raises(NotConfirmed):
-        await damage.confirm(cast("Site", node))
+        await damage.confirm(cast("ClusterUnderTest", node))
 
 
 async def test_a_node_that_had_nothing_to_damage_is_started_again(folder: Path) -> None:
@@ -208,30 +208,30 @@ async def test_a_node_that_had_nothing_to_damage_is_started_again(folder: Path) 
     (folder / "data").mkdir()
     node = Started(folder)
     damage = a_damage("snapshot cut short")
-    await damage.begin(cast("Site", node))
+    await damage.begin(cast("ClusterUnderTest", node))
 
     with pytest.raises(NotConfirmed):
-        await damage.confirm(cast("Site", node))
+        await damage.confirm(cast("ClusterUnderTest", node))
 
-    await damage.end(cast("Site", node))
+    await damage.end(cast("ClusterUnderTest", node))
     assert node.starts == 1
 
 
 async def test_an_older_copy_counts_when_the_node_was_told_of_its_age(folder: Path) -> None:
     node = Started(folder)
     before = contents(node.data)
-    fault = OlderCopy(("n1",), False, seconds=0.0, seen_within_s=SOON_S)
+    fault = RestoreOlderCopy(("n1",), False, seconds=0.0, seen_within_s=SOON_S)
 
     node.works = True
-    await fault.begin(cast("Site", node))
+    await fault.begin(cast("ClusterUnderTest", node))
     assert contents(node.data) == before
     with pytest.raises(NotConfirmed):
-        await fault.confirm(cast("Site", node))
+        await fault.confirm(cast("ClusterUnderTest", node))
     told = {"msg": "disk_is_older", "peer": "n2", "acknowledged": 9, "here": 7}
     node.told = told
 
-    evidence = await fault.confirm(cast("Site", node))
+    evidence = await fault.confirm(cast("ClusterUnderTest", node))
 
     assert evidence == {"told_by": "n2", "acknowledged": 9, "held": 7, "older_by_s": 0.0}
-    await fault.end(cast("Site", node))
+    await fault.end(cast("ClusterUnderTest", node))
     assert not list(folder.glob("*.kept"))

@@ -9,16 +9,16 @@ from typing import Any, cast
 import httpx2
 import pytest
 
-from chaos.faults.at_target import Moody
-from chaos.faults.fault import NotConfirmed
-from chaos.faults.network import Cut, OneWay
-from chaos.faults.shaping import Lossy, Resets, Slow
-from chaos.runner.links import Links
-from chaos.runner.recording import Recording
-from chaos.runner.site import Site
-from chaos.runner.target import Mood, Target
-from molecule.cli.local import LocalCluster
-from molecule.cli.local_files import HOST
+from chaos.faults.base import NotConfirmed
+from chaos.faults.partitions import OneWayPartition, Partition
+from chaos.faults.target_system import TargetMisbehaves
+from chaos.faults.traffic_shaping import ConnectionResets, LossyLinks, SlowLinks
+from chaos.runner.cluster_under_test import ClusterUnderTest
+from chaos.runner.history_recorder import HistoryRecorder
+from chaos.runner.network_proxy import Links
+from chaos.runner.recording_target import RecordingTarget, TargetBehaviour
+from molecule.cli.local.cluster_folder import HOST
+from molecule.cli.local.local_cluster import LocalCluster
 
 NODES = ("n1", "n2")
 SOON_S = 0.2
@@ -40,16 +40,16 @@ class _Nodes:
 
 
 @pytest.fixture
-async def site() -> AsyncIterator[Site]:
-    target = Target(Recording(), random.Random(1))
+async def site() -> AsyncIterator[ClusterUnderTest]:
+    target = RecordingTarget(HistoryRecorder(), random.Random(1))
     await target.start()
     links = Links(NODES)
     servers = [await asyncio.start_server(echo, HOST, 0) for _ in NODES]
     dialled = await links.listen()
     ports = [server.sockets[0].getsockname()[1] for server in servers]
-    links.lead_to({node: f"{HOST}:{port}" for node, port in zip(NODES, ports, strict=True)})
+    links.forward_to({node: f"{HOST}:{port}" for node, port in zip(NODES, ports, strict=True)})
     async with httpx2.AsyncClient(base_url=target.url, trust_env=False) as http:
-        made = Site(cast("LocalCluster", _Nodes(dialled)), links, target, http)
+        made = ClusterUnderTest(cast("LocalCluster", _Nodes(dialled)), links, target, http)
         made.down = set(dialled["n1"]["n2"].split())
         yield made
     await target.stop()
@@ -64,7 +64,7 @@ async def echo(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> No
     writer.close()
 
 
-async def made(fault: Any, site: Site) -> dict[str, Any]:
+async def made(fault: Any, site: ClusterUnderTest) -> dict[str, Any]:
     await fault.begin(site)
     try:
         return dict(await fault.confirm(site))
@@ -72,19 +72,21 @@ async def made(fault: Any, site: Site) -> dict[str, Any]:
         await fault.end(site)
 
 
-async def test_a_cut_that_nobody_ran_into_is_not_confirmed(site: Site) -> None:
-    cut = Cut("isolate", ("n1",), False, (("n1", "n2"),), 0.0, hits_within_s=SOON_S)
+async def test_a_cut_that_nobody_ran_into_is_not_confirmed(site: ClusterUnderTest) -> None:
+    cut = Partition("isolate", ("n1",), False, (("n1", "n2"),), 0.0, hits_within_s=SOON_S)
 
     with pytest.raises(NotConfirmed):
         await made(cut, site)
 
 
-async def test_a_cut_holds_what_comes_and_lets_it_through_afterwards(site: Site) -> None:
+async def test_a_cut_holds_what_comes_and_lets_it_through_afterwards(
+    site: ClusterUnderTest,
+) -> None:
     (address,) = site.down
     reader, writer = await asyncio.open_connection(*address.split(":"))
     writer.write(b"a")
     assert await reader.readexactly(1) == b"a"
-    cut = Cut("isolate", ("n1",), False, (("n1", "n2"),), 0.0)
+    cut = Partition("isolate", ("n1",), False, (("n1", "n2"),), 0.0)
     await cut.begin(site)
     writer.write(b"bc")
 
@@ -96,9 +98,9 @@ async def test_a_cut_holds_what_comes_and_lets_it_through_afterwards(site: Site)
     writer.close()
 
 
-async def test_a_caller_who_dials_across_a_cut_is_seen(site: Site) -> None:
+async def test_a_caller_who_dials_across_a_cut_is_seen(site: ClusterUnderTest) -> None:
     (address,) = site.down
-    cut = Cut("isolate", ("n1",), False, (("n1", "n2"),), 0.0)
+    cut = Partition("isolate", ("n1",), False, (("n1", "n2"),), 0.0)
     await cut.begin(site)
     reader, writer = await asyncio.open_connection(*address.split(":"))
 
@@ -110,7 +112,9 @@ async def test_a_caller_who_dials_across_a_cut_is_seen(site: Site) -> None:
     writer.close()
 
 
-async def test_one_way_holds_what_goes_there_and_passes_what_comes_back(site: Site) -> None:
+async def test_one_way_holds_what_goes_there_and_passes_what_comes_back(
+    site: ClusterUnderTest,
+) -> None:
     (address,) = site.down
     dialled = cast("_Nodes", site.local).dialled
     here, to_other = await asyncio.open_connection(*address.split(":"))
@@ -118,7 +122,7 @@ async def test_one_way_holds_what_goes_there_and_passes_what_comes_back(site: Si
     for reader, writer in ((here, to_other), (there, to_one)):
         writer.write(b"a")
         assert await reader.readexactly(1) == b"a"
-    fault = OneWay(("n1",), False, is_mute=True, seconds=0.0, kind="mute")
+    fault = OneWayPartition(("n1",), False, is_mute=True, seconds=0.0, kind="mute")
     await fault.begin(site)
     to_one.write(b"bcd")  # passes, and its echo does not
 
@@ -131,12 +135,12 @@ async def test_one_way_holds_what_goes_there_and_passes_what_comes_back(site: Si
     to_one.close()
 
 
-async def test_one_way_that_is_silent_both_ways_is_not_confirmed(site: Site) -> None:
+async def test_one_way_that_is_silent_both_ways_is_not_confirmed(site: ClusterUnderTest) -> None:
     (address,) = site.down
     reader, writer = await asyncio.open_connection(*address.split(":"))
     writer.write(b"a")
     assert await reader.readexactly(1) == b"a"
-    fault = OneWay(("n1",), False, is_mute=True, seconds=0.0, kind="mute")
+    fault = OneWayPartition(("n1",), False, is_mute=True, seconds=0.0, kind="mute")
     await fault.begin(site)
     writer.write(b"b")
 
@@ -148,11 +152,11 @@ async def test_one_way_that_is_silent_both_ways_is_not_confirmed(site: Site) -> 
     writer.close()
 
 
-async def test_a_narrow_link_passes_everything_in_order_and_late(site: Site) -> None:
+async def test_a_narrow_link_passes_everything_in_order_and_late(site: ClusterUnderTest) -> None:
     (address,) = site.down
     reader, writer = await asyncio.open_connection(*address.split(":"))
     said = bytes(range(256)) * 8
-    fault = Slow("narrow_link", ("n1",), 0.0, 20_000.0, 0.0)
+    fault = SlowLinks("narrow_link", ("n1",), 0.0, 20_000.0, 0.0)
     await fault.begin(site)
     writer.write(said)
 
@@ -166,12 +170,14 @@ async def test_a_narrow_link_passes_everything_in_order_and_late(site: Site) -> 
     writer.close()
 
 
-async def test_what_waited_at_a_narrow_link_goes_on_at_once_when_it_is_healed(site: Site) -> None:
+async def test_what_waited_at_a_narrow_link_goes_on_at_once_when_it_is_healed(
+    site: ClusterUnderTest,
+) -> None:
     (address,) = site.down
     reader, writer = await asyncio.open_connection(*address.split(":"))
     said = bytes(100_000)
     # At this rate it would take longer than anybody waits for a test.
-    fault = Slow("narrow_link", ("n1",), 0.0, 10.0, 0.0)
+    fault = SlowLinks("narrow_link", ("n1",), 0.0, 10.0, 0.0)
     await fault.begin(site)
     writer.write(said)
     await fault.confirm(site)
@@ -181,18 +187,20 @@ async def test_what_waited_at_a_narrow_link_goes_on_at_once_when_it_is_healed(si
     writer.close()
 
 
-async def test_a_slow_link_that_nobody_used_is_not_confirmed(site: Site) -> None:
-    fault = Slow("slow_link", ("n1",), 0.1, 0.0, 0.0, hits_within_s=SOON_S)
+async def test_a_slow_link_that_nobody_used_is_not_confirmed(site: ClusterUnderTest) -> None:
+    fault = SlowLinks("slow_link", ("n1",), 0.1, 0.0, 0.0, hits_within_s=SOON_S)
 
     with pytest.raises(NotConfirmed):
         await made(fault, site)
 
 
-async def test_a_hole_stalls_the_connection_that_says_much_and_no_other(site: Site) -> None:
+async def test_a_hole_stalls_the_connection_that_says_much_and_no_other(
+    site: ClusterUnderTest,
+) -> None:
     (address,) = site.down
     stalled, says_much = await asyncio.open_connection(*address.split(":"))
     reader, says_little = await asyncio.open_connection(*address.split(":"))
-    fault = Lossy("mtu_hole", ("n1",), 0.0, above_bytes=600)
+    fault = LossyLinks("mtu_hole", ("n1",), 0.0, above_bytes=600)
     await fault.begin(site)
     says_much.write(bytes(601))
 
@@ -207,10 +215,10 @@ async def test_a_hole_stalls_the_connection_that_says_much_and_no_other(site: Si
     says_little.close()
 
 
-async def test_what_was_lost_arrives_when_the_loss_is_over(site: Site) -> None:
+async def test_what_was_lost_arrives_when_the_loss_is_over(site: ClusterUnderTest) -> None:
     (address,) = site.down
     reader, writer = await asyncio.open_connection(*address.split(":"))
-    fault = Lossy("packet_loss", ("n1",), 0.0, share=1.0)
+    fault = LossyLinks("packet_loss", ("n1",), 0.0, share=1.0)
     await fault.begin(site)
     writer.write(b"ab")
 
@@ -222,17 +230,19 @@ async def test_what_was_lost_arrives_when_the_loss_is_over(site: Site) -> None:
     writer.close()
 
 
-async def test_a_loss_that_met_no_packet_is_not_confirmed(site: Site) -> None:
+async def test_a_loss_that_met_no_packet_is_not_confirmed(site: ClusterUnderTest) -> None:
     with pytest.raises(NotConfirmed):
-        await made(Lossy("packet_loss", ("n1",), 0.0, share=1.0, hits_within_s=SOON_S), site)
+        await made(LossyLinks("packet_loss", ("n1",), 0.0, share=1.0, hits_within_s=SOON_S), site)
 
 
-async def test_a_reset_breaks_what_is_open_and_the_next_caller_gets_through(site: Site) -> None:
+async def test_a_reset_breaks_what_is_open_and_the_next_caller_gets_through(
+    site: ClusterUnderTest,
+) -> None:
     (address,) = site.down
     reader, writer = await asyncio.open_connection(*address.split(":"))
     writer.write(b"a")
     assert await reader.readexactly(1) == b"a"
-    fault = Resets(("n1",), 1)
+    fault = ConnectionResets(("n1",), 1)
     await fault.begin(site)
 
     assert (await fault.confirm(site))["connections_broken"] == 1
@@ -246,20 +256,22 @@ async def test_a_reset_breaks_what_is_open_and_the_next_caller_gets_through(site
     writer.close()
 
 
-async def test_a_reset_that_broke_nothing_is_not_confirmed(site: Site) -> None:
+async def test_a_reset_that_broke_nothing_is_not_confirmed(site: ClusterUnderTest) -> None:
     with pytest.raises(NotConfirmed):
-        await made(Resets(("n1",), 1), site)
+        await made(ConnectionResets(("n1",), 1), site)
 
 
-async def test_a_mood_that_met_nobody_is_not_confirmed(site: Site) -> None:
-    fault = Moody("target_fails", Mood(fails=1.0), 0.0, hits_within_s=SOON_S)
+async def test_a_mood_that_met_nobody_is_not_confirmed(site: ClusterUnderTest) -> None:
+    fault = TargetMisbehaves(
+        "target_fails", TargetBehaviour(failure_probability=1.0), 0.0, hits_within_s=SOON_S
+    )
 
     with pytest.raises(NotConfirmed):
         await made(fault, site)
 
 
-async def test_a_mood_counts_those_whom_it_harmed_and_passes(site: Site) -> None:
-    fault = Moody("target_fails", Mood(fails=1.0), 0.0)
+async def test_a_mood_counts_those_whom_it_harmed_and_passes(site: ClusterUnderTest) -> None:
+    fault = TargetMisbehaves("target_fails", TargetBehaviour(failure_probability=1.0), 0.0)
     await fault.begin(site)
     assert (await site.http.post("/plain/pay/x")).status_code == 503
 
@@ -277,4 +289,6 @@ async def test_a_run_does_not_end_because_no_node_tells_who_follows() -> None:
     async def status() -> dict[str, Any]:
         return told.pop(0)
 
-    assert await Site.busiest(cast("Site", SimpleNamespace(status=status))) == ["n2"]
+    assert await ClusterUnderTest.followers_by_load(
+        cast("ClusterUnderTest", SimpleNamespace(status=status))
+    ) == ["n2"]

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from chaos.runner import handshakes
-from molecule.cli import local_files
-from molecule.cli.local_files import HOST
+from chaos.runner import tls_probes
+from molecule.cli.local import cluster_folder
+from molecule.cli.local.cluster_folder import HOST
 from molecule.rpc import certificates
 
 AUTHORITY = certificates.create_authority("local")
@@ -56,23 +56,28 @@ async def test_a_port_shows_its_certificate_and_callers_object_once_it_has_expir
     node = a_node(tmp_path / "n1", age_days=age_days)
 
     async with port(node) as address:
-        assert await handshakes.shown(address) == (node / "node.pem").read_bytes()
-        assert await handshakes.objection(address, trust()) == objection
+        assert await tls_probes.presented_certificate(address) == (node / "node.pem").read_bytes()
+        assert await tls_probes.verification_error(address, trust()) == objection
 
 
 @pytest.mark.parametrize(("age_days", "is_let_in"), [(0, True), (91, False)])
 async def test_a_port_lets_in_only_whose_certificate_is_good(
     tmp_path: Path, *, age_days: int, is_let_in: bool
 ) -> None:
-    caller = handshakes.holder(a_node(tmp_path / "caller", age_days=age_days))
+    caller = tls_probes.node_client_context(a_node(tmp_path / "caller", age_days=age_days))
 
     async with port(a_node(tmp_path / "n1")) as address:
-        assert await handshakes.lets_in(address, caller) is is_let_in
+        assert await tls_probes.accepts_client(address, caller) is is_let_in
 
 
 async def test_a_port_where_nobody_listens_has_refused_nobody(tmp_path: Path) -> None:
-    address = f"{HOST}:{local_files.free_ports(1, first=None)[0]}"
+    address = f"{HOST}:{cluster_folder.free_ports(1, first=None)[0]}"
 
-    assert await handshakes.shown(address) is None
-    assert await handshakes.objection(address, trust()) is None
-    assert await handshakes.lets_in(address, handshakes.holder(a_node(tmp_path / "n1"))) is None
+    assert await tls_probes.presented_certificate(address) is None
+    assert await tls_probes.verification_error(address, trust()) is None
+    assert (
+        await tls_probes.accepts_client(
+            address, tls_probes.node_client_context(a_node(tmp_path / "n1"))
+        )
+        is None
+    )

@@ -12,14 +12,14 @@ import httpx2
 import pytest
 
 from chaos import records as r
+from chaos.checker import check_history
 from chaos.faults import membership
-from chaos.faults.fault import Aim, FaultKind, NotConfirmed
-from chaos.runner import disks, plan, run, usage
-from chaos.runner.run import Order, Run
-from chaos.runner.site import Site
-from chaos.runner.target import Target
-from chaos.verdict import judge
-from molecule.cli.local_process import Member
+from chaos.faults.base import FaultKind, NotConfirmed, VictimRole
+from chaos.runner import disk_inspection, fault_plan, resource_usage, run
+from chaos.runner.cluster_under_test import ClusterUnderTest
+from chaos.runner.recording_target import RecordingTarget
+from chaos.runner.run import Run, RunOptions
+from molecule.cli.local.process_sessions import SessionMember
 
 LED = '{"msg": "leadership_gained", "term": 1, "epoch": 1}\n'
 LAW = dict.fromkeys(("accepted", "completed", "failed", "cancelled", "active", "parked"), 0)
@@ -33,16 +33,16 @@ class Fault:
     unseats = False
     tries = 0
 
-    async def begin(self, _site: Site) -> None:
+    async def begin(self, _site: ClusterUnderTest) -> None:
         """Nothing happens."""
 
-    async def confirm(self, _site: Site) -> dict[str, Any]:
+    async def confirm(self, _site: ClusterUnderTest) -> dict[str, Any]:
         type(self).tries += 1
         if self.tries == 1:
             raise NotConfirmed("not yet")
         return {"tries": self.tries}
 
-    async def end(self, _site: Site) -> None:
+    async def end(self, _site: ClusterUnderTest) -> None:
         """Nothing is left to heal."""
 
 
@@ -59,7 +59,7 @@ class Idle:
 
     nodes = ("n1", "n2", "n3")
 
-    def __init__(self, folder: Path, target: Target) -> None:
+    def __init__(self, folder: Path, target: RecordingTarget) -> None:
         self.target = target
         self.http = httpx2.AsyncClient(transport=httpx2.MockTransport(answer))
         self._places = {}
@@ -73,8 +73,8 @@ class Idle:
     def url(self, node: str) -> str:
         return f"http://{node}"
 
-    def members(self, _node: str, _role: str = "") -> list[Member]:
-        return [Member(os.getpid(), "node", "S")]
+    def members(self, _node: str, _role: str = "") -> list[SessionMember]:
+        return [SessionMember(os.getpid(), "node", "S")]
 
     def signal(self, _node: str, _number: int) -> int:
         return 0
@@ -85,7 +85,7 @@ class Idle:
     async def leader(self) -> str:
         return "n1"
 
-    async def busiest(self) -> list[str]:
+    async def followers_by_load(self) -> list[str]:
         return ["n2", "n3"]
 
     async def get(self, _node: str, path: str, **_query: str) -> Any:
@@ -96,8 +96,10 @@ def idle(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, *made: FaultKind) -> N
     """Runs meet such nodes and these kinds, and hardly wait."""
 
     @asynccontextmanager
-    async def opened(_folder: Path, target: Target, **_: Any) -> AsyncIterator[Site]:
-        yield cast("Site", Idle(tmp_path, target))
+    async def opened(
+        _folder: Path, target: RecordingTarget, **_: Any
+    ) -> AsyncIterator[ClusterUnderTest]:
+        yield cast("ClusterUnderTest", Idle(tmp_path, target))
 
     async def unread(*_: Any) -> None:
         """There are no disks."""
@@ -106,13 +108,13 @@ def idle(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, *made: FaultKind) -> N
     for module, name, value in (
         (run, "open_site", opened),
         (run, "KINDS", kinds),
-        (plan, "KINDS", kinds),
-        (disks, "read", unread),
+        (fault_plan, "KINDS", kinds),
+        (disk_inspection, "read", unread),
         (run, "_BASE_S", 0.1),
         (run, "_CALM_S", 0.1),
         (run, "_BETWEEN_S", (0.0, 0.0)),
         (run, "_INTO_CHANGE_S", (0.0, 0.0)),
-        (usage, "_LOOK_S", 0.01),
+        (resource_usage, "_LOOK_S", 0.01),
     ):
         monkeypatch.setattr(module, name, value)
 
@@ -120,8 +122,8 @@ def idle(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, *made: FaultKind) -> N
 async def test_a_run_on_nodes_that_do_nothing_ends_and_fails(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    idle(tmp_path, monkeypatch, FaultKind("nothing", (Aim.LEADER,), lambda *_: Fault()))
-    order = Order(
+    idle(tmp_path, monkeypatch, FaultKind("nothing", (VictimRole.LEADER,), lambda *_: Fault()))
+    order = RunOptions(
         seed=1,
         minutes=0.0,
         shows_minutes=1.0,
@@ -133,12 +135,12 @@ async def test_a_run_on_nodes_that_do_nothing_ends_and_fails(
     )
     playing = Run(order, lambda _: None)
 
-    history = await playing.play()
+    history = await playing.execute()
 
     assert playing.trouble == []
     assert [one.phase for one in history.each(r.PhaseBegan)] == list(r.Phase)
     assert [fault.confirmed is not None for fault in history.faults] == [False, True, True]
-    found = judge(history)
+    found = check_history(history)
     assert {one.rule for one in found.violations} == {"an acknowledged submission is lost"}
     assert "too few executions completed" in {lack.rule for lack in found.lacks}
 
@@ -148,19 +150,19 @@ class Seen(Fault):
 
     unseats = True
 
-    async def confirm(self, _site: Site) -> dict[str, Any]:
+    async def confirm(self, _site: ClusterUnderTest) -> dict[str, Any]:
         return {}
 
 
 class Change(Seen):
     """Of a member; it lasts until another fault was aimed."""
 
-    kind = membership.LEAVES
+    kind = membership.LEAVE_AND_JOIN
 
     def __init__(self, node: str, aimed: asyncio.Event) -> None:
         self.nodes, self._aimed = (node,), aimed
 
-    async def end(self, _site: Site) -> None:
+    async def end(self, _site: ClusterUnderTest) -> None:
         await self._aimed.wait()
 
 
@@ -179,14 +181,14 @@ async def test_a_fault_strikes_while_a_member_is_away_unless_it_has_to_wait(
     idle(
         tmp_path,
         monkeypatch,
-        FaultKind("nothing", (Aim.LEADER,), make, is_alone=is_alone),
-        FaultKind(membership.LEAVES, (Aim.BUSY,), lambda *_: Change(leaves, aimed)),
+        FaultKind("nothing", (VictimRole.LEADER,), make, is_exclusive=is_alone),
+        FaultKind(membership.LEAVE_AND_JOIN, (VictimRole.BUSY,), lambda *_: Change(leaves, aimed)),
     )
-    order = Order(1, 0.0, 1.0, ("orders", "members"), ("nothing",), voters=3, faults_min=1)
+    order = RunOptions(1, 0.0, 1.0, ("orders", "members"), ("nothing",), voters=3, faults_min=1)
 
-    history = await Run(order, lambda _: None).play()
+    history = await Run(order, lambda _: None).execute()
 
     change, fault = history.faults
     assert change.ended is not None
     assert (change.ended.line < fault.began.line, fault.began.unseats) == (waits, waits)
-    assert history.header.kinds_demanded == (membership.LEAVES,)
+    assert history.header.kinds_demanded == (membership.LEAVE_AND_JOIN,)

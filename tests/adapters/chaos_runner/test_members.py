@@ -10,11 +10,11 @@ import httpx2
 import pytest
 from aiohttp import web
 
-from chaos.faults.fault import NotConfirmed
-from chaos.faults.membership import Leaves
-from chaos.runner import members
-from chaos.runner.site import Site
-from molecule.cli.local_files import HOST
+from chaos.faults.base import NotConfirmed
+from chaos.faults.membership import LeaveAndRejoin
+from chaos.runner import membership_changes
+from chaos.runner.cluster_under_test import ClusterUnderTest
+from molecule.cli.local.cluster_folder import HOST
 
 
 @dataclass
@@ -31,7 +31,9 @@ class Cluster:
     nodes: tuple[str, ...] = ("n1", "n2")
     http: Any = None
     is_back: bool = False
-    links: Any = field(default_factory=lambda: SimpleNamespace(ask_who_dials=lambda _name: None))
+    links: Any = field(
+        default_factory=lambda: SimpleNamespace(identify_callers_with=lambda _name: None)
+    )
 
     def url(self, node: str) -> str:
         assert node != "n2"
@@ -62,15 +64,15 @@ class Cluster:
             self.voters.remove("n2")
         return web.json_response({})
 
-    def site(self) -> Site:
-        return cast("Site", self)
+    def site(self) -> ClusterUnderTest:
+        return cast("ClusterUnderTest", self)
 
 
 @pytest.fixture
 async def cluster() -> AsyncIterator[Cluster]:
     made = Cluster()
     app = web.Application()
-    app.router.add_post("/{tail:.*}", made.obey)
+    app.router.add_post("/{tail:.*}", made.perform)
     runner = web.AppRunner(app)
     await runner.setup()
     await web.TCPSite(runner, HOST, 0).start()
@@ -81,10 +83,10 @@ async def cluster() -> AsyncIterator[Cluster]:
 
 
 async def test_a_node_that_leaves_is_drained_first_and_stopped_last(cluster: Cluster) -> None:
-    fault = Leaves(("n2",), 0.0, unseats=False)
-    await fault.begin(cluster.site())
+    fault = LeaveAndRejoin(("n2",), 0.0, unseats=False)
+    await fault.begin(cluster.cluster())
 
-    assert await fault.confirm(cluster.site()) == {"voters_meanwhile": ["n1"]}
+    assert await fault.confirm(cluster.cluster()) == {"voters_meanwhile": ["n1"]}
 
     assert [each.split()[0] for each in cluster.asked] == [
         "/api/v1/nodes/n2/drain",
@@ -95,11 +97,11 @@ async def test_a_node_that_leaves_is_drained_first_and_stopped_last(cluster: Clu
 
 async def test_a_node_that_still_votes_has_not_left(cluster: Cluster) -> None:
     with pytest.raises(NotConfirmed):
-        await Leaves(("n2",), 0.0, unseats=False).confirm(cluster.site())
+        await LeaveAndRejoin(("n2",), 0.0, unseats=False).confirm(cluster.cluster())
 
 
 async def test_a_node_that_did_not_leave_after_all_takes_work_again(cluster: Cluster) -> None:
-    await Leaves(("n2",), 0.0, unseats=False).end(cluster.site())
+    await LeaveAndRejoin(("n2",), 0.0, unseats=False).end(cluster.cluster())
 
     assert cluster.asked == ["/api/v1/nodes/n2/undrain {}"]
     assert cluster.is_back
@@ -108,7 +110,7 @@ async def test_a_node_that_did_not_leave_after_all_takes_work_again(cluster: Clu
 async def test_a_dead_node_leaves_when_it_is_lost(cluster: Cluster) -> None:
     cluster.shown["up"] = False
 
-    await members.leaves_dead(cluster.site(), "n2")
+    await membership_changes.remove_dead(cluster.cluster(), "n2")
 
     assert cluster.asked == ["/api/v1/cluster/leave/n2 {'dead': True}"]
 
@@ -118,7 +120,7 @@ def test_an_emptied_folder_is_still_there(tmp_path: Path) -> None:
     (data / "generations" / "1").mkdir(parents=True)
     (data / "CURRENT").write_text("1\n")
 
-    members.empty(data)
+    membership_changes.wipe(data)
 
     assert data.is_dir()
     assert not list(data.iterdir())

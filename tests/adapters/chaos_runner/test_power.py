@@ -2,13 +2,13 @@
 
 import pytest
 
-from chaos.faults import power
-from chaos.faults.fault import NotConfirmed
+from chaos.faults import power_loss
+from chaos.faults.base import NotConfirmed
 from chaos.runner import volumes
 from chaos.runner.volumes import Volume
-from molecule.raft.files import replace_file
+from molecule.raft.persistence.disk_files import replace_file
 
-_REFUSAL = volumes.why_not()
+_REFUSAL = volumes.unavailable_reason()
 pytestmark = pytest.mark.skipif(bool(_REFUSAL), reason=_REFUSAL or "-")
 
 
@@ -18,11 +18,11 @@ async def test_what_was_written_over_and_not_synced_is_as_it_was(volume: Volume)
     with journal.open("r+b") as file:
         file.write(b"forgot")
 
-    power.cut(volume)
-    await power.power_on(volume)
+    power_loss.cut_power(volume)
+    await power_loss.power_on(volume)
 
     assert journal.read_bytes() == b"synced"
-    assert power.lost_bytes(volume) > 0
+    assert power_loss.lost_bytes(volume) > 0
 
 
 def test_a_disk_that_forgot_nothing_confirms_nothing(
@@ -30,7 +30,7 @@ def test_a_disk_that_forgot_nothing_confirms_nothing(
 ) -> None:
     monkeypatch.setattr(Volume, "lose_power", lambda _: None)
 
-    power.cut(volume)
+    power_loss.cut_power(volume)
 
     with pytest.raises(NotConfirmed, match="still there"):
-        power.lost_bytes(volume)
+        power_loss.lost_bytes(volume)

@@ -10,12 +10,12 @@ from typing import Any, cast
 
 import pytest
 
-from chaos.faults.fault import NotConfirmed
+from chaos.faults.base import NotConfirmed
 from chaos.faults.processes import Freeze, Kill, RollingRestart, Stop
-from chaos.runner.site import Site
-from molecule.cli import local_process
-from molecule.cli.local_process import Member, ProcessMark
-from molecule.cli.waiting import until
+from chaos.runner.cluster_under_test import ClusterUnderTest
+from molecule.cli.client.polling import poll_until
+from molecule.cli.local import process_sessions
+from molecule.cli.local.process_sessions import ProcessIdentity, SessionMember
 
 _WAITING = "import signal; signal.pause()"
 
@@ -27,25 +27,25 @@ class _Node:
         self._folder = folder
         self.nodes = ("n1",)
         self.down: set[str] = set()
-        self.marks: list[ProcessMark] = []
+        self.marks: list[ProcessIdentity] = []
         self.seen: list[str] = []
         """The state of its process at each look."""
         self.local = SimpleNamespace()
 
     @property
-    def mark(self) -> ProcessMark:
+    def mark(self) -> ProcessIdentity:
         return self.marks[-1]
 
-    def members(self, _node: str, _role: str = "") -> list[Member]:
-        found = local_process.members(self.mark)
+    def members(self, _node: str, _role: str = "") -> list[SessionMember]:
+        found = process_sessions.members(self.mark)
         self.seen += [member.state for member in found]
         return found
 
     def signal_one(self, _node: str, pid: int, number: signal.Signals) -> bool:
-        return local_process.send(self.mark, pid, number)
+        return process_sessions.send_signal(self.mark, pid, number)
 
     def signal(self, _node: str, number: signal.Signals) -> int:
-        return local_process.signal_all(self.mark, number)
+        return process_sessions.signal_all(self.mark, number)
 
     async def gone(self, _node: str) -> None:
         """At once: whoever was killed here is waited for by `stop`."""
@@ -53,17 +53,17 @@ class _Node:
     async def start(self, *_nodes: str) -> None:
         command = [sys.executable, "-c", _WAITING]
         log = self._folder / "log"
-        self.marks.append(local_process.start(command, log=log, environ=os.environ))
+        self.marks.append(process_sessions.start(command, log=log, environ=os.environ))
 
     async def stop(self, _node: str) -> None:
-        await local_process.stop(self.mark, grace_s=60)
+        await process_sessions.stop(self.mark, grace_s=60)
 
     async def ready(self, *_nodes: str) -> None:
         """Always."""
 
     @property
-    def as_site(self) -> Site:
-        return cast("Site", self)
+    def as_site(self) -> ClusterUnderTest:
+        return cast("ClusterUnderTest", self)
 
 
 @pytest.fixture
@@ -82,7 +82,7 @@ async def seen_frozen(node: _Node, fault: Freeze) -> "asyncio.Task[dict[str, Any
     async def is_waiting() -> bool | None:
         return node.seen.count("T") > 1 or None
 
-    await until(is_waiting, what="a stopped process", within_s=120)
+    await poll_until(is_waiting, what="a stopped process", within_s=120)
     return confirming
 
 
@@ -100,7 +100,7 @@ async def test_a_freeze_is_seen_from_its_beginning_to_its_end(node: _Node) -> No
 async def test_a_freeze_that_somebody_ended_is_none(node: _Node, number: signal.Signals) -> None:
     fault = Freeze(("n1",), False, 1.0)
     confirming = await seen_frozen(node, fault)
-    local_process.send(node.mark, node.mark.pid, number)
+    process_sessions.send_signal(node.mark, node.mark.pid, number)
 
     with pytest.raises(NotConfirmed):
         await confirming
@@ -150,7 +150,7 @@ async def test_a_kill_tells_how_many_it_met(node: _Node) -> None:
 async def test_a_worker_that_ended_soon_after_it_was_frozen_was_not_missed(node: _Node) -> None:
     fault = Freeze(("n1",), False, 60.0, role="worker")
     confirming = await seen_frozen(node, fault)
-    local_process.send(node.mark, node.mark.pid, signal.SIGKILL)
+    process_sessions.send_signal(node.mark, node.mark.pid, signal.SIGKILL)
 
     with pytest.raises(NotConfirmed):
         await confirming

@@ -8,10 +8,10 @@ import httpx2
 import pytest
 from aiohttp import web
 
-from chaos.declared import Bounds, Header
+from chaos.history_header import Bounds, Header
 from chaos.records import Answered, Outcome, Submit
-from chaos.runner.recording import Recording
-from molecule.cli.local_files import HOST, free_ports
+from chaos.runner.history_recorder import HistoryRecorder
+from molecule.cli.local.cluster_folder import HOST, free_ports
 
 ASK = Submit(process="p", idempotency_key="k", digest="d")
 
@@ -48,7 +48,7 @@ def execution(response: httpx2.Response) -> dict[str, Any]:
     return {"execution": response.json()["execution"]}
 
 
-async def asked(recording: Recording, url: str, *, timeout_s: float = 20.0) -> Answered:
+async def asked(recording: HistoryRecorder, url: str, *, timeout_s: float = 20.0) -> Answered:
     async with httpx2.AsyncClient(timeout=timeout_s, trust_env=False) as http:
         return await recording.ask("c", ASK, lambda: http.post(url), execution)
 
@@ -66,20 +66,20 @@ async def asked(recording: Recording, url: str, *, timeout_s: float = 20.0) -> A
 async def test_only_a_definite_refusal_says_that_nothing_happened(
     url: str, how: str, outcome: Outcome, code: str
 ) -> None:
-    answered = await asked(Recording(), f"{url}/{how}")
+    answered = await asked(HistoryRecorder(), f"{url}/{how}")
 
     assert (answered.outcome, answered.code) == (outcome, code)
     assert answered.execution == ("e1" if outcome is Outcome.OK else "")
 
 
 async def test_a_request_that_met_nobody_was_refused() -> None:
-    answered = await asked(Recording(), f"http://{HOST}:{free_ports(1, first=None)[0]}/")
+    answered = await asked(HistoryRecorder(), f"http://{HOST}:{free_ports(1, first=None)[0]}/")
 
     assert (answered.outcome, answered.code) == (Outcome.REFUSED, "ConnectError")
 
 
 async def test_a_client_that_is_stopped_leaves_its_request_unknown(url: str) -> None:
-    recording = Recording()
+    recording = HistoryRecorder()
     recording.add(
         Header,
         seed=1,

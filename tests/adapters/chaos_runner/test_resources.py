@@ -13,12 +13,12 @@ from typing import cast
 
 import pytest
 
-from chaos.faults.fault import NotConfirmed
-from chaos.faults.resources import OutOfDescriptors, OutOfMemory, Starved
-from chaos.runner.site import Site
-from molecule.cli import local_process
-from molecule.cli.local_files import HOST
-from molecule.cli.local_process import Member, ProcessMark
+from chaos.faults.base import NotConfirmed
+from chaos.faults.resource_exhaustion import CpuStarvation, OutOfDescriptors, OutOfMemory
+from chaos.runner.cluster_under_test import ClusterUnderTest
+from molecule.cli.local import process_sessions
+from molecule.cli.local.cluster_folder import HOST
+from molecule.cli.local.process_sessions import ProcessIdentity, SessionMember
 
 SOON_S = 0.3
 
@@ -72,12 +72,14 @@ class Victim:
         self.is_back = False
 
     def signal_one(self, _node: str, pid: int, number: signal.Signals) -> bool:
-        mark = ProcessMark(self.process.pid, _started(self.process.pid))
-        return local_process.send(mark, pid, number)
+        mark = ProcessIdentity(self.process.pid, _started(self.process.pid))
+        return process_sessions.send_signal(mark, pid, number)
 
-    def members(self, node: str, role: str = "") -> list[Member]:
+    def members(self, node: str, role: str = "") -> list[SessionMember]:
         assert node == "n1"
-        found = local_process.members(ProcessMark(self.process.pid, _started(self.process.pid)))
+        found = process_sessions.members(
+            ProcessIdentity(self.process.pid, _started(self.process.pid))
+        )
         is_worker = [one.command.endswith(" worker") for one in found]
         if not role:
             return found
@@ -109,14 +111,14 @@ def victim(request: pytest.FixtureRequest) -> Iterator[Victim]:
     made.close()
 
 
-def site(victim: Victim) -> Site:
-    return cast("Site", victim)
+def site(victim: Victim) -> ClusterUnderTest:
+    return cast("ClusterUnderTest", victim)
 
 
 @pytest.mark.parametrize("victim", [BUSY], indirect=True)
 async def test_a_process_that_would_use_all_gets_a_part(victim: Victim) -> None:
     # Long enough for a tick of the clock, on a machine where many want its share.
-    fault = Starved(("n1",), seconds=3.0)
+    fault = CpuStarvation(("n1",), seconds=3.0)
     await fault.begin(site(victim))
 
     told = await fault.confirm(site(victim))
@@ -129,7 +131,7 @@ async def test_a_process_that_would_use_all_gets_a_part(victim: Victim) -> None:
 
 @pytest.mark.parametrize("victim", [IDLE], indirect=True)
 async def test_a_process_that_used_nothing_was_not_starved(victim: Victim) -> None:
-    fault = Starved(("n1",), seconds=SOON_S)
+    fault = CpuStarvation(("n1",), seconds=SOON_S)
     await fault.begin(site(victim))
 
     with pytest.raises(NotConfirmed):
@@ -142,7 +144,7 @@ async def test_a_process_that_used_nothing_was_not_starved(victim: Victim) -> No
 async def test_a_door_without_descriptors_takes_nobody_until_it_has_some(victim: Victim) -> None:
     pid = victim.process.pid
     before = resource.prlimit(pid, resource.RLIMIT_NOFILE)
-    fault = OutOfDescriptors(("n1",), "gateway", seconds=0.0, door_s=SOON_S)
+    fault = OutOfDescriptors(("n1",), "gateway", seconds=0.0, connect_timeout_s=SOON_S)
     await fault.begin(site(victim))
 
     told = await fault.confirm(site(victim))
@@ -160,7 +162,7 @@ async def test_a_door_without_descriptors_takes_nobody_until_it_has_some(victim:
 
 @pytest.mark.parametrize("victim", [DOOR], indirect=True)
 async def test_a_door_that_serves_is_not_out_of_descriptors(victim: Victim) -> None:
-    fault = OutOfDescriptors(("n1",), "gateway", 0.0, seen_within_s=SOON_S, door_s=120.0)
+    fault = OutOfDescriptors(("n1",), "gateway", 0.0, seen_within_s=SOON_S, connect_timeout_s=120.0)
     await fault.begin(site(victim))
     await fault.end(site(victim))
 

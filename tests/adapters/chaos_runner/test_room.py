@@ -8,13 +8,13 @@ from typing import Any, cast
 
 import pytest
 
-from chaos.faults.damage import put_back
-from chaos.faults.fault import NotConfirmed
-from chaos.faults.room import Full, ReadOnly
+from chaos.faults.base import NotConfirmed
+from chaos.faults.disk_corruption import restore
+from chaos.faults.disk_full_or_read_only import DiskFull, ReadOnlyDisk
 from chaos.runner import volumes
-from chaos.runner.site import Site
+from chaos.runner.cluster_under_test import ClusterUnderTest
 
-_REFUSAL = volumes.why_not()
+_REFUSAL = volumes.unavailable_reason()
 pytestmark = pytest.mark.skipif(bool(_REFUSAL), reason=_REFUSAL or "-")
 
 SOON_S = 0.3
@@ -53,54 +53,54 @@ class Node:
         assert node == "n1"
         self.deeds.append("back")
 
-    def site(self) -> Site:
-        return cast("Site", self)
+    def cluster(self) -> ClusterUnderTest:
+        return cast("ClusterUnderTest", self)
 
 
 @pytest.fixture
 def node(tmp_path: Path) -> Iterator[Node]:
     made = Node(tmp_path / "n1")
     yield made
-    volumes.take_away(made.volumes["n1"].root)
+    volumes.force_unmount(made.volumes["n1"].root)
 
 
 @pytest.mark.parametrize("is_greedy", [False, True])
 async def test_a_full_disk_is_confirmed_and_emptied(node: Node, is_greedy: bool) -> None:
     before = node.volumes["n1"].free_bytes()
-    fault = Full(("n1",), 0.0, is_greedy)
-    await fault.begin(node.site())
+    fault = DiskFull(("n1",), 0.0, is_greedy)
+    await fault.begin(node.cluster())
 
-    told = await fault.confirm(node.site())
+    told = await fault.confirm(node.cluster())
 
     assert told["free_bytes"] == {"n1": 0}
-    await fault.end(node.site())
+    await fault.end(node.cluster())
     assert node.volumes["n1"].free_bytes() == before
     assert node.deeds == ["back"]
 
 
 async def test_a_full_disk_that_its_node_does_not_see_is_not_confirmed(node: Node) -> None:
     node.is_blind = True
-    fault = Full(("n1",), 0.0, is_greedy=False, seen_within_s=SOON_S)
-    await fault.begin(node.site())
+    fault = DiskFull(("n1",), 0.0, is_greedy=False, seen_within_s=SOON_S)
+    await fault.begin(node.cluster())
 
     with pytest.raises(NotConfirmed):
-        await fault.confirm(node.site())
+        await fault.confirm(node.cluster())
 
-    await fault.end(node.site())
+    await fault.end(node.cluster())
 
 
 async def test_a_broken_disk_is_confirmed_and_mended(node: Node, tmp_path: Path) -> None:
     data = tmp_path / "n1" / "data"
-    fault = ReadOnly(("n1",), unseats=False)
-    await fault.begin(node.site())
+    fault = ReadOnlyDisk(("n1",), unseats=False)
+    await fault.begin(node.cluster())
     with node.log.open("a") as log:
         log.write("cannot run: Read-only file system\n")
 
-    told = await fault.confirm(node.site())
+    told = await fault.confirm(node.cluster())
 
     assert told == {"errno": "EROFS", "told": "cannot run: Read-only file system"}
     assert node.down == {"n1"}
-    await fault.end(node.site())
+    await fault.end(node.cluster())
     (data / "probe").touch()
     assert node.deeds == ["killed", "started"]
 
@@ -109,26 +109,26 @@ async def test_what_was_put_back_survives_a_broken_disk(node: Node, tmp_path: Pa
     kept, data = tmp_path / "kept", tmp_path / "n1" / "data"
     (kept / "journal").mkdir(parents=True)
     (kept / "journal" / "1.segment").write_bytes(b"kept" * 5_000)
-    put_back(kept, data)
+    restore(kept, data)
     volume = node.volumes["n1"]
 
     volume.fail()
-    await volume.mend()
+    await volume.repair()
 
     assert (data / "journal" / "1.segment").read_bytes() == b"kept" * 5_000
 
 
 async def test_a_broken_disk_that_nobody_spoke_of_is_not_confirmed(node: Node) -> None:
-    fault = ReadOnly(("n1",), unseats=False, seen_within_s=SOON_S)
-    await fault.begin(node.site())
+    fault = ReadOnlyDisk(("n1",), unseats=False, seen_within_s=SOON_S)
+    await fault.begin(node.cluster())
 
     with pytest.raises(NotConfirmed):
-        await fault.confirm(node.site())
+        await fault.confirm(node.cluster())
 
-    await fault.end(node.site())
+    await fault.end(node.cluster())
 
 
 async def test_a_disk_that_can_be_written_is_not_broken(node: Node) -> None:
-    fault = ReadOnly(("n1",), unseats=False, seen_within_s=SOON_S)
+    fault = ReadOnlyDisk(("n1",), unseats=False, seen_within_s=SOON_S)
     with pytest.raises(NotConfirmed, match="could be made"):
-        await fault.confirm(node.site())
+        await fault.confirm(node.cluster())

@@ -5,9 +5,9 @@ import os
 
 import pytest
 
-from chaos.runner import senders
-from chaos.runner.senders import Address, Senders
-from molecule.cli.local_files import HOST
+from chaos.runner import socket_owners
+from chaos.runner.socket_owners import Address, SocketOwners
+from molecule.cli.local.cluster_folder import HOST
 
 
 async def test_a_connection_belongs_to_the_process_that_made_it() -> None:
@@ -22,8 +22,8 @@ async def test_a_connection_belongs_to_the_process_that_made_it() -> None:
     ends = await taken.get()
 
     ours = {os.getppid(): "parent", os.getpid(): "here"}
-    found = Senders(lambda: ours).name(*ends)
-    of_others = Senders(lambda: {os.getppid(): "parent"}).name(*ends)
+    found = SocketOwners(lambda: ours).name(*ends)
+    of_others = SocketOwners(lambda: {os.getppid(): "parent"}).name(*ends)
     writer.close()
     server.close()
 
@@ -31,22 +31,22 @@ async def test_a_connection_belongs_to_the_process_that_made_it() -> None:
 
 
 def test_a_port_without_a_connection_is_nobodys() -> None:
-    assert Senders(lambda: {os.getpid(): "here"}).name((HOST, 1), (HOST, 2)) == ""
-    assert senders.can_tell()
+    assert SocketOwners(lambda: {os.getpid(): "here"}).name((HOST, 1), (HOST, 2)) == ""
+    assert socket_owners.is_supported()
 
 
 async def test_a_process_that_was_not_known_is_looked_for_and_not_all_the_time(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(senders, "_inode", lambda _near, _far: 77)
-    monkeypatch.setattr(senders, "_holds", lambda pid, _inode: pid == 2)
+    monkeypatch.setattr(socket_owners, "_inode", lambda _near, _far: 77)
+    monkeypatch.setattr(socket_owners, "_holds", lambda pid, _inode: pid == 2)
     asked: list[int] = []
 
     def processes() -> dict[int, str]:
         asked.append(1)
         return {1: "n1"}
 
-    made = Senders(processes)
+    made = SocketOwners(processes)
 
     assert [made.name((HOST, 1), (HOST, 2)) for _ in range(3)] == ["", "", ""]
     assert len(asked) == 1

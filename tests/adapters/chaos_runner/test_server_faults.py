@@ -9,11 +9,11 @@ from typing import Any, cast
 import pytest
 import pytest_asyncio
 
-from chaos.faults.at_servers import AtServer, Killed, LosesAnswers, Slow
-from chaos.faults.fault import Aim, NotConfirmed
+from chaos.faults.base import NotConfirmed, VictimRole
+from chaos.faults.external_servers import DropServerResponses, KillServer, ServerFault, SlowServer
 from chaos.runner import servers
+from chaos.runner.cluster_under_test import ClusterUnderTest
 from chaos.runner.servers import BROKER, Server
-from chaos.runner.site import Site
 from tests.connectors.redis_server import PASSWORD
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
@@ -26,8 +26,8 @@ async def broker() -> AsyncIterator[Server]:
         yield found[BROKER]
 
 
-def site_of(broker: Server) -> Site:
-    return cast("Site", SimpleNamespace(servers={BROKER: broker}))
+def site_of(broker: Server) -> ClusterUnderTest:
+    return cast("ClusterUnderTest", SimpleNamespace(servers={BROKER: broker}))
 
 
 async def add(broker: Server, name: str) -> None:
@@ -57,7 +57,7 @@ async def made(fault: Any, broker: Server, *, meanwhile: Any = None) -> dict[str
 async def test_a_server_that_was_killed_comes_back_with_what_it_had(broker: Server) -> None:
     await add(broker, "kept")
 
-    evidence = await made(Killed(Aim.BROKER, 0.0), broker)
+    evidence = await made(KillServer(VictimRole.BROKER, 0.0), broker)
 
     assert evidence == {"server": BROKER, "refused": "ConnectionRefusedError"}
     assert "kept" in await names(broker)
@@ -76,7 +76,7 @@ async def test_an_answer_is_lost_after_its_effect_was_applied(broker: Server) ->
         assert answer == b""
         writer.close()
 
-    evidence = await made(LosesAnswers(Aim.BROKER, 0.0), broker, meanwhile=ask())
+    evidence = await made(DropServerResponses(VictimRole.BROKER, 0.0), broker, meanwhile=ask())
 
     assert evidence == {"server": BROKER, "answers_lost": 1}
     assert "unheard" in await names(broker)
@@ -84,7 +84,7 @@ async def test_an_answer_is_lost_after_its_effect_was_applied(broker: Server) ->
 
 
 async def test_a_slow_server_answers_late(broker: Server) -> None:
-    fault = Slow(Aim.BROKER, 0.0, delay_s=0.001)
+    fault = SlowServer(VictimRole.BROKER, 0.0, delay_s=0.001)
 
     evidence = await made(fault, broker, meanwhile=add(broker, "late"))
 
@@ -92,7 +92,9 @@ async def test_a_slow_server_answers_late(broker: Server) -> None:
     assert "late" in await names(broker)
 
 
-@pytest.mark.parametrize("kind", [Slow, LosesAnswers])
-async def test_what_nobody_ran_into_is_not_confirmed(broker: Server, kind: type[AtServer]) -> None:
+@pytest.mark.parametrize("kind", [SlowServer, DropServerResponses])
+async def test_what_nobody_ran_into_is_not_confirmed(
+    broker: Server, kind: type[ServerFault]
+) -> None:
     with pytest.raises(NotConfirmed, match=f"the {BROKER} "):
-        await made(kind(Aim.DATABASE, 0.0, hits_within_s=SOON_S), broker)
+        await made(kind(VictimRole.DATABASE, 0.0, hits_within_s=SOON_S), broker)

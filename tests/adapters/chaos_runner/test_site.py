@@ -7,14 +7,14 @@ from pathlib import Path
 import pytest
 
 from chaos.runner import volumes
-from chaos.runner.links import Links
-from chaos.runner.recording import Recording
-from chaos.runner.site import Site, open_site
-from chaos.runner.target import Target
-from molecule.cli import local_files
-from molecule.cli.local import LocalCluster
-from molecule.cli.local_files import Layout
-from molecule.cli.waiting import NotInTime
+from chaos.runner.cluster_under_test import ClusterUnderTest, open_cluster
+from chaos.runner.history_recorder import HistoryRecorder
+from chaos.runner.network_proxy import Links
+from chaos.runner.recording_target import RecordingTarget
+from molecule.cli.client.polling import PollTimeout
+from molecule.cli.local import cluster_folder
+from molecule.cli.local.cluster_folder import Layout
+from molecule.cli.local.local_cluster import LocalCluster
 
 
 def of_links() -> list[threading.Thread]:
@@ -24,10 +24,10 @@ def of_links() -> list[threading.Thread]:
 
 async def test_a_cluster_that_cannot_be_made_leaves_no_links(tmp_path: Path) -> None:
     (tmp_path / "file").touch()
-    target = Target(Recording(), random.Random(1))
+    target = RecordingTarget(HistoryRecorder(), random.Random(1))
 
     with pytest.raises(NotADirectoryError):
-        async with open_site(tmp_path / "file" / "cluster", target, voters=3):
+        async with open_cluster(tmp_path / "file" / "cluster", target, voters=3):
             pass
 
     assert of_links() == []
@@ -38,20 +38,22 @@ async def test_a_node_that_does_not_end_keeps_neither_links_nor_disks(
 ) -> None:
     unmounted: list[object] = []
 
-    async def gone(_site: Site, node: str) -> None:
-        raise NotInTime(f"the end of {node}")
+    async def gone(_site: ClusterUnderTest, node: str) -> None:
+        raise PollTimeout(f"the end of {node}")
 
     async def unmount_all(disks: list[object]) -> None:
         unmounted.append(disks)
 
-    monkeypatch.setattr(Site, "gone", gone)
+    monkeypatch.setattr(ClusterUnderTest, "wait_until_exited", gone)
     monkeypatch.setattr(volumes, "unmount_all", unmount_all)
     links = Links(("n1",))
     await links.listen()
-    local = LocalCluster(local_files.make((tmp_path / "cluster").resolve(), Layout(nodes=1)))
-    site = Site(local, links, Target(Recording(), random.Random(1)), local.client())
+    local = LocalCluster(cluster_folder.create((tmp_path / "cluster").resolve(), Layout(nodes=1)))
+    site = ClusterUnderTest(
+        local, links, RecordingTarget(HistoryRecorder(), random.Random(1)), local.client()
+    )
 
-    with pytest.raises(NotInTime, match="the end of n1"):
+    with pytest.raises(PollTimeout, match="the end of n1"):
         await site.close()
 
     assert of_links() == []

@@ -4,17 +4,17 @@ from pathlib import Path
 
 import pytest
 
-from chaos.faults.swapped import SWAPS
+from chaos.faults.swapped_files import SWAPS
 from molecule.model.errors import DamagedData
-from molecule.raft.generation import open_data_folder
-from molecule.raft.settings import Bounds
+from molecule.raft.model.settings import RaftLimits
+from molecule.raft.runtime.data_directory import open_data_directory
 
 NODES = ("n1", "n2")
 
 
 def opened(folder: Path, node: str) -> None:
-    small = Bounds(segment_bytes=2**18)
-    open_data_folder(
+    small = RaftLimits(segment_bytes=2**18)
+    open_data_directory(
         folder / node, cluster="local", node=node, voters=NODES, new_birth=node, bounds=small
     ).close()
 

@@ -10,13 +10,13 @@ from typing import Any, cast
 
 import pytest
 
-from chaos.faults.disk import Syncs, why_not
-from chaos.faults.fault import NotConfirmed
-from chaos.runner.site import Site
-from molecule.cli.local_process import Member
-from molecule.cli.waiting import until
+from chaos.faults.base import NotConfirmed
+from chaos.faults.fsync_faults import SyncFault, unavailable_reason
+from chaos.runner.cluster_under_test import ClusterUnderTest
+from molecule.cli.client.polling import poll_until
+from molecule.cli.local.process_sessions import SessionMember
 
-_REFUSAL = why_not()
+_REFUSAL = unavailable_reason()
 pytestmark = [pytest.mark.server, pytest.mark.skipif(bool(_REFUSAL), reason=_REFUSAL or "-")]
 
 # Says how each sync ended, one after the other, for as long as somebody asks.
@@ -62,11 +62,13 @@ class Victim:
             text=True,
         )
 
-    def members(self, node: str, role: str) -> list[Member]:
+    def members(self, node: str, role: str) -> list[SessionMember]:
         assert node == "n1"
         is_there = role == self.role and self.process.poll() is None
-        others = self.beside.members(node, role) if self.beside is not None else []
-        return [*others, *([Member(self.process.pid, "", "S")] if is_there else [])]
+        others = (
+            self.concurrent_fault.members(node, role) if self.concurrent_fault is not None else []
+        )
+        return [*others, *([SessionMember(self.process.pid, "", "S")] if is_there else [])]
 
     async def ready(self, *nodes: str) -> None:
         """Always."""
@@ -90,13 +92,13 @@ def victim() -> Iterator[Victim]:
     made.process.communicate()
 
 
-def a_fault(**change: Any) -> Syncs:
+def a_fault(**change: Any) -> SyncFault:
     fields = {"change": "error=EIO:when=1", "mark": "(INJECTED)", "seconds": 0.0, **change}
-    return Syncs("sync_fails", ("n1",), unseats=False, **fields)
+    return SyncFault("sync_fails", ("n1",), unseats=False, **fields)
 
 
-async def attached(fault: Syncs, victim: Victim) -> Site:
-    site = cast("Site", victim)
+async def attached(fault: SyncFault, victim: Victim) -> ClusterUnderTest:
+    site = cast("ClusterUnderTest", victim)
     await fault.begin(site)
     return site
 
@@ -156,7 +158,7 @@ async def test_a_process_that_ends_of_failing_syncs_is_started_again(victim: Vic
 
 
 async def test_syncs_that_fail_for_good_fail_for_whom_the_fork_server_makes(victim: Victim) -> None:
-    forks = victim.beside = Victim(_FORKS)
+    forks = victim.concurrent_fault = Victim(_FORKS)
     forks.role = "fork server"
     fault = a_fault(change="error=EIO", for_good=True)
     try:
@@ -167,7 +169,7 @@ async def test_syncs_that_fail_for_good_fail_for_whom_the_fork_server_makes(vict
         async def look() -> bool | None:
             return forks.sync() == "5" or None
 
-        await until(look, what="a child whose syncs fail", within_s=30)
+        await poll_until(look, what="a child whose syncs fail", within_s=30)
         await fault.end(site)
         assert forks.sync() == "ok"
     finally:
@@ -179,8 +181,8 @@ async def test_syncs_that_fail_for_good_fail_for_whom_the_fork_server_makes(vict
 # Begins the fault at the process that it is told of, and is killed.
 _RUN = """
 import asyncio, os, signal, sys
-from chaos.faults.disk import Syncs
-from molecule.cli.local_process import Member
+from chaos.faults.fsync_faults import SyncFault
+from molecule.cli.local.process_sessions import SessionMember
 
 class Site:
     def members(self, node, role):
@@ -207,5 +209,5 @@ async def test_the_syncs_are_well_again_when_the_run_is_killed(victim: Victim) -
     async def look() -> bool | None:
         return "TracerPid:\t0\n" in status.read_text() or None
 
-    await until(look, what="the end of strace", within_s=30)
+    await poll_until(look, what="the end of strace", within_s=30)
     assert victim.sync() == "ok"

@@ -9,32 +9,32 @@ import httpx2
 import pytest
 
 from chaos.records import EffectSeen
-from chaos.runner.recording import Recording
-from chaos.runner.senders import Address
-from chaos.runner.target import Mood, Target
+from chaos.runner.history_recorder import HistoryRecorder
+from chaos.runner.recording_target import RecordingTarget, TargetBehaviour
+from chaos.runner.socket_owners import Address
 
 
 @pytest.fixture
-async def target() -> AsyncIterator[Target]:
-    made = Target(Recording(), random.Random(1))
+async def target() -> AsyncIterator[RecordingTarget]:
+    made = RecordingTarget(HistoryRecorder(), random.Random(1))
     await made.start()
     yield made
     await made.stop()
 
 
 @pytest.fixture
-async def http(target: Target) -> AsyncIterator[httpx2.AsyncClient]:
+async def http(target: RecordingTarget) -> AsyncIterator[httpx2.AsyncClient]:
     async with httpx2.AsyncClient(base_url=target.url, trust_env=False) as client:
         yield client
 
 
-def effects(target: Target) -> list[EffectSeen]:
-    return [record for record in target.recording.records if isinstance(record, EffectSeen)]
+def effects(target: RecordingTarget) -> list[EffectSeen]:
+    return [record for record in target.recorder.records if isinstance(record, EffectSeen)]
 
 
 @pytest.mark.parametrize(("kind", "applied"), [("keyed", [True, False]), ("plain", [True, True])])
 async def test_a_repeat_is_applied_where_no_key_is_taken(
-    target: Target, http: httpx2.AsyncClient, kind: str, applied: list[bool]
+    target: RecordingTarget, http: httpx2.AsyncClient, kind: str, applied: list[bool]
 ) -> None:
     for _ in range(2):
         answer = await http.post(f"/{kind}/pay/x", headers={"Idempotency-Key": "e1/pay/0"})
@@ -47,7 +47,7 @@ async def test_a_repeat_is_applied_where_no_key_is_taken(
 
 
 async def test_an_effect_names_the_node_whose_connection_brought_it(
-    target: Target, http: httpx2.AsyncClient
+    target: RecordingTarget, http: httpx2.AsyncClient
 ) -> None:
     asked: list[Address] = []
 
@@ -65,7 +65,7 @@ async def test_an_effect_names_the_node_whose_connection_brought_it(
 
 
 async def test_who_asks_while_an_effect_is_under_way_is_told_no(
-    target: Target, http: httpx2.AsyncClient, monkeypatch: pytest.MonkeyPatch
+    target: RecordingTarget, http: httpx2.AsyncClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     toils, asked = asyncio.Event(), asyncio.Event()
 
@@ -73,7 +73,7 @@ async def test_who_asks_while_an_effect_is_under_way_is_told_no(
         toils.set()
         await asked.wait()
 
-    monkeypatch.setattr("chaos.runner.target.asyncio", SimpleNamespace(sleep=toil))
+    monkeypatch.setattr("chaos.runner.recording_target.asyncio", SimpleNamespace(sleep=toil))
     async with asyncio.TaskGroup() as group:
         paying = group.create_task(http.post("/plain/toilsome_pay/x"))
         await toils.wait()
@@ -84,8 +84,10 @@ async def test_who_asks_while_an_effect_is_under_way_is_told_no(
     assert (await http.get("/plain/toilsome_pay/x")).status_code == 200
 
 
-async def test_a_call_that_fails_had_no_effect(target: Target, http: httpx2.AsyncClient) -> None:
-    target.mood = Mood(fails=1.0)
+async def test_a_call_that_fails_had_no_effect(
+    target: RecordingTarget, http: httpx2.AsyncClient
+) -> None:
+    target.behaviour = TargetBehaviour(failure_probability=1.0)
 
     assert (await http.post("/plain/pay/x")).status_code == 503
     assert (await http.get("/plain/pay/x")).status_code == 404
@@ -93,9 +95,9 @@ async def test_a_call_that_fails_had_no_effect(target: Target, http: httpx2.Asyn
 
 
 async def test_an_answer_that_is_lost_had_its_effect(
-    target: Target, http: httpx2.AsyncClient
+    target: RecordingTarget, http: httpx2.AsyncClient
 ) -> None:
-    target.mood = Mood(loses_answer=1.0)
+    target.behaviour = TargetBehaviour(drop_probability=1.0)
 
     with pytest.raises(httpx2.RemoteProtocolError):
         await http.post("/plain/pay/x")

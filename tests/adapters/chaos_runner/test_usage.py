@@ -7,10 +7,10 @@ from typing import cast
 import pytest
 
 from chaos import records as r
-from chaos.runner import usage
-from chaos.runner.recording import Recording
-from chaos.runner.site import Site
-from molecule.cli.local_process import Member
+from chaos.runner import resource_usage
+from chaos.runner.cluster_under_test import ClusterUnderTest
+from chaos.runner.history_recorder import HistoryRecorder
+from molecule.cli.local.process_sessions import SessionMember
 
 _WAITING = "import signal; signal.pause()"
 
@@ -23,17 +23,17 @@ class Nodes:
     def __init__(self, *living: "subprocess.Popen[bytes]") -> None:
         self.living = living
 
-    def members(self, _node: str, _role: str = "") -> list[Member]:
-        return [Member(one.pid, _WAITING, "S") for one in self.living]
+    def members(self, _node: str, _role: str = "") -> list[SessionMember]:
+        return [SessionMember(one.pid, _WAITING, "S") for one in self.living]
 
 
 async def test_a_process_is_compared_with_itself_and_one_that_ended_with_nobody(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(usage, "_LOOK_S", 0.0)
+    monkeypatch.setattr(resource_usage, "_POLL_S", 0.0)
     former, stays = (subprocess.Popen([sys.executable, "-c", _WAITING]) for _ in range(2))
-    site, recording = Nodes(former, stays), Recording()
-    lives = usage.Lives(cast("Site", site), recording)
+    site, recording = Nodes(former, stays), HistoryRecorder()
+    lives = resource_usage.ProcessMonitor(cast("ClusterUnderTest", site), recording)
     try:
         lives.look()
         site.living = (stays,)
@@ -53,9 +53,9 @@ async def test_a_process_is_compared_with_itself_and_one_that_ended_with_nobody(
 async def test_a_node_that_has_no_process_is_not_waited_for_for_ever(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(usage, "_LOOK_S", 0.0)
-    recording = Recording()
+    monkeypatch.setattr(resource_usage, "_POLL_S", 0.0)
+    recording = HistoryRecorder()
 
-    await usage.Lives(cast("Site", Nodes()), recording).end()
+    await resource_usage.ProcessMonitor(cast("ClusterUnderTest", Nodes()), recording).end()
 
     assert recording.records == []

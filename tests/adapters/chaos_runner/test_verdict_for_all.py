@@ -5,12 +5,12 @@ from typing import Any, cast
 
 import pytest
 
-from chaos import verdict
+from chaos import checker
 from chaos.records import Books, Closed, Ending, Probed, Timeline
-from chaos.runner import final, run
-from chaos.runner.recording import Recording
-from chaos.runner.run import Order, Run
-from chaos.runner.site import Site
+from chaos.runner import final_reads, run
+from chaos.runner.cluster_under_test import ClusterUnderTest
+from chaos.runner.history_recorder import HistoryRecorder
+from chaos.runner.run import Run, RunOptions
 
 LAW = {
     "accepted": 1,
@@ -40,7 +40,7 @@ class Nodes:
         self._silent = silent
 
     async def get(self, node: str, path: str, **_query: str) -> Any:
-        if self._silent.get(node) == path:
+        if self._unresponsive.get(node) == path:
             return None
         if path.endswith("/cluster"):
             return {"conservation": LAW}
@@ -53,11 +53,11 @@ class Nodes:
 async def test_a_silent_node_is_told_as_silent_and_the_others_are_read(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(final, "_PAUSE_S", 0.0)
-    recording = Recording()
+    monkeypatch.setattr(final_reads, "_PAUSE_S", 0.0)
+    recording = HistoryRecorder()
     paths = {"n2": "/api/v1/cluster", "n3": "/api/v1/executions"}
 
-    await final.read_all(cast("Site", Nodes(paths)), recording)
+    await final_reads.read_all(cast("ClusterUnderTest", Nodes(paths)), recording)
 
     of = recording.records
     assert [(one.node, one.answered) for one in of if isinstance(one, Probed)] == [
@@ -90,11 +90,11 @@ class Late(Nodes):
 async def test_a_node_that_is_a_moment_behind_is_read_again(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(final, "_PAUSE_S", 0.0)
+    monkeypatch.setattr(final_reads, "_PAUSE_S", 0.0)
     monkeypatch.setattr(Late, "nodes", ("n1", "n2"))
-    recording = Recording()
+    recording = HistoryRecorder()
 
-    await final.read_all(cast("Site", Late()), recording)
+    await final_reads.read_all(cast("ClusterUnderTest", Late()), recording)
 
     of = recording.records
     assert {one.accepted for one in of if isinstance(one, Books)} == {1}
@@ -104,16 +104,16 @@ async def test_a_node_that_is_a_moment_behind_is_read_again(
 async def test_a_run_that_breaks_off_has_a_history_and_says_why(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    def broken(*_: Any, **__: Any) -> Site:
+    def broken(*_: Any, **__: Any) -> ClusterUnderTest:
         raise OSError("no room")
 
-    monkeypatch.setattr(run, "open_site", broken)
+    monkeypatch.setattr(run, "open_cluster", broken)
     orders, kills = ("orders",), ("kill",)
-    order = Order(seed=1, minutes=1, shows_minutes=1, workloads=orders, faults=kills, voters=3)
+    order = RunOptions(seed=1, minutes=1, shows_minutes=1, workloads=orders, faults=kills, voters=3)
     playing = Run(order, lambda _: None)
 
-    history = await playing.play()
+    history = await playing.execute()
 
     assert isinstance(history.records[-1], Closed)
     assert playing.trouble == ["the run broke off: OSError: no room"]
-    assert verdict.judge(history).trouble == ("the run broke off: OSError: no room",)
+    assert checker.check_history(history).trouble == ("the run broke off: OSError: no room",)

@@ -9,7 +9,7 @@ import pytest
 from chaos.runner import volumes
 from chaos.runner.volumes import Volume
 
-_REFUSAL = volumes.why_not()
+_REFUSAL = volumes.unavailable_reason()
 pytestmark = pytest.mark.skipif(bool(_REFUSAL), reason=_REFUSAL or "-")
 
 
@@ -47,7 +47,7 @@ async def test_a_broken_disk_refuses_whoever_has_a_file_open(
     with pytest.raises(OSError, match="Read-only"):
         os.write(descriptor, b"more")
     os.close(descriptor)
-    await volume.mend()
+    await volume.repair()
     assert kept.read_bytes() == b"kept"
     assert refusal(kept, b"again") is None
 

@@ -6,28 +6,28 @@ import pytest
 import structlog
 
 from chaos.crashpoints import campaign
-from chaos.crashpoints.campaign import Case
-from chaos.crashpoints.disk import POWER_LOST
-from chaos.crashpoints.main import POINTS_MIN, why_not
+from chaos.crashpoints.campaign import CrashState
+from chaos.crashpoints.disk_model import POWER_LOST
+from chaos.crashpoints.main import POINTS_MIN, unavailable_reason
 from chaos.crashpoints.scripts import SCRIPTS
-from chaos.crashpoints.syscalls import Operation, Sync
+from chaos.crashpoints.strace_parser import Operation, Sync
 
 # Of the steps of a script; with fewer the record would miss what the script says.
 TOLD_MIN = 8
-_REFUSAL = why_not()
+_REFUSAL = unavailable_reason()
 pytestmark = [pytest.mark.server, pytest.mark.skipif(bool(_REFUSAL), reason=_REFUSAL or "-")]
 
 
 @functools.cache
 def recorded(script: str) -> tuple[str, tuple[Operation, ...]]:
-    folder, made = campaign.recorded(script)
+    folder, made = campaign.trace_script(script)
     return folder, tuple(made)
 
 
-def after_power_losses(script: str, folder: str, made: list[Operation]) -> list[Case]:
+def after_power_losses(script: str, folder: str, made: list[Operation]) -> list[CrashState]:
     """Of each state that only a loss of all that was not synced can leave, the first."""
-    chosen: dict[object, Case] = {}
-    for case in campaign.cases(script, folder, made):
+    chosen: dict[object, CrashState] = {}
+    for case in campaign.crash_states(script, folder, made):
         if case.image.kind == POWER_LOST:
             chosen.setdefault((case.image.key, case.begun, case.done), case)
     return list(chosen.values())
@@ -43,11 +43,11 @@ def test_a_journal_recovers_from_every_state() -> None:
 def test_what_recovery_logs_is_no_part_of_the_printed_result(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    def telling(case: Case) -> str:
+    def telling(case: CrashState) -> str:
         structlog.get_logger().warning("journal_end_lost", point=case.point)
         return ""
 
-    monkeypatch.setattr(campaign, "judge", telling)
+    monkeypatch.setattr(campaign, "check_state", telling)
     campaign.run("journal")
 
     printed = capsys.readouterr()
@@ -60,7 +60,7 @@ def test_what_was_told_to_be_durable_outlives_a_loss_of_power(script: str) -> No
     folder, made = recorded(script)
     cases = after_power_losses(script, folder, list(made))
 
-    assert [text for case in cases if (text := campaign.judge(case))] == []
+    assert [text for case in cases if (text := campaign.check_state(case))] == []
     told = {case.done for case in cases}
     assert {0, 1} <= told
     assert len(told) >= TOLD_MIN
@@ -98,4 +98,4 @@ def test_a_sync_that_is_forgotten_is_found(script: str, forgotten: str) -> None:
 
     cases = after_power_losses(script, folder, without)
 
-    assert any(campaign.judge(case) for case in cases)
+    assert any(campaign.check_state(case) for case in cases)

@@ -7,16 +7,16 @@ from pathlib import Path
 
 import httpx2
 
-from molecule.cli import local, local_files, local_process
-from molecule.cli.local_files import Layout
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
+from molecule.cli.local import cluster_folder, local_cluster, process_sessions
+from molecule.cli.local.cluster_folder import Layout
+from molecule.demo.live_view import LiveView
 from molecule.demo.run import Demo
-from molecule.demo.view import View
 
 START_AND_END = """
 import os, sys
 from pathlib import Path
-from molecule.demo.outside import Outside
+from molecule.demo.external_systems import ExternalSystems
 world = Outside(Path(sys.argv[1]), dict(os.environ))
 print(world.start_desk().pid, world.desk_url, flush=True)
 sys.stdin.read()
@@ -26,12 +26,12 @@ sys.stdin.read()
 async def test_nodes_of_an_earlier_run_are_stopped(tmp_path: Path) -> None:
     """They watch the same inbox."""
     folder = tmp_path / "cluster"
-    node = local_files.make(folder, Layout(nodes=1)).nodes[0]
+    node = cluster_folder.create(folder, Layout(nodes=1)).nodes[0]
     command = [sys.executable, "-c", "import signal; signal.pause()"]
-    mark = local_process.start(command, log=node.log, environ=os.environ)
-    local.remember(node, mark)
-    await Demo(tmp_path, View(plain=True))._end_earlier(folder)
-    assert not local_process.is_running(mark)
+    mark = process_sessions.start(command, log=node.log, environ=os.environ)
+    local_cluster.write_pid_file(node, mark)
+    await Demo(tmp_path, LiveView(plain=True))._stop_earlier_run(folder)
+    assert not process_sessions.is_running(mark)
 
 
 async def test_the_airline_desk_ends_with_who_started_it(tmp_path: Path) -> None:
@@ -43,7 +43,7 @@ async def test_the_airline_desk_ends_with_who_started_it(tmp_path: Path) -> None
     ) as run:
         assert run.stdout is not None
         pid, url = run.stdout.readline().split()
-        await until(lambda: answers(url), what="the desk", within_s=60)
+        await poll_until(lambda: answers(url), what="the desk", within_s=60)
         run.communicate("")
 
     async def gone() -> bool | None:
@@ -53,7 +53,7 @@ async def test_the_airline_desk_ends_with_who_started_it(tmp_path: Path) -> None
         except FileNotFoundError:
             return True
 
-    await until(gone, what="the end of the desk", within_s=60)
+    await poll_until(gone, what="the end of the desk", within_s=60)
 
 
 async def answers(url: str) -> bool | None:

@@ -9,9 +9,9 @@ from pathlib import Path
 import httpx2
 import pytest
 
-from molecule.api import listener
+from molecule.api import server as api_server
 from molecule.api.application import build
-from molecule.cli import local_files
+from molecule.cli.local import cluster_folder
 from molecule.config import Limits, TlsFiles
 from molecule.rpc import certificates
 from tests.fakes.door import TOKEN, FakeDoor
@@ -59,9 +59,9 @@ def limits() -> Limits:
 
 @pytest.fixture
 async def port(door: FakeDoor, limits: Limits, authority: Authority) -> AsyncIterator[int]:
-    context = listener.tls_context(authority.files, setting="http_tls")
-    listening = listener.bind("127.0.0.1:0", setting="http")
-    server = listener.server(build(door, limits), context, limits=limits)
+    context = api_server.tls_context(authority.files, setting="http_tls")
+    listening = api_server.bind("127.0.0.1:0", setting="http")
+    server = api_server.create_server(build(door, limits), context, limits=limits)
     async with asyncio.TaskGroup() as group:
         group.create_task(server.serve(sockets=[listening]))
         yield listening.getsockname()[1]
@@ -81,5 +81,5 @@ async def http(port: int, authority: Authority) -> AsyncIterator[httpx2.AsyncCli
 
 @pytest.fixture
 def free_port() -> int:
-    (port,) = local_files.free_ports(1, first=None)
+    (port,) = cluster_folder.free_ports(1, first=None)
     return port

@@ -6,18 +6,18 @@ from pathlib import Path
 
 import pytest
 
-from molecule.cli import context
-from molecule.cli.calls import Call, Cluster
-from molecule.cli.failures import Failure
+from molecule.cli.client import context
+from molecule.cli.client.api_client import ApiRequest, ClusterClient
+from molecule.cli.client.failures import Failure
 from molecule.rpc import certificates
 from tests.adapters.gateway.conftest import Authority
 from tests.fakes.door import TOKEN, FakeDoor
 
-CALL = Call("show the cluster", "GET", "/api/v1/cluster")
+CALL = ApiRequest("show the cluster", "GET", "/api/v1/cluster")
 
 
 def _ask(folder: Path) -> object:
-    with Cluster(context.load(folder / "context.json")) as cluster:
+    with ClusterClient(context.load(folder / "context.json")) as cluster:
         return cluster.ask(CALL).value
 
 

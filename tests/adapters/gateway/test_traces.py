@@ -9,20 +9,20 @@ from typing import Any
 import httpx2
 import pytest
 
-from molecule.api import listener
+from molecule.api import server as api_server
 from molecule.api.application import build
 from molecule.component.registry import discover
 from molecule.config import Limits
-from molecule.definition.built import Environment, ProcessDoor, RunnableProcess
-from molecule.definition.calls import Processes
-from molecule.definition.parse import parse_process
-from molecule.model import trace_context
-from molecule.model.ids import VersionId
+from molecule.definition.process.parser import parse_process
+from molecule.definition.process.subprocess_calls import ProcessIndex
+from molecule.definition.resources.build_results import Environment, ProcessStamper, RunnableProcess
+from molecule.model.encoding import trace_context
+from molecule.model.naming.ids import VersionId
 from molecule.telemetry import otlp
-from molecule.telemetry.spans import Spans
+from molecule.telemetry.spans import SpanRecorder
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.wire.v1.door_pb2 import SubmitRequest
-from molecule.worker.counting import Counting
+from molecule.worker.monitoring.metrics import WorkerMetrics
 from tests.adapters.gateway.collector import Collector
 from tests.adapters.gateway.conftest import Authority
 from tests.components.calls import a_client
@@ -30,7 +30,7 @@ from tests.fakes.door import TOKEN, FakeDoor
 from tests.fakes.executions import documents
 from tests.fakes.node_side import NodeSide, OwnerDied, Owners
 from tests.fakes.telemetry import a_config
-from tests.unit.api.test_listening import a_listener
+from tests.unit.api.ingress.test_handler import a_listener
 
 CALLER = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 STEPS = """
@@ -54,29 +54,31 @@ def a_process() -> RunnableProcess:
         Limits(),
         connections={"desk": "http"},
         tables=set(),
-        processes=Processes({}, Limits()),
+        processes=ProcessIndex({}, Limits()),
     )
     assert parsed.definition is not None, [str(finding) for finding in parsed.findings]
     environment, version = Environment("test"), VersionId("v1")
     definition = parsed.definition
-    door = ProcessDoor(definition.options, environment, definition.name, version, Limits())
+    door = ProcessStamper(definition.options, environment, definition.name, version, Limits())
     return RunnableProcess(definition, version, environment, {}, {}, door)
 
 
 @contextmanager
-def spans_of(node: str, role: str, collector: Collector, **settings: Any) -> Iterator[Spans]:
+def spans_of(node: str, role: str, collector: Collector, **settings: Any) -> Iterator[SpanRecorder]:
     """As the processes of a node open them."""
     config = a_config(node, collector=collector.url, **settings)
-    made = otlp.of(config, {}, role=role)
+    made = otlp.start_recorder(config, {}, role=role)
     assert made is not None
     yield made
 
 
 @asynccontextmanager
-async def a_gateway(door: FakeDoor, authority: Authority, spans: Spans) -> AsyncIterator[str]:
-    context = listener.tls_context(authority.files, setting="http_tls")
-    listening = listener.bind("127.0.0.1:0", setting="http")
-    server = listener.server(build(door, Limits(), spans=spans), context, limits=Limits())
+async def a_gateway(
+    door: FakeDoor, authority: Authority, spans: SpanRecorder
+) -> AsyncIterator[str]:
+    context = api_server.tls_context(authority.files, setting="http_tls")
+    listening = api_server.bind("127.0.0.1:0", setting="http")
+    server = api_server.create_server(build(door, Limits(), spans=spans), context, limits=Limits())
     async with asyncio.TaskGroup() as group:
         group.create_task(server.serve(sockets=[listening]))
         yield f"https://127.0.0.1:{listening.getsockname()[1]}"
@@ -113,13 +115,13 @@ async def test_one_trace_has_the_spans_of_both_owners_and_of_what_they_called(
         async with a_gateway(door, authority, front) as url:
             client = await a_desk(url, authority)
             owners = Owners(a_process(), documents({"name": CANARY}), node, target=client)
-            came = trace_context.read(CALLER)
+            came = trace_context.parse_header(CALLER)
             assert came is not None
             owners.trace = came.packed
-            owners.counting = Counting(node="n1", spans=first)
+            owners.metrics = WorkerMetrics(node="n1", spans=first)
             await owners.attempt()
             assert node.ended is None
-            owners.counting = Counting(node="n2", spans=second)
+            owners.metrics = WorkerMetrics(node="n2", spans=second)
             await owners.run()
             await client.close()
             metrics = await scraped(url, authority)
@@ -139,7 +141,7 @@ async def test_one_trace_has_the_spans_of_both_owners_and_of_what_they_called(
     assert {span.parent for span in answered} == {span.span for span in requests}
     assert {span.name for span in answered} == {"POST /in/{below:path}", "GET /in/{below:path}"}
     asked = [call for call in door.calls if isinstance(call, SubmitRequest)]
-    caused = [trace_context.unpacked(call.credentials.trace) for call in asked]
+    caused = [trace_context.unpack(call.credentials.trace) for call in asked]
     assert {one.span.hex() for one in caused if one} == {span.span for span in answered}
     ends = re.findall(r"http_request_duration_seconds_bucket.* # {trace_id=\"(.*?)\"}", metrics)
     assert set(ends) == {came.trace.hex()}

@@ -12,12 +12,13 @@ from pathlib import Path
 import pytest
 import yaml
 
-from molecule.cli import joining, local, local_files, local_log, local_process
-from molecule.cli.failures import Failure
-from molecule.cli.local import LocalCluster, LocalError
-from molecule.cli.local_files import Layout, NodePlace
-from molecule.cli.local_process import ProcessMark
-from molecule.cli.serve import node_config
+from molecule.cli.client.failures import Failure
+from molecule.cli.install import node_enrollment
+from molecule.cli.local import cluster_folder, local_cluster, node_log, process_sessions
+from molecule.cli.local.cluster_folder import Layout, LocalNode
+from molecule.cli.local.local_cluster import LocalCluster, LocalClusterError
+from molecule.cli.local.process_sessions import ProcessIdentity
+from molecule.cli.local.serve import node_config
 from molecule.config import NodeConfig
 
 
@@ -27,7 +28,7 @@ def config_of(folder: Path, node: str) -> NodeConfig:
 
 
 def test_every_node_gets_a_valid_configuration(tmp_path: Path) -> None:
-    place = local_files.make(tmp_path, Layout(nodes=3))
+    place = cluster_folder.create(tmp_path, Layout(nodes=3))
     configs = [config_of(tmp_path, node.id) for node in place.nodes]
     assert [config.id for config in configs] == ["n1", "n2", "n3"]
     assert {config.voters for config in configs} == {("n1", "n2", "n3")}
@@ -36,19 +37,19 @@ def test_every_node_gets_a_valid_configuration(tmp_path: Path) -> None:
 
 
 def test_keys_and_token_are_readable_by_their_owner_alone(tmp_path: Path) -> None:
-    local_files.make(tmp_path, Layout(nodes=1))
+    cluster_folder.create(tmp_path, Layout(nodes=1))
     secrets = ["ca.key", "admin-token", "master.key", "n1/node.key", "n1/gateway.key"]
     assert [(tmp_path / name).stat().st_mode & 0o077 for name in secrets] == [0] * len(secrets)
 
 
 def test_nodes_know_only_the_digest_of_the_token(tmp_path: Path) -> None:
-    place = local_files.make(tmp_path, Layout(nodes=1))
+    place = cluster_folder.create(tmp_path, Layout(nodes=1))
     kept = (tmp_path / "admin-token.sha256").read_text()
     assert kept == hashlib.sha256(place.token.encode()).hexdigest()
 
 
 def test_the_context_names_addresses_authority_and_token(tmp_path: Path) -> None:
-    place = local_files.make(tmp_path, Layout(nodes=3))
+    place = cluster_folder.create(tmp_path, Layout(nodes=3))
     context = json.loads((tmp_path / "context.json").read_text())
     assert context["urls"] == [node.url for node in place.nodes]
     assert Path(context["token_file"]).read_text().strip() == place.token
@@ -56,11 +57,11 @@ def test_the_context_names_addresses_authority_and_token(tmp_path: Path) -> None
 
 
 def test_the_cluster_is_found_again(tmp_path: Path) -> None:
-    assert local_files.make(tmp_path, Layout(nodes=3)) == local_files.load(tmp_path)
+    assert cluster_folder.create(tmp_path, Layout(nodes=3)) == cluster_folder.load(tmp_path)
 
 
 def test_a_peer_can_be_dialled_by_another_address(tmp_path: Path) -> None:
-    local_files.make(tmp_path, Layout(nodes=3, peers={"n1": {"n2": "127.0.0.1:1"}}))
+    cluster_folder.create(tmp_path, Layout(nodes=3, peers={"n1": {"n2": "127.0.0.1:1"}}))
     dialled = {peer.id: peer.rpc for peer in config_of(tmp_path, "n1").peers}
     others = {peer.id: peer.rpc for peer in config_of(tmp_path, "n3").peers}
     assert dialled["n2"] == "127.0.0.1:1"
@@ -68,63 +69,63 @@ def test_a_peer_can_be_dialled_by_another_address(tmp_path: Path) -> None:
 
 
 def test_a_folder_without_a_cluster_says_how_to_start_one(tmp_path: Path) -> None:
-    with pytest.raises(LocalError, match="molecule up"):
+    with pytest.raises(LocalClusterError, match="molecule up"):
         LocalCluster.at(tmp_path)
 
 
 def test_ports_are_counted_from_the_first(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     # Nobody listens here, so it does not matter who has them: clusters of other tests, say.
-    monkeypatch.setattr(local_files, "_refuse_taken", lambda _ports: None)
-    place = local_files.make(tmp_path, Layout(nodes=2, first_port=7000))
+    monkeypatch.setattr(cluster_folder, "_check_ports_free", lambda _ports: None)
+    place = cluster_folder.create(tmp_path, Layout(nodes=2, first_port=7000))
     assert [node.http for node in place.nodes] == ["127.0.0.1:7000", "127.0.0.1:7002"]
 
 
 def test_ports_of_a_node_that_is_down_are_given_to_nobody() -> None:
     """A kernel takes those for callers, and for whoever asks for any port, from 32768 on."""
-    ports = local_files.free_ports(50, first=None)
+    ports = cluster_folder.free_ports(50, first=None)
     assert len(set(ports)) == 50
     assert all(1024 < port < 32_768 for port in ports)
 
 
 def test_a_newcomer_gets_a_name_that_no_folder_has(tmp_path: Path) -> None:
-    made = local_files.make(tmp_path, Layout(nodes=3))
-    local_files.forget(made.folder, "n1")
-    assert [node.id for node in local_files.load(tmp_path).nodes] == ["n2", "n3"]
-    place = local_files.next_node(tmp_path, node="", host="127.0.0.1", first_port=None)
+    made = cluster_folder.create(tmp_path, Layout(nodes=3))
+    cluster_folder.remove_from_node_list(made.folder, "n1")
+    assert [node.id for node in cluster_folder.load(tmp_path).nodes] == ["n2", "n3"]
+    place = cluster_folder.next_node(tmp_path, node="", host="127.0.0.1", first_port=None)
     assert place.id == "n4"
     with pytest.raises(ValueError, match="n2 is there already"):
-        local_files.next_node(tmp_path, node="n2", host="127.0.0.1", first_port=None)
+        cluster_folder.next_node(tmp_path, node="n2", host="127.0.0.1", first_port=None)
 
 
 def test_a_list_that_cannot_be_written_leaves_the_old_one(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Without it nobody finds the nodes of this folder, nor their ports."""
-    made = local_files.make(tmp_path, Layout(nodes=3))
+    made = cluster_folder.create(tmp_path, Layout(nodes=3))
 
     def full(_descriptor: int) -> None:
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
     monkeypatch.setattr(os, "fsync", full)
     with pytest.raises(OSError, match="No space left"):
-        local_files.forget(made.folder, "n1")
-    assert local_files.load(tmp_path) == made
+        cluster_folder.remove_from_node_list(made.folder, "n1")
+    assert cluster_folder.load(tmp_path) == made
 
 
 def test_a_node_that_nobody_could_find_again_does_not_run(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    cluster = LocalCluster(local_files.make(tmp_path, Layout(nodes=1)))
-    begun: list[ProcessMark] = []
+    cluster = LocalCluster(cluster_folder.create(tmp_path, Layout(nodes=1)))
+    begun: list[ProcessIdentity] = []
 
-    def full(_node: NodePlace, mark: ProcessMark) -> None:
+    def full(_node: LocalNode, mark: ProcessIdentity) -> None:
         begun.append(mark)
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
-    monkeypatch.setattr(local, "remember", full)
+    monkeypatch.setattr(local_cluster, "write_pid_file", full)
     with pytest.raises(OSError, match="No space left"):
         cluster.start(cluster.place.nodes[0])
-    asyncio.run(local_process.until_gone(begun[0], within_s=120))
+    asyncio.run(process_sessions.wait_until_exited(begun[0], within_s=120))
 
 
 @pytest.mark.parametrize(("folder", "is_kept"), [("/run/user/1000", False), ("/run/shop", True)])
@@ -134,19 +135,19 @@ def test_nodes_that_go_on_behind_a_logout_keep_their_sockets(
     monkeypatch.setenv("XDG_RUNTIME_DIR", folder)
     given: dict[str, str] = {}
 
-    def start(*_: object, environ: dict[str, str], **__: object) -> ProcessMark:
+    def start(*_: object, environ: dict[str, str], **__: object) -> ProcessIdentity:
         given.update(environ)
-        return local_process.own()
+        return process_sessions.current_process()
 
-    monkeypatch.setattr(local_process, "start", start)
-    cluster = LocalCluster(local_files.make(tmp_path, Layout(nodes=1)))
+    monkeypatch.setattr(process_sessions, "start", start)
+    cluster = LocalCluster(cluster_folder.create(tmp_path, Layout(nodes=1)))
     cluster.start(cluster.place.nodes[0])
     assert "MOLECULE_NODE_CONFIG" in given
     assert ("XDG_RUNTIME_DIR" in given) == is_kept
 
 
 def a_newcomer(folder: Path, host: str) -> NodeConfig:
-    made = local_files.make(folder / "cluster", Layout(nodes=1))
+    made = cluster_folder.create(folder / "cluster", Layout(nodes=1))
     certificate = made.ca.read_text()
     told = {
         "cluster": "local",
@@ -156,8 +157,8 @@ def a_newcomer(folder: Path, host: str) -> NodeConfig:
         "admin_token_digest": "0" * 64,
         **dict.fromkeys(("ca", "node_certificate", "gateway_certificate"), certificate),
     }
-    node = local_files.next_node(folder / "own", node="n2", host=host, first_port=7000)
-    local_files.write_joined(folder / "own", node, told, keys={"node": b"", "gateway": b""})
+    node = cluster_folder.next_node(folder / "own", node="n2", host=host, first_port=7000)
+    cluster_folder.write_joined(folder / "own", node, told, keys={"node": b"", "gateway": b""})
     return config_of(folder / "own", "n2")
 
 
@@ -175,30 +176,30 @@ def test_a_newcomer_beside_the_others_listens_to_this_machine_alone(tmp_path: Pa
 
 def test_nodes_of_two_clusters_never_share_a_folder(tmp_path: Path) -> None:
     """The second would seal with the master key of the first, and end with its `down`."""
-    ours, others = (local_files.make(tmp_path / name, Layout(nodes=1)) for name in ("a", "b"))
-    joining._refuse_mixture(ours.folder, ours.ca.read_text())
-    joining._refuse_mixture(tmp_path / "new", others.ca.read_text())
+    ours, others = (cluster_folder.create(tmp_path / name, Layout(nodes=1)) for name in ("a", "b"))
+    node_enrollment._check_same_cluster(ours.folder, ours.ca.read_text())
+    node_enrollment._check_same_cluster(tmp_path / "new", others.ca.read_text())
     with pytest.raises(Failure, match="holds nodes of another cluster"):
-        joining._refuse_mixture(ours.folder, others.ca.read_text())
+        node_enrollment._check_same_cluster(ours.folder, others.ca.read_text())
 
 
 def test_worker_nodes_dial_the_voters_and_are_no_address_for_callers(tmp_path: Path) -> None:
-    made = local_files.make(tmp_path, Layout(nodes=1, worker_nodes=1))
+    made = cluster_folder.create(tmp_path, Layout(nodes=1, worker_nodes=1))
     settings = yaml.safe_load(made.nodes[1].config.read_text())
     assert (settings["role"], [peer["id"] for peer in settings["peers"]]) == ("worker", ["n1"])
     assert "ca_key" not in settings
     context = json.loads((tmp_path / "context.json").read_text())
     assert context["urls"] == [made.nodes[0].url]
-    assert [node.role for node in local_files.load(tmp_path).nodes] == ["voter", "worker"]
+    assert [node.role for node in cluster_folder.load(tmp_path).nodes] == ["voter", "worker"]
 
 
 def test_a_new_cluster_takes_no_port_that_somebody_has(tmp_path: Path) -> None:
-    with socket.create_server((local_files.HOST, 0)) as somebody:
+    with socket.create_server((cluster_folder.HOST, 0)) as somebody:
         port = somebody.getsockname()[1]
         with pytest.raises(OSError, match="in use") as refused:
-            local_files.make(tmp_path / "new", Layout(nodes=1, first_port=port))
+            cluster_folder.create(tmp_path / "new", Layout(nodes=1, first_port=port))
 
-    assert refused.value.filename == f"{local_files.HOST}:{port}"
+    assert refused.value.filename == f"{cluster_folder.HOST}:{port}"
     assert not (tmp_path / "new").exists()
 
 
@@ -216,7 +217,7 @@ def test_what_went_wrong_is_told_from_the_log_once_and_without_what_went_well(
     said = "molecule: node n1 cannot run: a flipped byte"
     log.write_text("\n".join([*map(json.dumps, lines), said]))
 
-    assert local_log.told(log) == (
+    assert node_log.excerpt(log) == (
         f"storage_failed: the disk is full\nnode_failed: ValueError: 7\n{said}\nMore is in {log}"
     )
 
@@ -224,21 +225,21 @@ def test_what_went_wrong_is_told_from_the_log_once_and_without_what_went_well(
 async def test_a_node_that_ends_again_and_again_is_told_at_once_with_its_last_reasons(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    place = local_files.make(tmp_path / "new", Layout(nodes=1))
+    place = cluster_folder.create(tmp_path / "new", Layout(nodes=1))
     (node,) = place.nodes
     ends = {"msg": "node_process_ended", "exit": "exit code 1"}
     full = {"level": "error", "msg": "storage_failed", "reason": "the disk is full"}
     node.log.parent.mkdir(parents=True, exist_ok=True)
     node.log.write_text("\n".join(map(json.dumps, [full, ends, full, ends, full])))
-    assert not local_log.ends_again(node.log, since=0)
+    assert not node_log.is_crash_looping(node.log, since=0)
     with node.log.open("a") as log:
         log.write("\n" + json.dumps(ends | {"exit": "SIGKILL"}))
-        assert not local_log.ends_again(node.log, since=0)
+        assert not node_log.is_crash_looping(node.log, since=0)
         log.write("\n" + json.dumps(ends))
     cluster = LocalCluster(place)
-    monkeypatch.setattr(cluster, "mark", lambda _node: local_process.own())
-    monkeypatch.setattr(local_log, "size", lambda _log: 0)
-    with pytest.raises(LocalError, match="n1 cannot run") as refused:
+    monkeypatch.setattr(cluster, "mark", lambda _node: process_sessions.current_process())
+    monkeypatch.setattr(node_log, "size", lambda _log: 0)
+    with pytest.raises(LocalClusterError, match="n1 cannot run") as refused:
         await cluster.ready(node, within_s=60)
     assert "storage_failed: the disk is full" in str(refused.value)
 
@@ -246,14 +247,14 @@ async def test_a_node_that_ends_again_and_again_is_told_at_once_with_its_last_re
 def test_errors_of_an_earlier_start_are_not_told(tmp_path: Path) -> None:
     log = tmp_path / "log.jsonl"
     log.write_text(json.dumps({"level": "error", "msg": "old"}) + "\n")
-    before = local_log.size(log)
+    before = node_log.size(log)
     with log.open("a") as more:
         more.write(json.dumps({"level": "error", "msg": "new"}) + "\n")
-    assert local_log.told(log, since=before) == f"new\nMore is in {log}"
+    assert node_log.excerpt(log, since=before) == f"new\nMore is in {log}"
 
 
 def test_a_log_without_errors_is_told_by_its_end(tmp_path: Path) -> None:
     log = tmp_path / "log.jsonl"
-    assert local_log.told(log) == f"It left no log in {log}."
+    assert node_log.excerpt(log) == f"It left no log in {log}."
     log.write_text('{"level": "info", "msg": "node_started"}\n')
-    assert local_log.told(log) == f'The end of {log}:\n{{"level": "info", "msg": "node_started"}}'
+    assert node_log.excerpt(log) == f'The end of {log}:\n{{"level": "info", "msg": "node_started"}}'

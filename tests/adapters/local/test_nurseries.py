@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from molecule import serve
-from molecule.cli import local_process, nurseries
-from molecule.cli.local_process import ProcessMark
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
+from molecule.cli.local import fork_client, process_sessions
+from molecule.cli.local.process_sessions import ProcessIdentity
+from molecule.supervisor import node_supervisor
 
 PATIENCE_S = 120
 
@@ -21,11 +21,11 @@ PATIENCE_S = 120
 @pytest.fixture
 def nodes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator["Nodes"]:
     # Else a very busy machine would have them started by their command.
-    monkeypatch.setattr(nurseries, "_BORN_S", 600.0)
+    monkeypatch.setattr(fork_client, "_FORK_TIMEOUT_S", 600.0)
     made = Nodes(tmp_path)
     yield made
     for mark in made.marks:
-        local_process.signal_all(mark, signal.SIGKILL)
+        process_sessions.signal_all(mark, signal.SIGKILL)
 
 
 class Nodes:
@@ -33,11 +33,13 @@ class Nodes:
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
-        self.marks: list[ProcessMark] = []
+        self.marks: list[ProcessIdentity] = []
 
-    def start(self, name: str) -> ProcessMark:
-        command, environ = serve.program(json.dumps({"id": name, "data": f"/data/of/{name}"}))
-        mark = local_process.start(command, log=self.folder / name, environ=environ)
+    def start(self, name: str) -> ProcessIdentity:
+        command, environ = node_supervisor.supervisor_command(
+            json.dumps({"id": name, "data": f"/data/of/{name}"})
+        )
+        mark = process_sessions.start(command, log=self.folder / name, environ=environ)
         self.marks.append(mark)
         return mark
 
@@ -45,11 +47,11 @@ class Nodes:
         async def look() -> bool | None:
             return "for NodeConfig" in (self.folder / name).read_text(encoding="utf-8") or None
 
-        await until(look, what=f"{name} to complain", within_s=PATIENCE_S)
+        await poll_until(look, what=f"{name} to complain", within_s=PATIENCE_S)
 
 
-def commands(mark: ProcessMark) -> list[str]:
-    return [member.command for member in local_process.members(mark)]
+def commands(mark: ProcessIdentity) -> list[str]:
+    return [member.command for member in process_sessions.members(mark)]
 
 
 def nursery() -> int:
@@ -77,7 +79,7 @@ async def test_a_forked_supervisor_is_what_its_command_would_be(nodes: Nodes) ->
     await nodes.said("n1")
     assert "python -m molecule.forkserver n1 /data/of/n1" in commands(mark)
     os.kill(mark.pid, signal.SIGTERM)
-    await local_process.until_gone(mark, within_s=PATIENCE_S)
+    await process_sessions.wait_until_exited(mark, within_s=PATIENCE_S)
 
 
 async def test_nodes_outlive_the_nursery_and_others_are_started_after_it(nodes: Nodes) -> None:
@@ -87,7 +89,7 @@ async def test_nodes_outlive_the_nursery_and_others_are_started_after_it(nodes: 
     third = nodes.start("n3")
     for name, mark in (("n1", first), ("n2", second), ("n3", third)):
         await nodes.said(name)
-        assert local_process.is_running(mark)
+        assert process_sessions.is_running(mark)
 
 
 async def test_a_supervisor_has_what_libraries_were_told_when_they_were_imported(
@@ -98,19 +100,21 @@ async def test_a_supervisor_has_what_libraries_were_told_when_they_were_imported
     mark = nodes.start("n1")
 
     def servers() -> list[int]:
-        return [one.pid for one in local_process.members(mark) if "forkserver" in one.command]
+        return [one.pid for one in process_sessions.members(mark) if "forkserver" in one.command]
 
     async def server() -> int | None:
         return next(iter(servers()), None)
 
-    os.kill(await until(server, what="the first fork server", within_s=PATIENCE_S), signal.SIGKILL)
+    os.kill(
+        await poll_until(server, what="the first fork server", within_s=PATIENCE_S), signal.SIGKILL
+    )
 
     async def environ() -> bytes | None:
         # What the first one forked has its name for a moment, and what the nursery was told.
         told = [read(Path(f"/proc/{pid}/environ")) for pid in servers()]
         return next((one for one in told if b"MOLECULE_SUPERVISOR_PID" in one), None)
 
-    told = await until(environ, what="the second fork server", within_s=PATIENCE_S)
+    told = await poll_until(environ, what="the second fork server", within_s=PATIENCE_S)
     assert b"PYDANTIC_DISABLE_PLUGINS=__all__" in told.split(b"\0")
 
 
@@ -139,14 +143,14 @@ async def test_who_is_not_waited_for_any_more_never_runs(
     nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """As when a machine is so busy that the one who started it gave up."""
-    monkeypatch.setattr(nurseries, "_BORN_S", 0.000_001)
+    monkeypatch.setattr(fork_client, "_FORK_TIMEOUT_S", 0.000_001)
     mark = nodes.start("alone")  # by its command
     await nodes.said("alone")
 
     async def look() -> bool | None:
         return supervisors("alone") == [mark.pid] or None
 
-    await until(look, what="one supervisor", within_s=PATIENCE_S)
+    await poll_until(look, what="one supervisor", within_s=PATIENCE_S)
 
 
 async def test_a_supervisor_begins_where_the_machine_has_no_room_for_its_fork_server() -> None:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from molecule.cli.waiting import NotInTime, until
+from molecule.cli.client.polling import PollTimeout, poll_until
 
 
 async def test_waiting_ends_with_the_first_answer() -> None:
@@ -11,12 +11,12 @@ async def test_waiting_ends_with_the_first_answer() -> None:
     async def look() -> int | None:
         return next(answers)
 
-    assert await until(look, what="seven", within_s=20, pause_s=0) == 7
+    assert await poll_until(look, what="seven", within_s=20, pause_s=0) == 7
 
 
 async def test_waiting_gives_up_and_says_for_what() -> None:
     async def look() -> int | None:
         return None
 
-    with pytest.raises(NotInTime, match="the moon: not within 0 s"):
-        await until(look, what="the moon", within_s=0.01, pause_s=0.001)
+    with pytest.raises(PollTimeout, match="the moon: not within 0 s"):
+        await poll_until(look, what="the moon", within_s=0.01, pause_s=0.001)

@@ -10,16 +10,16 @@ from typing import Any, cast
 from prometheus_client import CollectorRegistry, generate_latest
 
 from molecule.config import NodeConfig
-from molecule.model.backups import BackupSettings
 from molecule.model.errors import NotFound
-from molecule.model.ids import Digest
-from molecule.node import rows
-from molecule.node.backups import Backups
-from molecule.node.forwarder import Forwarder
-from molecule.node.log_archive import LogArchive
-from molecule.node.replica import Replica as NodeReplica
-from molecule.raft.configuration import Configuration
-from molecule.storage.documents import DocumentStore
+from molecule.model.naming.ids import Digest
+from molecule.model.settings.backup_settings import BackupSettings
+from molecule.node.backup.log_archive import LogArchive
+from molecule.node.backup.runner import BackupRunner
+from molecule.node.replication import storage_rows
+from molecule.node.replication.forwarder import Forwarder
+from molecule.node.replication.replica import Replica as NodeReplica
+from molecule.raft.model.configuration import Configuration
+from molecule.storage.document_store import DocumentStore
 from molecule.storage.state_store import StateStore
 from molecule.telemetry.backup_metrics import BackupMetrics
 from molecule.wire.v1 import commands_pb2 as c
@@ -37,7 +37,7 @@ class Voter:
         self.documents_ms = 0
         """The clock of the document store."""
 
-    async def insist(self, commands: Sequence[c.Command], *, within_s: float) -> Any:
+    async def propose_with_retry(self, commands: Sequence[c.Command], *, within_s: float) -> Any:
         del within_s
         return SimpleNamespace(outcomes=self.replica.commit(*commands).outcomes)
 
@@ -55,18 +55,18 @@ class Voter:
         """As a node does: what was applied is on disk a moment later."""
         while True:
             await asyncio.sleep(LIMITS.flush_interval_ms / 1000)
-            store.stage(rows.snapshot(self.replica.machine.take_dirty()))
+            store.stage(storage_rows.snapshot_batch(self.replica.machine.take_dirty()))
             await store.flush()
 
     @asynccontextmanager
-    async def backups(self) -> AsyncIterator[Backups]:
+    async def backups(self) -> AsyncIterator[BackupRunner]:
         store = await StateStore.create(self.folder / "state.db", limits=LIMITS)
         documents = await DocumentStore.open(
             self.folder / "documents", limits=LIMITS, clock_ms=lambda: self.documents_ms
         )
         large = await documents.put(b"a large document")
         self.replica.submit("e1", input=stored(large.digest))
-        store.stage(rows.snapshot(self.replica.machine.take_dirty()))
+        store.stage(storage_rows.snapshot_batch(self.replica.machine.take_dirty()))
         await store.flush()
 
         async def document(digest: Digest) -> bytes:
@@ -84,7 +84,7 @@ class Voter:
             forwarder=forwarder,
             metrics=metrics,
         )
-        made = Backups(
+        made = BackupRunner(
             self.config(),
             state=lambda: self.replica.state,
             store=store,
@@ -95,7 +95,7 @@ class Voter:
             archive=archive,
         )
         self.documents = documents
-        made.members_changed(Configuration.formed_of(["n1"], births=dict(MEMBERS)))
+        made.members_changed(Configuration.initial(["n1"], births=dict(MEMBERS)))
         parts = (made.run(), archive.run(), self._save(store))
         running = [asyncio.create_task(part) for part in parts]
         try:

@@ -7,35 +7,35 @@ from typing import Any
 import orjson
 
 from molecule.access.policy import Actor
-from molecule.cli.local_files import new_master_key
-from molecule.model.disk import Level
+from molecule.cli.local.cluster_folder import new_master_key
 from molecule.model.errors import MoleculeError, NoLeader
-from molecule.node.actions import Actions
-from molecule.node.acts import Acts, CatchingUp
-from molecule.node.addresses import Addresses
-from molecule.node.alert_actions import AlertActions
-from molecule.node.approvals import Approvals
-from molecule.node.bulk_actions import BulkActions
-from molecule.node.certificate_ends import End, Ends
-from molecule.node.cluster_actions import ClusterActions
-from molecule.node.connection_actions import ConnectionActions
-from molecule.node.credential_actions import CredentialActions
-from molecule.node.door import DoorService
-from molecule.node.holders import Holders
-from molecule.node.identify import Identifier
-from molecule.node.letter_actions import LetterActions
-from molecule.node.lever_actions import LeverActions
-from molecule.node.lever_acts import LeverActs
-from molecule.node.node_actions import NodeActions
-from molecule.node.packages import StoredPackages
-from molecule.node.process_actions import ProcessActions
-from molecule.node.reads import Reads
-from molecule.node.routes import Routes
-from molecule.node.signals import Signals
-from molecule.node.sources import Sources
-from molecule.node.submit import SubmitDoor
-from molecule.node.table_actions import TableActions
-from molecule.node.upgrades import Upgrades
+from molecule.model.runtime.disk_usage import DiskPressure
+from molecule.node.actions.alerts import AlertActions
+from molecule.node.actions.approvals import ApprovalActions
+from molecule.node.actions.bulk import BulkActions
+from molecule.node.actions.connections import ConnectionActions
+from molecule.node.actions.control_dispatch import ControlDispatcher
+from molecule.node.actions.credentials import CredentialActions
+from molecule.node.actions.dead_letters import DeadLetterActions
+from molecule.node.actions.dispatch import ActionDispatcher, ReadBarrier
+from molecule.node.actions.drain import DrainActions
+from molecule.node.actions.executions import ExecutionActions
+from molecule.node.actions.membership import MembershipActions
+from molecule.node.actions.operator_controls import OperatorControls
+from molecule.node.actions.processes import ProcessActions
+from molecule.node.actions.signals import SignalActions
+from molecule.node.actions.tables import TableActions
+from molecule.node.actions.upgrades import UpgradeActions
+from molecule.node.certificates.expiry import CertificateExpiry, ExpiryByNode
+from molecule.node.documents.package_cache import StoredPackages
+from molecule.node.documents.replica_locator import ReplicaLocator
+from molecule.node.notifications.routes import NotificationRoutes
+from molecule.node.queries.dispatch import QueryDispatcher
+from molecule.node.queries.source_files import SourceQueries
+from molecule.node.replication.member_addresses import MemberAddresses
+from molecule.node.services.gateway_service import GatewayService
+from molecule.node.submission.authentication import Authenticator
+from molecule.node.submission.submitter import Submitter
 from molecule.rpc.certificates import KeyPair
 from molecule.rpc.documents import MissingDocuments
 from molecule.vault.vault import Vault
@@ -57,7 +57,7 @@ class Call:
         return None
 
 
-def holders(node: OneNode) -> Holders:
+def holders(node: OneNode) -> ReplicaLocator:
     """The only voter, which has every document."""
 
     async def nothing_is_missing(index: int) -> tuple[int, list[str]]:
@@ -66,7 +66,7 @@ def holders(node: OneNode) -> Holders:
     async def nobody(_voter: str, _index: int) -> MissingDocuments:
         raise NoLeader("there is no other voter")
 
-    return Holders(
+    return ReplicaLocator(
         me="n1",
         voters=lambda: ["n1"],
         missing_at=nobody,
@@ -75,9 +75,9 @@ def holders(node: OneNode) -> Holders:
     )
 
 
-def a_look_at(node: OneNode) -> Reads:
+def a_look_at(node: OneNode) -> QueryDispatcher:
     """What the node shows."""
-    return Reads(
+    return QueryDispatcher(
         config=node.config,
         state=lambda: node.state,
         store=node.store,
@@ -105,7 +105,7 @@ class Doors:
         self.change_fails: list[MoleculeError] = []
         """What changes of members fail with, in order; the last one for ever."""
         limits = node.limits
-        submit = SubmitDoor(
+        submit = Submitter(
             node="n1",
             state=lambda: node.state,
             forwarder=node.forwarder,
@@ -114,11 +114,13 @@ class Doors:
             limits=limits,
         )
         reads = a_look_at(node)
-        self.approvals = Approvals(forwarder=node.forwarder, reads=reads.approvals, limits=limits)
-        self.door = DoorService(
-            identifier=Identifier(hashlib.sha256(TOKEN.encode()).hexdigest()),
-            submit=submit,
-            acts=self._acts(node, reads, submit),
+        self.approvals = ApprovalActions(
+            forwarder=node.forwarder, reads=reads.approvals, limits=limits
+        )
+        self.door = GatewayService(
+            identifier=Authenticator(hashlib.sha256(TOKEN.encode()).hexdigest()),
+            submitter=submit,
+            actions=self._acts(node, reads, submit),
             replica=node.replica,
             store=node.store,
             payloads=node.payloads,
@@ -128,36 +130,38 @@ class Doors:
             limits=limits,
         )
 
-    def _acts(self, node: OneNode, reads: Reads, submit: SubmitDoor) -> Acts:
+    def _acts(self, node: OneNode, reads: QueryDispatcher, submit: Submitter) -> ActionDispatcher:
         site, limits, forwarder = Site(node), node.limits, node.forwarder
         not_here: Any = None
-        return Acts(
-            fresh=CatchingUp(self._catch_up, limits.door_wait_for_leader_ms / 1000),
+        return ActionDispatcher(
+            fresh=ReadBarrier(self._catch_up, limits.door_wait_for_leader_ms / 1000),
             reads=reads,
-            letters=LetterActions(
+            dead_letters=DeadLetterActions(
                 state=lambda: node.state,
                 reads=reads,
                 payloads=node.payloads,
                 forwarder=forwarder,
-                submit=submit,
+                submitter=submit,
                 ask_worker=node.ask_worker,
                 limits=limits,
             ),
-            levers=self._levers(node, reads),
+            controls=self._levers(node, reads),
             deploy=site.deploy,
             apply_plan=site.apply_plan,
             versions=site.versions,
-            executions=Actions(forwarder=forwarder, state=lambda: node.state, limits=limits),
-            nodes=NodeActions(
+            executions=ExecutionActions(
+                forwarder=forwarder, state=lambda: node.state, limits=limits
+            ),
+            nodes=DrainActions(
                 forwarder=forwarder,
                 state=lambda: node.state,
-                holders=holders(node),
+                replica_locator=holders(node),
                 limits=limits,
             ),
             tables=TableActions(forwarder=forwarder, state=lambda: node.state, limits=limits),
             credentials=self._credentials(node),
             processes=self._processes(node),
-            signals=Signals(forwarder=forwarder, payloads=node.payloads, limits=limits),
+            signals=SignalActions(forwarder=forwarder, payloads=node.payloads, limits=limits),
             approvals=self.approvals,
             members=self._members(node),
             upgrades=self.upgrades(node),
@@ -166,11 +170,13 @@ class Doors:
             retention=not_here,
         )
 
-    def _levers(self, node: OneNode, reads: Reads) -> LeverActs:
+    def _levers(self, node: OneNode, reads: QueryDispatcher) -> ControlDispatcher:
         kept = StoredPackages(state=lambda: node.state, store=node.store, payloads=node.payloads)
-        sources = Sources(state=lambda: node.state, read=kept.read, ask_worker=node.ask_worker)
-        return LeverActs(
-            levers=LeverActions(
+        sources = SourceQueries(
+            state=lambda: node.state, read=kept.read, ask_worker=node.ask_worker
+        )
+        return ControlDispatcher(
+            controls=OperatorControls(
                 forwarder=node.forwarder,
                 state=lambda: node.state,
                 sources=sources,
@@ -200,7 +206,9 @@ class Doors:
 
     def _processes(self, node: OneNode) -> ProcessActions:
         kept = StoredPackages(state=lambda: node.state, store=node.store, payloads=node.payloads)
-        sources = Sources(state=lambda: node.state, read=kept.read, ask_worker=node.ask_worker)
+        sources = SourceQueries(
+            state=lambda: node.state, read=kept.read, ask_worker=node.ask_worker
+        )
         return ProcessActions(
             forwarder=node.forwarder,
             state=lambda: node.state,
@@ -210,41 +218,41 @@ class Doors:
                 limits=node.limits,
                 state=lambda: node.state,
                 test=self.test_everywhere,
-                routes=Routes(state=lambda: node.state, settings=sources.settings),
+                routes=NotificationRoutes(state=lambda: node.state, settings=sources.settings),
             ),
         )
 
-    def _members(self, node: OneNode) -> ClusterActions:
-        return ClusterActions(
+    def _members(self, node: OneNode) -> MembershipActions:
+        return MembershipActions(
             config=node.config,
             forwarder=node.forwarder,
             state=lambda: node.state,
-            addresses=Addresses(node.config),
-            holders=holders(node),
+            addresses=MemberAddresses(node.config),
+            replica_locator=holders(node),
             change=self._change,
             leader=lambda: self.leader,
         )
 
-    def upgrades(self, node: OneNode) -> Upgrades:
+    def upgrades(self, node: OneNode) -> UpgradeActions:
         """Of a node whose processes raise what `against` says."""
         self.against: list[MoleculeError] = []
-        self.level = Level.ROOMY
-        self.ends: dict[str, End | None] = {}
+        self.level = DiskPressure.ROOMY
+        self.ends: dict[str, CertificateExpiry | None] = {}
 
         async def recheck(_actor: Actor, _environment: str) -> list[str]:
             if self.against:
                 raise self.against[0]
             return []
 
-        async def certificates() -> Ends:
+        async def certificates() -> ExpiryByNode:
             return self.ends
 
-        return Upgrades(
+        return UpgradeActions(
             config=node.config,
             state=lambda: node.state,
             forwarder=node.forwarder,
-            addresses=Addresses(node.config),
-            holders=holders(node),
+            addresses=MemberAddresses(node.config),
+            replica_locator=holders(node),
             admission=lambda: (self.level, "n1"),
             recheck=recheck,
             certificates=certificates,

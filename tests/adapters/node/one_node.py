@@ -12,19 +12,19 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.outcome import Outcome
-from molecule.cluster.state import RULES_VERSION, ClusterState
+from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
+from molecule.cluster.state.outcome import Outcome
 from molecule.config import Limits, NodeConfig, Timing, TlsFiles
 from molecule.model.errors import NoLeader
-from molecule.model.ids import Digest
-from molecule.node import leader_rounds
-from molecule.node.dispatching import Dispatching
-from molecule.node.forwarder import Forwarder
-from molecule.node.payloads import Payloads
-from molecule.node.proposer import GroupResult, Proposer
-from molecule.node.replica import Replica
-from molecule.node.submit import SubmitDoor
-from molecule.storage.documents import DocumentStore
+from molecule.model.naming.ids import Digest
+from molecule.node.documents.payload_store import PayloadStore
+from molecule.node.leader import decisions
+from molecule.node.replication.forwarder import Forwarder
+from molecule.node.replication.proposer import GroupResult, Proposer
+from molecule.node.replication.replica import Replica
+from molecule.node.submission.dispatcher import Dispatcher
+from molecule.node.submission.submitter import Submitter
+from molecule.storage.document_store import DocumentStore
 from molecule.storage.state_store import StateStore
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
@@ -73,7 +73,7 @@ class OneNode:
             send=self._nobody,
             limits=self.limits,
         )
-        self.payloads = Payloads(
+        self.payloads = PayloadStore(
             me="n1",
             voters=lambda: ("n1",),
             documents=self.documents,
@@ -160,21 +160,21 @@ def dispatching(
     read_behind: Callable[[], Awaitable[None]] = _nothing_is_behind,
     *,
     room: Callable[..., None] = lambda **_: None,
-) -> Dispatching:
+) -> Dispatcher:
     """What starts executions for those that run at this node."""
-    submit = SubmitDoor(
+    submit = Submitter(
         node="n1",
         state=lambda: node.state,
         forwarder=node.forwarder,
         payloads=node.payloads,
         ask_worker=node.ask_worker,
         limits=node.limits,
-        room=room,
+        check_disk=room,
     )
-    return Dispatching(
+    return Dispatcher(
         submit=submit,
         forwarder=node.forwarder,
-        read_behind=read_behind,
+        read_barrier=read_behind,
         limits=node.limits,
     )
 
@@ -195,7 +195,7 @@ async def one_node(folder: Path, limits: Limits | None = None) -> AsyncIterator[
     node = OneNode(limits, store, documents, config)
     running = asyncio.create_task(node.proposer.run())
     try:
-        bounds = leader_rounds.bounds(Timing(), limits)
+        bounds = decisions.shared_bounds(Timing(), limits)
         claim = c.ClaimLeadership(node="n1", bounds=bounds, rules_version=RULES_VERSION)
         await node.say(claim_leadership=claim)
         await node.say(register_node=c.RegisterNode(node="n1", life="1", slots=4, voter=True))

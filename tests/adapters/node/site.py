@@ -5,14 +5,14 @@ from typing import Any
 
 from molecule.access.policy import ADMIN
 from molecule.component.registry import discover
-from molecule.node.apply_plan import ApplyPlan
-from molecule.node.deploy import DeployDoor
-from molecule.node.packages import StoredPackages
-from molecule.node.sources import Sources
-from molecule.node.version_actions import VersionActions
+from molecule.node.actions.apply_plan import ApplyPlanner
+from molecule.node.actions.deploy import Deployer
+from molecule.node.actions.versions import VersionActions
+from molecule.node.documents.package_cache import StoredPackages
+from molecule.node.queries.source_files import SourceQueries
 from molecule.wire.v1 import worker_pb2 as w
-from molecule.worker import requests
-from molecule.worker.packages import Packages
+from molecule.worker.runtime.process_cache import ProcessCache
+from molecule.worker.services import node_requests
 from tests.adapters.node.one_node import WITHIN_S, OneNode
 
 REGISTRY = discover(extensions=False)
@@ -51,8 +51,10 @@ class Site:
     def __init__(self, node: OneNode, forwarder: Any = None) -> None:
         self.node = node
         kept = StoredPackages(state=lambda: node.state, store=node.store, payloads=node.payloads)
-        self.sources = Sources(state=lambda: node.state, read=kept.read, ask_worker=self.ask_worker)
-        self.deploy = DeployDoor(
+        self.sources = SourceQueries(
+            state=lambda: node.state, read=kept.read, ask_worker=self.ask_worker
+        )
+        self.deploy = Deployer(
             forwarder=node.forwarder,
             payloads=node.payloads,
             ask_worker=self.ask_worker,
@@ -60,8 +62,8 @@ class Site:
             sources=self.sources,
             limits=node.limits,
         )
-        self.apply_plan = ApplyPlan(
-            node="n1", deploy=self.deploy, sources=self.sources, state=lambda: node.state
+        self.apply_plan = ApplyPlanner(
+            node="n1", deployer=self.deploy, sources=self.sources, state=lambda: node.state
         )
 
         self.versions = VersionActions(
@@ -73,8 +75,8 @@ class Site:
         )
 
     async def ask_worker(self, request: w.WorkerRequest) -> w.WorkerReply:
-        opened = Packages(REGISTRY, self.node.limits)
-        return await requests.answer(request, opened, REGISTRY, self.node.limits)
+        opened = ProcessCache(REGISTRY, self.node.limits)
+        return await node_requests.handle_request(request, opened, REGISTRY, self.node.limits)
 
     async def apply(
         self, environment: str = "dev", *, settings_only: bool = False, **changed: str

@@ -7,19 +7,19 @@ from collections.abc import AsyncIterator
 import pytest
 
 from molecule.model.errors import NoLeader
-from molecule.node.agent import Agent, LeaderSession
-from molecule.node.clock import ClusterClock
+from molecule.node.agent.service import Agent, LeaderSession
+from molecule.node.clocks.cluster_clock import ClusterClock
 from molecule.wire.v1 import peer_pb2 as p
-from tests.adapters.node import test_desk
-from tests.adapters.node.test_desk import Asking
+from tests.adapters.node.workers import test_request_handler
+from tests.adapters.node.workers.test_request_handler import Asking
 
-agent = test_desk.agent
+agent = test_request_handler.agent
 
 
 class Breaking(Asking):
     """A session that breaks in the moment in which it is given up."""
 
-    async def carry(self) -> None:
+    async def run(self) -> None:
         with contextlib.suppress(asyncio.CancelledError):
             await asyncio.Event().wait()
         raise NoLeader("the link broke")
@@ -104,9 +104,9 @@ async def test_what_a_leader_says_was_set_of_its_time_is_known_to_the_next_one(
         return Telling()
 
     monkeypatch.setattr(agent, "_open_session", opened)
-    monkeypatch.setattr("molecule.node.agent.boottime_us", lambda: 1)
+    monkeypatch.setattr("molecule.node.agent.service.boottime_us", lambda: 1)
     clock = ClusterClock(("n1", "n2", "n3"), now_us=lambda: 1)
-    agent.keep_time(clock)
+    agent.attach_clock(clock)
     async with asyncio.TaskGroup() as group, asyncio.timeout(60):
         running = group.create_task(agent.run())
         await is_heard.wait()

@@ -7,15 +7,16 @@ from typing import Any
 
 import pytest
 
-from molecule.cluster import alerts, since
-from molecule.cluster.alerts import SILENCE_MS_MAX
+from molecule.cluster.handlers import alert_commands
+from molecule.cluster.handlers.alert_commands import SILENCE_MS_MAX
+from molecule.cluster.rules import feature_gates
 from molecule.config import Limits
+from molecule.model.alerting.notifications import Notification
 from molecule.model.errors import InvalidInput, NotFound, OutcomeUnknown, Unavailable, WrongState
-from molecule.model.notices import Notice
-from molecule.node import alert_looks
-from molecule.node.alert_looks import AlertLooks
-from molecule.node.measures import Measures, Seen
-from molecule.node.proposer import GroupResult
+from molecule.node.monitoring import alert_evaluator
+from molecule.node.monitoring.alert_evaluator import AlertEvaluator
+from molecule.node.monitoring.node_metrics import NodeMetricsCollector, NodeSample
+from molecule.node.replication.proposer import GroupResult
 from molecule.telemetry.node_metrics import NodeMetrics
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
@@ -30,22 +31,22 @@ class Voter:
         self.node, self.leads = node, leads
         self.metrics = NodeMetrics(software="0.2.0", limits=Limits())
         self.metrics.raft.role_changed(1, "n1")
-        self.told: list[Notice] = []
+        self.told: list[Notification] = []
         self.gateway_ends: dict[str, int] = {}
         self.fails: Callable[[], None] = lambda: None
-        self.looks = AlertLooks(
+        self.looks = AlertEvaluator(
             node=name,
             registry=self.metrics.registry,
             state=lambda: node.state,
             now_ms=node.now_ms,
             epoch=lambda: node.state.epoch if self.leads else None,
-            propose=lambda commands: node.forwarder.insist(commands, within_s=WITHIN_S),
-            tell=self.tell,
+            propose=lambda commands: node.forwarder.propose_with_retry(commands, within_s=WITHIN_S),
+            notify=self.tell,
             now_us=lambda: node.at_ms * 1000,
             gateway_ends=lambda: self.gateway_ends,
         )
 
-    async def tell(self, notice: Notice) -> None:
+    async def tell(self, notice: Notification) -> None:
         self.fails()
         self.told.append(notice)
 
@@ -83,10 +84,10 @@ async def test_what_another_voter_measures_is_told_once_and_so_is_its_end(node: 
 async def test_gateways_that_died_again_and_again_are_told_of_any_node(node: OneNode) -> None:
     leader, other = Voter(node, "n1", leads=True), Voter(node, "n2", leads=False)
     await leader.look(other, times=10)
-    other.gateway_ends = {"SIGKILL": 2}
+    other.gateway_deaths = {"SIGKILL": 2}
     await leader.look(other, times=10)
     assert leader.heard("GatewayRestarts") == []
-    other.gateway_ends = {"SIGKILL": 2, "exit code 1": 1}
+    other.gateway_deaths = {"SIGKILL": 2, "exit code 1": 1}
     await leader.look(other)
     assert leader.heard("GatewayRestarts") == [("firing", "ticket")]
 
@@ -122,12 +123,12 @@ async def test_the_next_leader_tells_only_what_nobody_was_told(node: OneNode) ->
 async def test_a_node_that_has_just_started_is_not_behind_with_its_snapshot(node: OneNode) -> None:
     leader = Voter(node, "n1", leads=True)
     node.state.index += 1_000_000
-    measures = Measures(
+    measures = NodeMetricsCollector(
         replica=node.replica,
         metrics=leader.metrics,
         leads=lambda: True,
         slots=1,
-        seen=Seen,
+        seen=NodeSample,
         throttled=dict,
     )
     measures.look()
@@ -141,7 +142,7 @@ async def test_what_has_no_room_writes_nothing_into_the_log_again_and_again(
 ) -> None:
     leader = Voter(node, "n1", leads=True)
     leader.metrics.conservation_gap.set(2)
-    monkeypatch.setattr(alerts, "FIRING_MAX", 0)
+    monkeypatch.setattr(alert_commands, "FIRING_MAX", 0)
     index = node.state.index
     await leader.look(times=20)
     assert node.state.index == index
@@ -151,7 +152,7 @@ async def test_what_has_no_room_writes_nothing_into_the_log_again_and_again(
 
 
 async def test_an_older_cluster_keeps_no_alerts(node: OneNode) -> None:
-    node.state.rules_version = since.FIRST_RELEASE
+    node.state.rules_version = feature_gates.FIRST_RELEASE
     leader = Voter(node, "n1", leads=True)
     leader.metrics.conservation_gap.set(2)
     await leader.look(times=20)
@@ -235,7 +236,7 @@ async def test_nobody_waits_while_alerts_are_looked_for(
         return called
 
     monkeypatch.setattr(looks, "_read", noted(looks._read))
-    monkeypatch.setattr(looks._alerting, "judge", noted(looks._alerting.judge))
+    monkeypatch.setattr(looks._alerting, "evaluate", noted(looks._alerting.evaluate))
     await looks.look()
     assert len(threads) == 2
     assert threading.current_thread() not in threads
@@ -245,20 +246,20 @@ async def test_what_a_newer_voter_tells_ends_no_leader(
     node: OneNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It counts voters of a kind that this software does not know."""
-    monkeypatch.setattr(alert_looks, "_EVERY_S", 0)
+    monkeypatch.setattr(alert_evaluator, "_EVERY_S", 0)
     looks, judged = Voter(node, "n1", leads=True).looks, asyncio.Semaphore(0)
     reading = p.Heartbeat.Reading(
         metric="molecule_raft_voters", labels={"state": "watching"}, value=1
     )
     looks.heard("n2", p.Heartbeat(readings=[reading]))
-    judge = looks._alerting.judge
+    judge = looks._alerting.evaluate
 
     def noted(*args: Any, **fields: Any) -> Any:
         loop.call_soon_threadsafe(judged.release)
         return judge(*args, **fields)
 
     loop = asyncio.get_running_loop()
-    monkeypatch.setattr(looks._alerting, "judge", noted)
+    monkeypatch.setattr(looks._alerting, "evaluate", noted)
     async with asyncio.timeout(60), asyncio.TaskGroup() as group:
         running = group.create_task(looks.run())
         for _ in range(2):

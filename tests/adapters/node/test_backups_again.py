@@ -8,11 +8,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from molecule.model.backups import BackupSettings
 from molecule.model.errors import DamagedData, NoLeader
-from molecule.node import backup_file
-from molecule.node.backup_places import Folder
-from molecule.offline import restoring
+from molecule.model.settings.backup_settings import BackupSettings
+from molecule.node.backup import file_format
+from molecule.node.backup.destinations import DirectoryDestination
+from molecule.offline import restore
 from tests.adapters.node.backing import Voter
 from tests.adapters.offline.backups import KEY, LIMITS
 from tests.unit.cluster.builders import NOW_MS, stored
@@ -36,7 +36,7 @@ async def test_one_that_cannot_be_proved_is_not_left_where_the_next_one_goes(
         good = list((tmp_path / "to").glob("*.backup"))
         voter.replica.submit("e2")
         with monkeypatch.context() as patch:
-            patch.setattr(Folder, "read", broken)
+            patch.setattr(DirectoryDestination, "read", broken)
             with pytest.raises(DamagedData):
                 await backups.begin(within_s=30)
         assert list((tmp_path / "to").glob("*.backup")) == good
@@ -58,7 +58,7 @@ async def test_a_node_that_ends_does_not_wait_for_the_proof_of_a_large_one(
 
         return SimpleNamespace(pieces=pieces())
 
-    monkeypatch.setattr(backup_file, "opened", for_hours)
+    monkeypatch.setattr(file_format, "open_backup", for_hours)
     try:
         async with Voter(settings(tmp_path), tmp_path).backups() as backups:
             await backups.begin(within_s=0.1)
@@ -93,9 +93,9 @@ async def test_documents_that_were_let_go_while_the_state_was_written_are_in_it(
 ) -> None:
     """They came just before it began, and a slow place takes hours for the state alone."""
     voter = Voter(settings(tmp_path), tmp_path)
-    write, pieces_before_history = Folder.write, 4
+    write, pieces_before_history = DirectoryDestination.write, 4
 
-    async def slowly(place: Folder, name: str, pieces: AsyncIterator[bytes]) -> int:
+    async def slowly(place: DirectoryDestination, name: str, pieces: AsyncIterator[bytes]) -> int:
         async def collected_in_between() -> AsyncIterator[bytes]:
             count = 0
             async for piece in pieces:
@@ -107,19 +107,19 @@ async def test_documents_that_were_let_go_while_the_state_was_written_are_in_it(
 
         return await write(place, name, collected_in_between())
 
-    monkeypatch.setattr(Folder, "write", slowly)
+    monkeypatch.setattr(DirectoryDestination, "write", slowly)
     async with voter.backups() as backups:
-        saved = backups._saved
+        saved = backups._wait_for_flush
 
         async def meanwhile(at_least: int) -> None:
             late = await voter.documents.put(b"came while the state was saved")
             voter.replica.submit("e2", input=stored(late.digest))
             await saved(at_least)
 
-        monkeypatch.setattr(backups, "_saved", meanwhile)
+        monkeypatch.setattr(backups, "_wait_for_flush", meanwhile)
         await backups.begin(within_s=30)
     (file,) = (tmp_path / "to").iterdir()
-    assert (await restoring.verify(file, [KEY], LIMITS, now_ms=NOW_MS))["documents"] == 2
+    assert (await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS))["documents"] == 2
 
 
 async def test_a_document_that_the_cluster_has_lost_does_not_end_all_backups(
@@ -134,5 +134,5 @@ async def test_a_document_that_the_cluster_has_lost_does_not_end_all_backups(
         await voter.documents.collect(lambda digest: digest != gone.digest)
         await backups.begin(within_s=30)
     (file,) = (tmp_path / "to").glob("*.backup")
-    told = await restoring.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
+    told = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
     assert (told["documents"], told["documents_lost"]) == (1, 1)

@@ -6,7 +6,7 @@ from typing import Any
 
 from molecule.config import Limits
 from molecule.model.errors import NoLeader
-from molecule.model.members_file import FILE
+from molecule.model.naming.members_file import FILE
 from molecule.node import death_report
 from molecule.rpc import identity
 from molecule.rpc.server import PeerServer
@@ -84,7 +84,7 @@ def test_whoever_joined_since_the_start_is_told_and_whoever_left_is_not(tmp_path
         "data": str(tmp_path),
         "peers": [{"id": "n1", "rpc": "a:1"}, {"id": "n2", "rpc": "b:1"}],
     }
-    assert death_report.members(settings) == {"n1": "a:1", "n2": "b:1"}
+    assert death_report.voter_addresses(settings) == {"n1": "a:1", "n2": "b:1"}
     kept = {"voters": ["n1", "n4"], "addresses": {"n4": "d:1"}}
     (tmp_path / FILE).write_text(json.dumps(kept), encoding="utf-8")
-    assert death_report.members(settings) == {"n1": "a:1", "n4": "d:1"}
+    assert death_report.voter_addresses(settings) == {"n1": "a:1", "n4": "d:1"}

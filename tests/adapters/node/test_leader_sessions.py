@@ -2,9 +2,9 @@
 
 import asyncio
 
-from molecule.model.ids import NodeId
+from molecule.model.naming.ids import NodeId
+from tests.adapters.node.leader.test_service import Agent, a_leader
 from tests.adapters.node.one_node import OneNode
-from tests.adapters.node.test_leader import Agent, a_leader
 from tests.unit.node.beats import a_beat
 
 
@@ -26,9 +26,9 @@ async def test_a_heartbeat_of_a_replaced_session_does_not_vouch_for_the_next_one
     async with asyncio.timeout(60), asyncio.TaskGroup() as group:
         running = group.create_task(leader.run())
         leader.role_changed(1)
-        replaced = group.create_task(leader.serve("n1", last.words(), last.hear))
+        replaced = group.create_task(leader.serve("n1", last.keywords(), last.hear))
         await asked.wait()
-        session = group.create_task(leader.serve("n1", silent.words(), silent.hear))
+        session = group.create_task(leader.serve("n1", silent.keywords(), silent.hear))
         await replaced
         confirmed.set()
         await node.start("e1")

@@ -6,16 +6,16 @@ from dataclasses import dataclass, field
 import pytest
 
 from molecule.access.policy import Actor, ActorKind
-from molecule.cluster import stragglers
-from molecule.cluster.concurrency import KeyName, Straggler
+from molecule.cluster.rules import stragglers
+from molecule.cluster.state.concurrency_key import KeyName, Straggler
 from molecule.model.errors import Conflict, MoleculeError, QuorumAtRisk, Unavailable
-from molecule.model.ids import ExecutionId, NodeId, ProcessName, Token
-from molecule.node import cluster_actions
-from molecule.node.addresses import Addresses
-from molecule.node.cluster_actions import ClusterActions
-from molecule.node.holders import Holders
-from molecule.node.node_actions import NodeActions
-from molecule.raft.configuration import Configuration, Member
+from molecule.model.naming.ids import ExecutionId, NodeId, ProcessName, Token
+from molecule.node.actions import membership
+from molecule.node.actions.drain import DrainActions
+from molecule.node.actions.membership import MembershipActions
+from molecule.node.documents.replica_locator import ReplicaLocator
+from molecule.node.replication.member_addresses import MemberAddresses
+from molecule.raft.model.configuration import Configuration, Member
 from molecule.rpc.documents import MissingDocuments
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
@@ -37,7 +37,7 @@ class Cluster:
     """What is at work at n2 when that is taken out, and for a moment behind it."""
 
     def __post_init__(self) -> None:
-        self.holders = Holders(
+        self.holders = ReplicaLocator(
             me="n1",
             voters=lambda: ("n1", "n2", "n3"),
             missing_at=self._missing_at,
@@ -52,17 +52,17 @@ class Cluster:
             registered = c.RegisterNode(node="n2", life="1", slots=1, voter=True)
             await self.node.say(register_node=registered)
             await self.node.say(report_node_death=c.ReportNodeDeath(node="n2", life="1"))
-        addresses = Addresses(self.node.config)
+        addresses = MemberAddresses(self.node.config)
         members = tuple(
             Member(f"n{number}", f"a:{number}", "b") for number in ((1, 3) if is_out else (1, 2, 3))
         )
         addresses.follow(Configuration(members))
-        actions = ClusterActions(
+        actions = MembershipActions(
             config=self.node.config,
             forwarder=self.node.forwarder,
             state=lambda: self.node.state,
             addresses=addresses,
-            holders=self.holders,
+            replica_locator=self.holders,
             change=self._change,
             leader=lambda: "n1",
         )
@@ -71,10 +71,10 @@ class Cluster:
     async def drain(self) -> None:
         await self.node.say(register_node=c.RegisterNode(node="n2", life="1", slots=1))
         node = self.node
-        actions = NodeActions(
+        actions = DrainActions(
             forwarder=node.forwarder,
             state=lambda: node.state,
-            holders=self.holders,
+            replica_locator=self.holders,
             limits=node.limits,
         )
         await actions.drain(ADMIN, "n2", {}, within_s=5)
@@ -158,7 +158,7 @@ async def test_a_voter_that_ended_when_it_was_out_leaves_at_the_second_try(node:
 async def test_the_last_word_of_what_has_ended_there_is_waited_for(
     node: OneNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(cluster_actions, "_PAUSE_S", 0.001)
+    monkeypatch.setattr(membership, "_PAUSE_S", 0.001)
     cluster = Cluster(node, frozenset())
     key = KeyName("test", ProcessName("orders"), "a")
     cluster.straggler = Straggler(ExecutionId("e1"), key, Token(1), NodeId("n2"), 0, 0)
@@ -169,7 +169,7 @@ async def test_the_last_word_of_what_has_ended_there_is_waited_for(
 async def test_a_voter_that_is_silent_for_a_moment_keeps_nobody_from_leaving(
     node: OneNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(cluster_actions, "_PAUSE_S", 0.001)
+    monkeypatch.setattr(membership, "_PAUSE_S", 0.001)
     cluster = Cluster(node, frozenset())
     cluster.refusals = [QuorumAtRisk("n3 does not answer")]
     assert await cluster.leave() == {"node": "n2", "left": True}
@@ -178,7 +178,7 @@ async def test_a_voter_that_is_silent_for_a_moment_keeps_nobody_from_leaving(
 async def test_a_voter_that_stays_silent_is_told(
     node: OneNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(cluster_actions, "_PATIENT_SHARE", 0.0)
+    monkeypatch.setattr(membership, "_GRACE_FRACTION", 0.0)
     cluster = Cluster(node, frozenset())
     cluster.refusals = [QuorumAtRisk("n3 does not answer")] * 1_000
     with pytest.raises(QuorumAtRisk):

@@ -4,14 +4,14 @@ from typing import Any
 
 import pytest
 
-from molecule.model import payload
-from molecule.model.disk import Level
 from molecule.model.document import Document
+from molecule.model.encoding import payload
 from molecule.model.errors import Conflict, InvalidInput, NotFound, Purged, WrongState
-from molecule.model.ids import DocumentId, ExecutionId
-from molecule.model.retention import RetentionClass
-from molecule.node import rows
-from molecule.node.purges import Purges
+from molecule.model.naming.ids import DocumentId, ExecutionId
+from molecule.model.runtime.disk_usage import DiskPressure
+from molecule.model.runtime.retention_classes import RetentionClass
+from molecule.node.replication import storage_rows
+from molecule.node.retention.purger import Purger
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from tests.adapters.node.doors import Doors
@@ -213,7 +213,9 @@ async def test_a_letter_whose_execution_is_forgotten_can_only_be_discarded(doors
     await node.say(
         purge_ended=c.PurgeEnded(epoch=node.state.epoch, slice_max=9, horizons=[horizon])
     )
-    node.store.stage(rows.snapshot(node.replica._machine.take_dirty()))  # a flush by hand
+    node.store.stage(
+        storage_rows.snapshot_batch(node.replica._machine.take_dirty())
+    )  # a flush by hand
     await node.store.flush()
     await node.store.sweep(node.state.horizons, limit=9)
     with pytest.raises(Purged, match="submit its document anew"):
@@ -224,7 +226,7 @@ async def test_a_letter_whose_execution_is_forgotten_can_only_be_discarded(doors
 async def test_settled_letters_alone_make_a_purge_due(doors: Doors) -> None:
     node = doors.node
     (letter,) = await left(node, "e1", 1)
-    purges = Purges(
+    purges = Purger(
         state=lambda: node.state,
         store=node.store,
         propose=lambda _: pytest.fail("nothing is proposed here"),
@@ -235,9 +237,9 @@ async def test_settled_letters_alone_make_a_purge_due(doors: Doors) -> None:
     await doors.act("discard", letter)
     name = RetentionClass.FAILED_DOCUMENTS
     node.at_ms += node.config.retention.kept_ms(name)
-    assert name not in await purges.due(Level.ROOMY)
+    assert name not in await purges.due(DiskPressure.ROOMY)
     node.at_ms += 1
-    assert name in await purges.due(Level.ROOMY)
+    assert name in await purges.due(DiskPressure.ROOMY)
     horizon = c.Horizon(retention_class=name, before_ms=node.at_ms)
     await node.say(
         purge_ended=c.PurgeEnded(epoch=node.state.epoch, slice_max=9, horizons=[horizon])

@@ -13,8 +13,8 @@ from molecule.model.errors import (
     OutcomeUnknown,
     Unauthenticated,
 )
-from molecule.model.ids import NodeId
-from molecule.node import cluster_actions
+from molecule.model.naming.ids import NodeId
+from molecule.node.actions import membership
 from molecule.rpc import certificates
 from molecule.wire.v1 import commands_pb2 as c
 from tests.adapters.node.doors import Doors
@@ -51,7 +51,7 @@ async def test_a_node_without_the_authoritys_key_says_who_has_it(doors: Doors) -
 
 
 async def test_a_stranger_without_a_token_brings_nothing_into_the_log(doors: Doors) -> None:
-    doors.door._acts.members._config = doors.node.config.model_copy(update={"ca_key": "ca.key"})
+    doors.door._actions.members._config = doors.node.config.model_copy(update={"ca_key": "ca.key"})
     index = doors.node.state.index
     fields = {
         "cluster": doors.node.config.cluster,
@@ -128,9 +128,9 @@ async def test_leadership_is_not_moved_to_who_leads_already(doors: Doors) -> Non
 async def test_a_change_of_members_that_may_be_done_is_not_called_refused(
     doors: Doors, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(cluster_actions, "_PAUSE_S", 0.001)
+    monkeypatch.setattr(membership, "_PAUSE_S", 0.001)
     doors.change_fails = [OutcomeUnknown("the link broke"), NoLeader("none")]
-    members, admin = doors.door._acts.members, Actor(ActorKind.TOKEN, "admin")
+    members, admin = doors.door._actions.members, Actor(ActorKind.TOKEN, "admin")
     with pytest.raises(OutcomeUnknown, match="the last refusal: none"):
         await members.transfer(admin, "n1", within_s=0.2)
     assert len(doors.changes) > 1

@@ -2,9 +2,9 @@
 
 import pytest
 
-from molecule.cluster import item_views
+from molecule.cluster.views import queue_views
 from molecule.model.errors import InvalidInput, NotFound
-from molecule.node.queue_reads import QueueReads
+from molecule.node.queries.queues import QueueQueries
 from tests.unit.cluster.builders import ENVIRONMENT, NOW_MS, Replica
 
 
@@ -20,7 +20,7 @@ def replica() -> Replica:
 
 
 def test_queues_and_lists_are_told_in_numbers(replica: Replica) -> None:
-    collected, parcels = item_views.queues(replica.state, ENVIRONMENT)
+    collected, parcels = queue_views.list_queues(replica.state, ENVIRONMENT)
     assert (collected["collects"], collected["until_ms"]) == ("orders/gather A1", NOW_MS + 5_000)
     told = {name: parcels[name] for name in ("queue", "items", "taken", "oldest_at_ms", "collects")}
     assert told == {
@@ -30,11 +30,11 @@ def test_queues_and_lists_are_told_in_numbers(replica: Replica) -> None:
         "oldest_at_ms": NOW_MS,
         "collects": "",
     }
-    assert item_views.queues(replica.state, "elsewhere") == []
+    assert queue_views.list_queues(replica.state, "elsewhere") == []
 
 
 async def test_items_come_in_pages_with_who_has_them(replica: Replica) -> None:
-    reads = QueueReads(state=lambda: replica.state, page_size_max=100)
+    reads = QueueQueries(state=lambda: replica.state, page_size_max=100)
     first = await reads.items(f"{ENVIRONMENT}/parcels", {"limit": "2"})
     assert [(one["value"], one["execution"]) for one in first["items"]] == [
         ({"n": 1}, "e1"),
@@ -47,7 +47,7 @@ async def test_items_come_in_pages_with_who_has_them(replica: Replica) -> None:
 
 
 async def test_what_is_not_there_is_told(replica: Replica) -> None:
-    reads = QueueReads(state=lambda: replica.state, page_size_max=100)
+    reads = QueueQueries(state=lambda: replica.state, page_size_max=100)
     with pytest.raises(NotFound, match="nothing waits in the queue letters of test"):
         await reads.items(f"{ENVIRONMENT}/letters", {})
     with pytest.raises(InvalidInput, match="cursor"):

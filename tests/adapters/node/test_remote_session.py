@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from molecule.config import Limits
-from molecule.node.peers import RemoteSession
+from molecule.node.services.peer_service import RemoteSession
 from molecule.rpc.local_channel import local_channel
 from molecule.rpc.server import LocalServer
 from molecule.wire.v1 import peer_pb2 as p

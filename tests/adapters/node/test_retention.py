@@ -7,20 +7,20 @@ import pytest
 from structlog.testing import capture_logs
 
 from molecule.access.policy import ADMIN, Actor, ActorKind
-from molecule.cluster.outcome import Outcome
-from molecule.model.disk import DiskReport
+from molecule.cluster.state.outcome import Outcome
 from molecule.model.errors import Forbidden, InvalidInput, Purged, StorageFull
-from molecule.model.ids import NodeId
-from molecule.model.keeping import Headroom, Retention
-from molecule.model.retention import RetentionClass
-from molecule.node.ends import Ends
-from molecule.node.purges import Purges
-from molecule.node.reads import Reads
-from molecule.node.retention_door import RetentionDoor
-from molecule.node.room import Room
-from molecule.node.rows import snapshot
-from molecule.node.sweeper import Sweeper
-from molecule.storage.reserve import Reserve
+from molecule.model.naming.ids import NodeId
+from molecule.model.runtime.disk_usage import DiskReport
+from molecule.model.runtime.retention_classes import RetentionClass
+from molecule.model.settings.storage_settings import Headroom, Retention
+from molecule.node.queries.completion_waiter import CompletionWaiter
+from molecule.node.queries.dispatch import QueryDispatcher
+from molecule.node.replication.storage_rows import snapshot_batch
+from molecule.node.retention.disk_monitor import DiskMonitor
+from molecule.node.retention.operator_api import RetentionApi
+from molecule.node.retention.purger import Purger
+from molecule.node.retention.row_sweeper import RowSweeper
+from molecule.storage.disk_reserve import DiskReserve
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
 from tests.adapters.node.one_node import WITHIN_S, OneNode
@@ -39,15 +39,15 @@ class Keeper:
         self.purged: list[tuple[str, int]] = []
         self.heard = (0, "")
         self.settings = Retention()
-        self.room = Room(
+        self.room = DiskMonitor(
             node="n1",
-            reserve=Reserve(folder, Headroom(reserve_bytes_min=65_536, reserve_percent=0)),
+            reserve=DiskReserve(folder, Headroom(reserve_bytes_min=65_536, reserve_percent=0)),
             settings=Headroom(),
-            heard=lambda: self.heard,
-            on_refused=lambda reason, door: self.refused.append((reason, door)),
+            leader_report=lambda: self.heard,
+            on_rejected=lambda reason, door: self.refused.append((reason, door)),
             on_alarm=self._alarmed,
         )
-        self.purges = Purges(
+        self.purges = Purger(
             state=lambda: node.state,
             store=node.store,
             propose=self._propose,
@@ -55,24 +55,24 @@ class Keeper:
             settings=self.settings,
             limits=node.limits,
         )
-        self.sweeper = Sweeper(
+        self.sweeper = RowSweeper(
             state=lambda: node.state,
             store=node.store,
-            is_scarce=lambda: False,
+            is_disk_low=lambda: False,
             on_full=lambda: None,
             on_purged=lambda name, count: self.purged.append((name, count)),
             limits=node.limits,
         )
         self.disks: dict[NodeId, DiskReport] = {}
-        self.door = RetentionDoor(
+        self.door = RetentionApi(
             state=lambda: node.state,
             store=node.store,
-            purges=self.purges,
-            room=self.room,
+            purger=self.purges,
+            disk_monitor=self.room,
             disks=lambda: self.disks,
             settings=self.settings,
         )
-        self.reads = Reads(
+        self.reads = QueryDispatcher(
             config=node.config,
             state=lambda: node.state,
             store=node.store,
@@ -90,7 +90,7 @@ class Keeper:
 
     async def flush(self) -> None:
         machine = self.node.replica._machine  # a flush by hand
-        self.node.store.stage(snapshot(machine.take_dirty()))
+        self.node.store.stage(snapshot_batch(machine.take_dirty()))
         await self.node.store.flush()
 
     async def complete(self, name: str) -> None:
@@ -174,7 +174,7 @@ async def test_a_purged_execution_says_that_it_was_purged(keeper: Keeper) -> Non
 async def test_a_key_that_outlives_its_execution_tells_how_that_ended(keeper: Keeper) -> None:
     """Called pending, its caller would wait for an end that nobody can tell any more."""
     node = keeper.node
-    ends = Ends(
+    ends = CompletionWaiter(
         replica=node.replica,
         reads=keeper.reads,
         store=node.store,
@@ -216,9 +216,9 @@ async def test_a_process_with_retain_goes_whole_and_says_so(keeper: Keeper) -> N
         environment=deployment.environment, process=deployment.process, version="brief"
     )
     await node.say(activate_version=active)
-    assert await keeper.purges.due_of_processes() == []
+    assert await keeper.purges.due_process_cutoffs() == []
     node.at_ms += 2 * HOUR_MS + 10
-    processes = await keeper.purges.due_of_processes()
+    processes = await keeper.purges.due_process_cutoffs()
     command = c.PurgeEnded(epoch=node.state.epoch, processes=processes)
     await keeper.purges.carry_out(command, {})
     await keeper.sweep()

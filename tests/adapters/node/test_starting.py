@@ -13,7 +13,7 @@ import asyncio, os, signal, sys
 from pathlib import Path
 from molecule.config import NodeConfig
 from molecule.node import __main__ as node
-from molecule.node.opening import Told
+from molecule.node.wiring.startup import LaunchParameters
 
 async def asked_meanwhile(config):
     os.kill(os.getpid(), signal.SIGUSR1)

@@ -15,7 +15,7 @@ from molecule.model.errors import (
     OutcomeUnknown,
     Unauthenticated,
 )
-from molecule.node.proposer import GroupResult
+from molecule.node.replication.proposer import GroupResult
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
 from tests.adapters.node.doors import Call, Doors

@@ -2,13 +2,13 @@
 
 import pytest
 
-from molecule.model.ids import NodeId
-from molecule.node import trigger_health
+from molecule.model.naming.ids import NodeId
+from molecule.node.leader import trigger_health
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
+from tests.adapters.node.monitoring.test_node_metrics import S, Watched
 from tests.adapters.node.one_node import ENVIRONMENT, OneNode
-from tests.adapters.node.test_measures import S, Watched
 
 
 @pytest.fixture
@@ -47,7 +47,7 @@ async def test_triggers_are_shown_as_their_nodes_told_and_moves_are_counted(
                 token=getattr(token, "value", 0),
                 health=health,
             )
-            watched.heard = trigger_health.told({NodeId("n2"): [held]})
+            watched.heard = trigger_health.health_reply({NodeId("n2"): [held]})
             await watched.cluster.look()
     assert watched.figure("trigger_moves_total", process="files") == 1
     assert watched.figure("trigger_state", process="files", state="failing") == 1

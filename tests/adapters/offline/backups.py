@@ -7,18 +7,19 @@ from pathlib import Path
 from typing import Any
 
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.changes import EntryResult
+from molecule.cluster.state.changes import EntryResult
 from molecule.config import Limits, NodeConfig, Peer, TlsFiles
-from molecule.model.ids import Digest
-from molecule.node import backup_file, log_file, rows
-from molecule.node.backup_file import Manifest
-from molecule.node.log_file import LogManifest, PieceName
-from molecule.node.payloads import digest_of
-from molecule.raft import log
-from molecule.raft.journal import Journal
-from molecule.raft.outbox import SnapshotMark
-from molecule.raft.past import Past
-from molecule.storage.snapshot import SnapshotReader
+from molecule.model.naming.ids import Digest
+from molecule.node.backup import file_format, log_segment
+from molecule.node.backup.file_format import Manifest
+from molecule.node.backup.log_segment import LogManifest, SegmentName
+from molecule.node.documents.payload_store import digest_of
+from molecule.node.replication import storage_rows
+from molecule.raft.model.outbox import SnapshotMark
+from molecule.raft.persistence import memory_log
+from molecule.raft.persistence.archive_buffer import ArchiveBuffer
+from molecule.raft.persistence.journal import Journal
+from molecule.storage.snapshot_stream import SnapshotReader
 from molecule.storage.state_store import StateStore
 from molecule.vault.master_keys import MasterKey
 from tests.unit.cluster.builders import NOW_MS, Replica
@@ -50,26 +51,26 @@ class Journaled(StateMachine):
         self.journal = Journal.create(MemoryFiles(), base=SnapshotMark(0, 0))
 
     def apply_entry(self, index: int, term: int, entry: bytes) -> EntryResult:
-        self.journal.add((log.COMMAND + entry, index, term))
+        self.journal.add((memory_log.COMMAND + entry, index, term))
         return super().apply_entry(index, term, entry)
 
 
 class Logged(Replica):
     """A replica with its log."""
 
-    def made(self) -> StateMachine:
+    def sign(self) -> StateMachine:
         return Journaled()
 
     @property
-    def past(self) -> Past:
+    def archive_buffer(self) -> ArchiveBuffer:
         assert isinstance(self.machine, Journaled)
-        return self.machine.journal.past
+        return self.machine.journal.archive_buffer
 
     @property
     def applied_index(self) -> int:
         return self.machine.index
 
-    def hears_leader(self) -> bool:
+    def has_live_leader(self) -> bool:
         """It leads itself."""
         return True
 
@@ -107,11 +108,11 @@ async def archive(
         for one in documents:
             yield digest_of(one), one
 
-    entries = replica.past.behind(above, until=index)
-    at = log_file.stamp(replica.at_ms)
+    entries = replica.archive_buffer.behind(above, until=index)
+    at = log_segment.format_timestamp(replica.at_ms)
     names = {"cluster": "test", "generation": generation, "above": above, "index": index, **told}
-    path = folder / str(PieceName(at=at, **names))
-    sealed = log_file.sealed(manifest, entries, brought(), master_key=KEY)
+    path = folder / str(SegmentName(at=at, **names))
+    sealed = log_segment.encode_segment(manifest, entries, brought(), master_key=KEY)
     path.write_bytes(b"".join([piece async for piece in sealed]))
     return path
 
@@ -120,7 +121,7 @@ async def make(replica: Replica, folder: Path, documents: Sequence[bytes] = ()) 
     """A file with all that this replica and these documents are."""
     folder.mkdir(exist_ok=True)
     store = await StateStore.create(folder / "state.db", limits=LIMITS)
-    store.stage(rows.snapshot(replica.machine.take_dirty()))
+    store.stage(storage_rows.snapshot_batch(replica.machine.take_dirty()))
     await store.flush()
     await store.close()
     reader = await SnapshotReader.open(folder / "state.db", LIMITS)
@@ -144,7 +145,7 @@ async def make(replica: Replica, folder: Path, documents: Sequence[bytes] = ()) 
     )
     path = folder / "one.backup"
     async with aclosing(reader.chunks()) as chunks:
-        sealed = backup_file.sealed(manifest, chunks, document, keep=keep, master_key=KEY)
+        sealed = file_format.encode_backup(manifest, chunks, document, keep=keep, master_key=KEY)
         path.write_bytes(b"".join([piece async for piece in sealed]))
     await reader.close()
     return path

@@ -7,21 +7,21 @@ import pytest
 
 from molecule.config import Limits
 from molecule.model.errors import DamagedData
-from molecule.node import rows
-from molecule.offline import copies
-from molecule.offline.copies import MemoryFiles
-from molecule.raft import log
-from molecule.raft.files import DiskFiles
-from molecule.raft.journal import Journal
-from molecule.raft.outbox import SnapshotMark
-from molecule.raft.recovery import open_journal
-from molecule.raft.settings import Bounds
-from molecule.storage import growth
+from molecule.node.replication import storage_rows
+from molecule.offline import replica_reader
+from molecule.offline.replica_reader import MemoryFiles
+from molecule.raft.model.outbox import SnapshotMark
+from molecule.raft.model.settings import RaftLimits
+from molecule.raft.persistence import memory_log
+from molecule.raft.persistence.disk_files import DiskFiles
+from molecule.raft.persistence.journal import Journal
+from molecule.raft.persistence.recovery import open_journal
+from molecule.storage import disk_usage
 from molecule.storage.state_store import StateStore
-from tests.adapters.offline.test_recovering import survivor
+from tests.adapters.offline.test_survivor_recovery import survivor
 from tests.unit.cluster.builders import Replica
 
-BOUNDS = Bounds(segment_bytes=64 * 1024, reserve_bytes=1024, bytes_kept=0, entries_kept=0)
+BOUNDS = RaftLimits(segment_bytes=64 * 1024, reserve_bytes=1024, bytes_kept=0, entries_kept=0)
 
 
 class Writing:
@@ -36,12 +36,12 @@ class Writing:
         for _ in range(8):
             if not journal.has_room(4_000, 1):
                 self._make_room()
-            journal.add((log.COMMAND + bytes(4_000), journal.last_index + 1, 1))
+            journal.add((memory_log.COMMAND + bytes(4_000), journal.last_index + 1, 1))
             write = journal.take_write()
             assert write is not None
             write.run()
             journal.synced(write.position)
-        journal.cut_below(SnapshotMark(max(journal.last_index - 24, journal.head.index), 1))
+        journal.compact(SnapshotMark(max(journal.last_index - 24, journal.head.index), 1))
         self._make_room()
 
     def _make_room(self) -> None:
@@ -81,7 +81,7 @@ async def test_a_folder_that_lost_its_state_is_told(tmp_path: Path) -> None:
         path.unlink()
     Journal.create(DiskFiles(folder / "journal"), base=SnapshotMark(70, 1), bounds=BOUNDS)
     with pytest.raises(DamagedData, match="lacks the state up to entry 70"):
-        await copies.read(data)
+        await replica_reader.read(data)
 
 
 @pytest.mark.parametrize("is_killed", [False, True])
@@ -92,7 +92,7 @@ async def test_nothing_is_written_beside_the_state(tmp_path: Path, *, is_killed:
     for number in range(9):
         replica.submit(f"e{number}")
     store = await StateStore.create(folder / "state.db", limits=Limits())
-    store.stage(rows.snapshot(replica.machine.take_dirty()))
+    store.stage(storage_rows.snapshot_batch(replica.machine.take_dirty()))
     await store.flush()
     if is_killed:  # what a copy of that moment has, its process has left
         data = shutil.copytree(data, tmp_path / "killed")
@@ -102,7 +102,9 @@ async def test_nothing_is_written_beside_the_state(tmp_path: Path, *, is_killed:
         return {path: path.read_bytes() for path in data.rglob("*") if path.is_file()}
 
     before = content()
-    assert copies.by_state((await copies.read(data)).machine) == {"PENDING": 9}
+    assert replica_reader.count_by_state((await replica_reader.read(data)).machine) == {
+        "PENDING": 9
+    }
     assert content() == before
 
 
@@ -115,9 +117,13 @@ async def test_a_folder_may_have_any_name(tmp_path: Path, name: str) -> None:
     for number in range(9):
         replica.submit(f"e{number}")
     store = await StateStore.create(folder / "state.db", limits=Limits())
-    store.stage(rows.snapshot(replica.machine.take_dirty()))
+    store.stage(storage_rows.snapshot_batch(replica.machine.take_dirty()))
     await store.flush()
-    assert growth.by_process(folder / "state.db", latest=1) == []
-    assert copies.by_state((await copies.read(data)).machine) == {"PENDING": 9}
+    assert disk_usage.usage_by_process(folder / "state.db", latest=1) == []
+    assert replica_reader.count_by_state((await replica_reader.read(data)).machine) == {
+        "PENDING": 9
+    }
     await store.close()
-    assert copies.by_state((await copies.read(data)).machine) == {"PENDING": 9}
+    assert replica_reader.count_by_state((await replica_reader.read(data)).machine) == {
+        "PENDING": 9
+    }

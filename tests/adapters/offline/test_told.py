@@ -13,6 +13,6 @@ async def test_a_full_disk_is_told_without_the_name_of_a_file(
     async def full(_asked: object) -> dict[str, object]:
         raise OSError(errno.ENOSPC, "No space left on device")
 
-    monkeypatch.setattr(offline, "_WORK", {"verify": full})
-    told = await offline._done({"do": "verify"})
+    monkeypatch.setattr(offline, "_OPERATIONS", {"verify": full})
+    told = await offline._dispatch({"do": "verify"})
     assert told == {"error": "No space left on device", "code": "file"}

@@ -5,10 +5,10 @@ from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager
 from pathlib import Path
 
-from molecule.raft.driver import RaftDriver
-from molecule.raft.generation import open_data_folder
-from molecule.raft.outbox import SnapshotMark
-from molecule.raft.settings import Bounds, Timing
+from molecule.raft.model.outbox import SnapshotMark
+from molecule.raft.model.settings import RaftLimits, Timing
+from molecule.raft.runtime.data_directory import open_data_directory
+from molecule.raft.runtime.driver import RaftDriver
 
 
 class Recorder:
@@ -67,12 +67,12 @@ class Member:
     def send(self, peer: str, connection: int, frame: bytes) -> None:
         self.network.deliver(self.name, peer, connection, frame)
 
-    def follow(self, addresses: Mapping[str, str]) -> None:
+    def set_peers(self, addresses: Mapping[str, str]) -> None:
         """Links are made by the tests."""
 
     async def start(self, *, snapshot: SnapshotMark | None = None, birth: str = "") -> None:
         snapshots = Snapshots(self)
-        folder = open_data_folder(
+        folder = open_data_directory(
             self.path,
             cluster="test",
             node=self.name,
@@ -111,10 +111,10 @@ class Network:
     """Links that deliver in order on the next turn of the loop."""
 
     def __init__(
-        self, path: Path, names: str = "abc", *, bounds: Bounds | None = None, scale: float = 1
+        self, path: Path, names: str = "abc", *, bounds: RaftLimits | None = None, scale: float = 1
     ) -> None:
         self.names = tuple(names)
-        self.bounds = bounds or Bounds(segment_bytes=16 * 1024 * 1024)
+        self.bounds = bounds or RaftLimits(segment_bytes=16 * 1024 * 1024)
         self.timing = Timing().scaled(scale)
         self.members = {name: Member(self, name, path / name) for name in names}
         self.links: dict[frozenset[str], int] = {}

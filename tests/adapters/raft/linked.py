@@ -7,23 +7,23 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
 
-from molecule.cli import local_files
+from molecule.cli.local import cluster_folder
 from molecule.config import Limits
 from molecule.config import Timing as LinkTiming
 from molecule.model.errors import MoleculeError
-from molecule.node.snapshots import DriverLinks
-from molecule.raft.configuration import Member
-from molecule.raft.driver import RaftDriver
-from molecule.raft.generation import DataFolder, open_data_folder
-from molecule.raft.outbox import SnapshotMark
-from molecule.raft.settings import Bounds, Timing
-from molecule.rpc.channel import PeerChannels
+from molecule.node.replication.snapshot_transfer import RaftLinkAdapter
+from molecule.raft.model.configuration import Member
+from molecule.raft.model.outbox import SnapshotMark
+from molecule.raft.model.settings import RaftLimits, Timing
+from molecule.raft.runtime.data_directory import DataDirectory, open_data_directory
+from molecule.raft.runtime.driver import RaftDriver
+from molecule.rpc.peer_channels import PeerChannels
 from molecule.rpc.raft_link import RaftLinks
 from molecule.rpc.server import PeerServer
 from tests.adapters.raft.cluster import Recorder, until
 from tests.adapters.rpc.cluster_of_two import live
 
-SMALL = Bounds(
+SMALL = RaftLimits(
     entry_bytes_max=16_384,
     append_bytes_max=65_536,
     segment_bytes=256 * 1024,
@@ -49,10 +49,10 @@ class Node:
     @property
     def member(self) -> Member:
         birth = self.folder.identity.birth
-        return Member(self.name, self.site.addresses[self.name], birth)
+        return Member(self.name, self.cluster.addresses[self.name], birth)
 
     async def start(self) -> None:
-        self.folder: DataFolder = open_data_folder(
+        self.folder: DataDirectory = open_data_directory(
             self.path,
             cluster="flights",
             node=self.name,
@@ -82,7 +82,7 @@ class Node:
             on_installed=lambda _: self.installed.set(),
             bounds=SMALL,
         )
-        self.links.attach(DriverLinks(self.driver))
+        self.links.attach(RaftLinkAdapter(self.driver))
         self.server = PeerServer(self.site.addresses[self.name], live(self.name), limits=limits)
         self.links.register(self.server)
         await self.driver.start()
@@ -156,7 +156,7 @@ class Site:
 
     def __init__(self, path: Path, names: tuple[str, ...], founders: tuple[str, ...]) -> None:
         self.path, self.founders = path, founders
-        ports = local_files.free_ports(len(names), first=None)
+        ports = cluster_folder.free_ports(len(names), first=None)
         self.addresses = {
             name: f"127.0.0.1:{port}" for name, port in zip(names, ports, strict=True)
         }
@@ -174,7 +174,7 @@ class Site:
         """Whoever leads with a majority."""
         async with asyncio.timeout(120):
             while True:
-                node = self._leading()
+                node = self._leader()
                 if node is not None:
                     with contextlib.suppress(MoleculeError):
                         await node.driver.barrier()

@@ -8,17 +8,17 @@ from pathlib import Path
 import pytest
 
 from molecule.model.errors import NoLeader, StorageFull
-from molecule.raft import disk_work
-from molecule.raft.files import DiskFiles
+from molecule.raft.persistence.disk_files import DiskFiles
+from molecule.raft.runtime import disk_tasks
 from tests.adapters.raft.cluster import Member, Network, until
-from tests.adapters.raft.test_driver import SMALL
+from tests.adapters.raft.runtime.test_driver import SMALL
 
 ENTRY = bytes(4_000)
 
 
 @pytest.fixture(autouse=True)
 def patience(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(disk_work, "_ROOM_SECONDS", 60.0)
+    monkeypatch.setattr(disk_tasks, "_ALLOCATION_WAIT_SECONDS", 60.0)
 
 
 async def a_leader(path: Path) -> tuple[Network, Member]:

@@ -6,7 +6,7 @@ from xml.etree import ElementTree as ET
 import pytest
 
 from molecule.cli import main
-from molecule.cli.scaffold import _TRIGGERS
+from molecule.cli.authoring.scaffold import _TRIGGERS
 
 
 @pytest.fixture(autouse=True)

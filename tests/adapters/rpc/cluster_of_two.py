@@ -14,7 +14,7 @@ from molecule.rpc import certificates
 from molecule.rpc.certificates import Credentials, KeyPair
 from molecule.rpc.identity import Identity, caller
 from molecule.rpc.server import PeerServer
-from molecule.rpc.tls import Admit, LiveCredentials, everybody
+from molecule.rpc.tls import Admit, LiveCredentials, admit_all
 
 CLUSTER = "flights"
 LIMITS = Limits()
@@ -96,7 +96,7 @@ class Echo:
 
 @asynccontextmanager
 async def serving(
-    echo: Echo, node: str = "n1", *, admit: Admit = everybody, address: str = "127.0.0.1:0"
+    echo: Echo, node: str = "n1", *, admit: Admit = admit_all, address: str = "127.0.0.1:0"
 ) -> AsyncIterator[PeerServer]:
     server = PeerServer(address, live(node), limits=LIMITS, admit=admit)
     server.register(echo.add_to, echo)

@@ -6,10 +6,10 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from typing import Any
 
-from molecule.cli import local_files
+from molecule.cli.local import cluster_folder
 from molecule.config import Limits, Timing
-from molecule.raft.configuration import Configuration, decode_placed
-from molecule.rpc.channel import PeerChannels
+from molecule.raft.model.configuration import Configuration, decode_with_index
+from molecule.rpc.peer_channels import PeerChannels
 from molecule.rpc.raft_link import RaftLinks
 from molecule.rpc.server import PeerServer
 from molecule.wire.v1 import peer_link_pb2
@@ -38,7 +38,7 @@ class Told:
 
     def _note(self, *event: Any) -> None:
         self.events.append(event)
-        self.changed.set()
+        self.on_configuration.set()
 
     def link_up(self, peer: str, connection: int) -> None:
         self._note("up", peer, connection)
@@ -54,14 +54,14 @@ class Told:
     ) -> bool:
         taken = [chunk async for chunk in chunks] if self.takes_chunks else []
         self.snapshots.append((peer, first.index, first.term, taken))
-        self.configurations.append(decode_placed(first.configuration))
+        self.configurations.append(decode_with_index(first.configuration))
         return self.snapshot_answer
 
     async def until(self, holds: Callable[[], bool]) -> None:
         async with asyncio.timeout(WAIT_S):
             while not holds():
-                self.changed.clear()
-                await self.changed.wait()
+                self.on_configuration.clear()
+                await self.on_configuration.wait()
 
     async def until_event(self, *event: Any) -> None:
         await self.until(lambda: event in self.events)
@@ -80,7 +80,7 @@ class Voter:
 
 
 def free_ports() -> dict[str, int]:
-    return dict(zip(("n1", "n2", "n3"), local_files.free_ports(3, first=None), strict=True))
+    return dict(zip(("n1", "n2", "n3"), cluster_folder.free_ports(3, first=None), strict=True))
 
 
 class World:

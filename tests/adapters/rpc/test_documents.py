@@ -17,9 +17,9 @@ from molecule.model.errors import (
     StorageFull,
 )
 from molecule.rpc import errors
-from molecule.rpc.channel import PeerChannels
 from molecule.rpc.documents import DocumentsClient, DocumentsService, MayCall, MayWrite
 from molecule.rpc.identity import Identity
+from molecule.rpc.peer_channels import PeerChannels
 from molecule.rpc.server import PeerServer
 from molecule.wire.v1 import peer_documents_pb2
 from molecule.wire.v1.peer_documents_pb2_grpc import PeerDocumentsStub
@@ -39,7 +39,7 @@ class Kept:
         self.documents: dict[str, bytes] = {}
         self.pinned: set[str] = set()
 
-    async def put_named(self, digest: str, payload: bytes) -> object:
+    async def put_with_digest(self, digest: str, payload: bytes) -> object:
         if digest_of(payload) != digest:
             raise InvalidInput("the bytes have another digest")
         self.documents[digest] = payload
@@ -121,7 +121,7 @@ async def test_only_work_that_was_accepted_has_its_room_out_of_the_reserve(
     async def full(*_: object) -> None:
         raise StorageFull("the disk is full")
 
-    monkeypatch.setattr(Kept, "put_named", full)
+    monkeypatch.setattr(Kept, "put_with_digest", full)
     asked = list[str]()
     async with documents(on_full=lambda: asked.append("reserve")) as (_, client, _):
         with pytest.raises(StorageFull):
@@ -178,7 +178,7 @@ async def test_old_owner_that_is_still_sending_learns_why_it_is_refused() -> Non
         heard.append("all")
 
     async with documents(may=refuse) as (_, _, stub):
-        with pytest.raises(StaleToken), errors.translated():
+        with pytest.raises(StaleToken), errors.translate_errors():
             await stub.Put(parts())
     assert heard == ["all"]
 

@@ -20,7 +20,7 @@ from molecule.model.errors import (
     Unavailable,
 )
 from molecule.rpc import errors
-from molecule.rpc.channel import PeerChannels
+from molecule.rpc.peer_channels import PeerChannels
 from molecule.rpc.server import PeerServer
 from tests.adapters.rpc.cluster_of_two import LIMITS, Echo, live, say, serving
 
@@ -47,13 +47,13 @@ def told(error: MoleculeError) -> dict[str, Any]:
 
 
 async def collect(channel: Any, received: list[bytes]) -> None:
-    with errors.translated():
+    with errors.translate_errors():
         async for part in channel.stream_stream("/echo/Stream")(iter((b"a", b"b"))):
             received.append(part)  # noqa: PERF401  # a comprehension would lose them at the error
 
 
 def test_table_holds_every_class_once() -> None:
-    found = errors.classes()
+    found = errors.classes_by_code()
     assert len(found) == len(set(found.values())) >= 25
     assert all(issubclass(error, MoleculeError) for error in found.values())
 
@@ -61,7 +61,7 @@ def test_table_holds_every_class_once() -> None:
 def of_the_tree() -> list[type[MoleculeError]]:
     """The classes that travel between nodes; other packages derive their own, which never do."""
     home = MoleculeError.__module__
-    return [found for found in errors.classes().values() if found.__module__ == home]
+    return [found for found in errors.classes_by_code().values() if found.__module__ == home]
 
 
 @pytest.mark.parametrize("found", of_the_tree(), ids=lambda found: found.__name__)
@@ -70,7 +70,7 @@ async def test_error_arrives_as_it_left_by_call_and_by_stream(found: type[Molecu
     async with serving(Echo(sent)) as server:
         channels = PeerChannels(live("n2"), limits=LIMITS)
         channel = channels.to("n1", f"127.0.0.1:{server.port}")
-        with pytest.raises(MoleculeError) as single, errors.translated():
+        with pytest.raises(MoleculeError) as single, errors.translate_errors():
             await say(channel)
         received: list[bytes] = []
         with pytest.raises(MoleculeError) as stream:
@@ -96,7 +96,7 @@ async def test_status_is_for_clients_that_do_not_know_the_tree() -> None:
 async def test_ordinary_exception_is_internal_and_says_nothing_of_itself(error: Exception) -> None:
     async with serving(Echo(error)) as server:
         channels = PeerChannels(live("n2"), limits=LIMITS)
-        with pytest.raises(MoleculeError) as raised, errors.translated():
+        with pytest.raises(MoleculeError) as raised, errors.translate_errors():
             await say(channels.to("n1", f"127.0.0.1:{server.port}"))
         await channels.close()
     assert (raised.value.code, raised.value.facts) == ("internal", {})
@@ -112,7 +112,7 @@ async def test_broken_invariant_is_told_to_the_node() -> None:
     server.register(echo.add_to, echo)
     await server.start()
     channels = PeerChannels(live("n2"), limits=LIMITS)
-    with pytest.raises(MoleculeError), errors.translated():
+    with pytest.raises(MoleculeError), errors.translate_errors():
         await say(channels.to("n1", f"127.0.0.1:{server.port}"))
     await channels.close()
     await server.stop()
@@ -123,7 +123,7 @@ async def test_node_that_is_not_there_is_definite() -> None:
     async with serving(Echo()) as server:
         port = server.port
     channels = PeerChannels(live("n2"), limits=LIMITS)
-    with pytest.raises(Unavailable) as raised, errors.translated():
+    with pytest.raises(Unavailable) as raised, errors.translate_errors():
         await say(channels.to("n1", f"127.0.0.1:{port}"))
     await channels.close()
     assert (type(raised.value), raised.value.definite) == (Unavailable, True)
@@ -143,7 +143,7 @@ async def test_link_that_breaks_during_a_call_leaves_the_outcome_unknown() -> No
         call = asyncio.ensure_future(say(channels.to("n1", f"127.0.0.1:{server.port}")))
         await entered.wait()
         await server.stop()
-        with pytest.raises(OutcomeUnknown), errors.translated():
+        with pytest.raises(OutcomeUnknown), errors.translate_errors():
             await call
         await channels.close()
 
@@ -185,7 +185,7 @@ async def test_time_that_runs_out_is_not_definite() -> None:
     async with serving(Slow()) as server:
         channels = PeerChannels(live("n2"), limits=LIMITS)
         channel = channels.to("n1", f"127.0.0.1:{server.port}")
-        with pytest.raises(DeadlineExceeded), errors.translated():
+        with pytest.raises(DeadlineExceeded), errors.translate_errors():
             await channel.unary_unary("/echo/Single")(b"word", timeout=0.2)
         await channels.close()
 
@@ -194,7 +194,7 @@ async def test_facts_too_large_for_metadata_are_left_out_and_the_error_still_arr
     sent = MoleculeError("m" * 100_000, blob="x" * 1_000_000)
     async with serving(Echo(sent)) as server:
         channels = PeerChannels(live("n2"), limits=LIMITS)
-        with pytest.raises(MoleculeError) as raised, errors.translated():
+        with pytest.raises(MoleculeError) as raised, errors.translate_errors():
             await say(channels.to("n1", f"127.0.0.1:{server.port}"))
         await channels.close()
     assert (raised.value.facts, raised.value.message) == ({}, "m" * 1024)

@@ -33,7 +33,7 @@ async def listening(path: Path, echo: Echo | None = None) -> AsyncIterator[Echo]
 async def said(path: Path, secret: str = SECRET) -> bytes:
     channel = local_channel(path, secret=secret, role="worker", name="w1", limits=LIMITS)
     async with channel:
-        with errors.translated():
+        with errors.translate_errors():
             return await say(channel)
 
 

@@ -11,11 +11,11 @@ from typing import Any
 import grpc
 import pytest
 
-from molecule.model import shortages
 from molecule.model.errors import InvalidConfig, Unavailable
+from molecule.model.runtime import resource_shortages
 from molecule.rpc import certificates, tls
 from molecule.rpc.certificates import Credentials
-from molecule.rpc.channel import PeerChannels
+from molecule.rpc.peer_channels import PeerChannels
 from molecule.rpc.server import PeerServer
 from molecule.rpc.tls import LiveCredentials, probe
 from tests.adapters.rpc.cluster_of_two import (
@@ -131,7 +131,7 @@ def test_certificates_of_the_last_callers_are_remembered_and_not_of_all_there_ev
             "x509_pem_cert": [b"its certificate"],
         }
         context = SimpleNamespace(auth_context=lambda told=told: told)
-        tls.proved(context, cluster="flights", admit=tls.everybody, seen=seen)
+        tls.authenticate_peer(context, cluster="flights", admit=tls.admit_all, seen=seen)
     assert len(seen) == tls._SEEN_MAX
     assert "pod9" not in seen
     assert "pod10" in seen
@@ -215,7 +215,9 @@ async def test_address_that_cannot_be_used_is_named(address: str, why: str) -> N
         async with serving(Echo(), address=address):
             pass
     # It may come with a network that is still starting.
-    assert shortages.may_pass(refused.value) or why != "Cannot assign requested address"
+    assert (
+        resource_shortages.is_transient(refused.value) or why != "Cannot assign requested address"
+    )
 
 
 async def test_new_certificate_is_shown_without_a_restart_and_open_channels_live_on() -> None:

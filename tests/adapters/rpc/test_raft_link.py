@@ -10,9 +10,9 @@ import grpc
 import pytest
 
 from molecule.config import Limits
-from molecule.raft.configuration import Configuration, Member
-from molecule.rpc.channel import PeerChannels
+from molecule.raft.model.configuration import Configuration, Member
 from molecule.rpc.frame_queue import FrameQueue
+from molecule.rpc.peer_channels import PeerChannels
 from molecule.wire.v1 import peer_link_pb2
 from molecule.wire.v1.peer_link_pb2_grpc import PeerLinkStub
 from tests.adapters.rpc.cluster_of_two import live

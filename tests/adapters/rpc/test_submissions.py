@@ -19,7 +19,7 @@ from molecule.model.errors import (
 from molecule.rpc import submissions
 from molecule.rpc.local_channel import local_channel
 from molecule.rpc.server import LocalServer
-from molecule.rpc.submissions import SubmissionCalls
+from molecule.rpc.submissions import SubmissionClient
 from molecule.wire.v1 import door_pb2 as d
 from molecule.wire.v1.submissions_pb2 import SubmitAnswerBatch, SubmitCall, SubmitCallBatch
 from molecule.wire.v1.submissions_pb2_grpc import SubmissionsStub, add_SubmissionsServicer_to_server
@@ -76,9 +76,9 @@ async def node(tmp_path: Path) -> Node:
 
 
 @pytest.fixture
-async def calls(node: Node) -> AsyncIterator[SubmissionCalls]:
+async def calls(node: Node) -> AsyncIterator[SubmissionClient]:
     channel = local_channel(node.path, secret=SECRET, role="gateway", name="n1", limits=Limits())
-    calls = SubmissionCalls(SubmissionsStub(channel), Limits(), as_it_came)
+    calls = SubmissionClient(SubmissionsStub(channel), Limits(), as_it_came)
     running = asyncio.ensure_future(calls.run())
     yield calls
     running.cancel()
@@ -87,7 +87,7 @@ async def calls(node: Node) -> AsyncIterator[SubmissionCalls]:
 
 
 async def test_each_call_gets_its_own_answer_over_one_stream(
-    node: Node, calls: SubmissionCalls
+    node: Node, calls: SubmissionClient
 ) -> None:
     server = await node.start()
     asked = [
@@ -101,7 +101,7 @@ async def test_each_call_gets_its_own_answer_over_one_stream(
 
 
 async def test_an_error_comes_back_as_it_was_raised_and_the_stream_goes_on(
-    node: Node, calls: SubmissionCalls
+    node: Node, calls: SubmissionClient
 ) -> None:
     server = await node.start()
     with pytest.raises(NotFound) as found:
@@ -116,7 +116,7 @@ async def test_an_error_comes_back_as_it_was_raised_and_the_stream_goes_on(
 
 
 async def test_a_caller_that_goes_away_is_given_up_by_the_node(
-    node: Node, calls: SubmissionCalls
+    node: Node, calls: SubmissionClient
 ) -> None:
     server = await node.start()
     asking = asyncio.ensure_future(calls.submit(d.SubmitRequest(process="stuck"), timeout_s=30))
@@ -127,7 +127,7 @@ async def test_a_caller_that_goes_away_is_given_up_by_the_node(
 
 
 async def test_a_call_that_is_not_answered_in_time_is_given_up_too(
-    node: Node, calls: SubmissionCalls
+    node: Node, calls: SubmissionClient
 ) -> None:
     server = await node.start()
     timeout_s = 0.1
@@ -157,7 +157,7 @@ async def test_calls_that_are_given_up_before_they_began_leave_room_for_others(n
 
 
 async def test_nobody_knows_what_became_of_a_call_whose_stream_broke(
-    node: Node, calls: SubmissionCalls
+    node: Node, calls: SubmissionClient
 ) -> None:
     server = await node.start()
     asking = asyncio.ensure_future(calls.submit(d.SubmitRequest(process="stuck"), timeout_s=30))
@@ -171,6 +171,6 @@ async def test_nobody_knows_what_became_of_a_call_whose_stream_broke(
     assert node.streams == 2
 
 
-async def test_without_a_node_process_a_call_is_refused_for_sure(calls: SubmissionCalls) -> None:
+async def test_without_a_node_process_a_call_is_refused_for_sure(calls: SubmissionClient) -> None:
     with pytest.raises(Unavailable):
         await calls.submit(d.SubmitRequest(process="echo"), timeout_s=30)

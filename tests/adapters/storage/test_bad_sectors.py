@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from molecule.model.errors import Unavailable
-from molecule.model.ids import Digest
-from molecule.node.payloads import Payloads
-from molecule.storage.documents import DocumentStore
-from tests.adapters.storage.test_documents import LARGE, LIMITS, Clock, digest_of, file_of
+from molecule.model.naming.ids import Digest
+from molecule.node.documents.payload_store import PayloadStore
+from molecule.storage.document_store import DocumentStore
+from tests.adapters.storage.test_document_store import LARGE, LIMITS, Clock, digest_of, file_of
 
 DIGEST = Digest(digest_of(LARGE))
 
@@ -32,14 +32,14 @@ async def store(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterato
     await made.close()
 
 
-def of(store: DocumentStore, elsewhere: bytes | None) -> Payloads:
+def of(store: DocumentStore, elsewhere: bytes | None) -> PayloadStore:
     async def get_from(_voter: str, _digest: Digest) -> bytes | None:
         return elsewhere
 
     async def put_at(_voter: str, _content: bytes, _execution: str, _token: int) -> None:
         return None
 
-    return Payloads(
+    return PayloadStore(
         me="n1",
         voters=lambda: ("n1", "n2", "n3"),
         documents=store,

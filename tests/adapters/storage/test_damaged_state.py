@@ -197,7 +197,7 @@ def test_a_new_file_of_which_a_part_is_still_in_its_journal_gets_no_name(tmp_pat
     """On a disk that is almost full SQLite leaves it there, and says nothing when it closes."""
     making, path = tmp_path / "state.db.creating", tmp_path / "state.db"
     with closing(sqlite3.connect(making, isolation_level=None)) as connection:
-        schema.build(connection)
+        schema.create_tables(connection)
         with pytest.raises(StorageFull):
             schema.publish(making, path)
     assert not path.exists()

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from molecule.model.errors import DiskFailed, StorageFull
-from molecule.storage.documents import DocumentStore
-from molecule.storage.lock import FolderLock
-from tests.adapters.storage.test_documents import (
+from molecule.storage.directory_lock import DirectoryLock
+from molecule.storage.document_store import DocumentStore
+from tests.adapters.storage.test_document_store import (
     HOUR_MS,
     LARGE,
     LIMITS,
@@ -118,4 +118,4 @@ def test_a_lock_that_finds_no_room_now_may_find_it_later(
 
     monkeypatch.setattr(os, "open", refuse)
     with pytest.raises((StorageFull, DiskFailed)):
-        FolderLock.take(tmp_path)
+        DirectoryLock.take(tmp_path)

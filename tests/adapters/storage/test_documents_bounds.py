@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from molecule.model.errors import DiskFailed
-from molecule.storage.documents import DocumentStore
-from tests.adapters.storage.test_documents import (
+from molecule.storage.document_store import DocumentStore
+from tests.adapters.storage.test_document_store import (
     LARGE,
     LIMITS,
     SMALL,

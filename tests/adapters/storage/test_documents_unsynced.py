@@ -13,8 +13,8 @@ import pytest
 
 from molecule.model.errors import DiskFailed, StorageFull
 from molecule.storage import schema
-from molecule.storage.documents import DocumentStore
-from tests.adapters.storage.test_documents import LARGE, LIMITS, SMALL, Clock
+from molecule.storage.document_store import DocumentStore
+from tests.adapters.storage.test_document_store import LARGE, LIMITS, SMALL, Clock
 
 
 @pytest.fixture
@@ -47,7 +47,7 @@ async def test_who_waits_behind_a_sync_that_failed_is_promised_nothing(
         is_queued.wait()
         raise OSError(errno.EIO, f"Input/output error: {path}")
 
-    monkeypatch.setattr(schema, "sync_folder", sync)
+    monkeypatch.setattr(schema, "sync_directory", sync)
     first = asyncio.create_task(store.put(LARGE))
     await asyncio.to_thread(syncing.wait)
     behind = asyncio.create_task(store.pin([small.digest]))
@@ -72,6 +72,6 @@ async def test_a_new_folder_is_durable_also_when_the_first_file_had_no_room_in_i
         with pytest.raises(StorageFull):
             await store.put(first)
     synced: list[Path] = []
-    monkeypatch.setattr(schema, "sync_folder", synced.append)
+    monkeypatch.setattr(schema, "sync_directory", synced.append)
     await store.put(second)
     assert tmp_path / "documents" in synced

@@ -9,7 +9,7 @@ import pytest
 
 from molecule.config import Limits
 from molecule.model.errors import Unavailable
-from molecule.storage import snapshot
+from molecule.storage import snapshot_stream
 from molecule.storage.state_store import StateStore
 from tests.adapters.storage.builders import a_payload, a_row, marked
 
@@ -35,7 +35,7 @@ async def _grow(store: StateStore) -> None:
 async def test_a_copy_that_hangs_does_not_fill_a_scarce_disk(
     store: StateStore, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(snapshot, "_SPARED", LARGE)
+    monkeypatch.setattr(snapshot_stream, "_WAL_BYTES_TOLERATED", LARGE)
     journal = tmp_path / "state.db-wal"
     async with store.snapshot() as reader, aclosing(reader.chunks()) as chunks:
         for _ in range(2):
@@ -55,7 +55,7 @@ async def test_a_copy_goes_on_while_little_waits_for_its_end_or_there_is_room(
         await anext(chunks)
         await _grow(store)
         await store.shrink(pages=1, keep_percent=0)
-        monkeypatch.setattr(snapshot, "_SPARED", LARGE)
+        monkeypatch.setattr(snapshot_stream, "_WAL_BYTES_TOLERATED", LARGE)
         await store.shrink(pages=1, keep_percent=10)
         assert len([chunk async for chunk in chunks]) > 1
 

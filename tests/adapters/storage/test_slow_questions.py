@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from molecule.config import Limits
-from molecule.storage import queries, sweeping
+from molecule.storage import retention_sql, sql_queries
 from molecule.storage.rows import HistoryQuery
 from molecule.storage.state_store import StateStore
 from tests.adapters.storage.builders import a_payload, marked
@@ -35,8 +35,8 @@ async def test_work_does_not_wait_for_them(
 
     for reader in store._readers:
         await reader.create_function("slowly", 0, slowly)
-    monkeypatch.setattr(sweeping, "USAGE", "SELECT 'history', 0, 0 WHERE slowly()")
-    monkeypatch.setattr(queries, "history", lambda *_: ("SELECT 1 WHERE slowly()", ()))
+    monkeypatch.setattr(retention_sql, "USAGE", "SELECT 'history', 0, 0 WHERE slowly()")
+    monkeypatch.setattr(sql_queries, "history", lambda *_: ("SELECT 1 WHERE slowly()", ()))
 
     def ask() -> asyncio.Future[object]:
         told = store.usage() if question == "usage" else store.history(HistoryQuery(), limit=1)

@@ -12,7 +12,7 @@ import pytest
 
 from molecule.config import Limits
 from molecule.model.errors import BrokenInvariant, InvalidInput, LimitExceeded
-from molecule.storage import queries, schema
+from molecule.storage import schema, sql_queries
 from molecule.storage.rows import EMPTY_MARK, Batch, DeadLetterQuery, HistoryQuery, SnapshotRow
 from molecule.storage.state_store import StateStore
 from tests.adapters.storage.builders import (
@@ -122,7 +122,8 @@ async def test_payloads_are_read_together_wherever_they_are(store: StateStore) -
 
 
 @pytest.mark.parametrize(
-    "question", [queries.PAYLOAD, queries.payloads(3), queries.HISTORY_ONE, queries.TIMELINE]
+    "question",
+    [sql_queries.PAYLOAD, sql_queries.payloads(3), sql_queries.HISTORY_ONE, sql_queries.TIMELINE],
 )
 def test_what_is_asked_for_one_execution_is_found_by_an_index(
     question: str, tmp_path: Path

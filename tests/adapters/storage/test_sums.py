@@ -8,10 +8,10 @@ import pytest
 
 from molecule.config import Limits
 from molecule.model.errors import DamagedData
-from molecule.model.retention import RetentionClass
+from molecule.model.runtime.retention_classes import RetentionClass
 from molecule.storage import schema
 from molecule.storage.rows import DeadLetterQuery, HistoryQuery
-from molecule.storage.snapshot import SnapshotSink
+from molecule.storage.snapshot_stream import SnapshotSink
 from molecule.storage.state_store import StateStore
 from tests.adapters.storage.builders import a_letter, an_end, an_event, marked
 
@@ -49,7 +49,7 @@ async def as_before_sums(path: Path) -> Path:
     """The same file as version 1 wrote it, a sweep begun."""
     await with_ends(path)
     with closing(sqlite3.connect(path)) as connection:
-        for table in schema.SUMS_ADDED:
+        for table in schema.TABLES_WITH_ADDED_CHECKSUM:
             connection.execute(f"ALTER TABLE {table} DROP COLUMN sum")
         connection.execute("UPDATE meta SET value = 1 WHERE name='schema'")
         connection.execute("INSERT INTO meta VALUES ('swept/timelines/', '1000/e0')")
@@ -137,7 +137,7 @@ async def test_a_snapshot_of_a_node_from_before_there_were_sums_is_taken(
     path = await with_ends(tmp_path / "state.db")
     store = await StateStore.open(path, limits=LIMITS)
     tables = {
-        table: columns[:-1] if table in schema.SUMS_ADDED else columns
+        table: columns[:-1] if table in schema.TABLES_WITH_ADDED_CHECKSUM else columns
         for table, columns in schema.TABLES.items()
     }
     with monkeypatch.context() as older:

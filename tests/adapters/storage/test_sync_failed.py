@@ -43,7 +43,7 @@ def test_the_journal_is_written_and_synced_again_before_it_is_read(
 
     with monkeypatch.context() as patch:
         patch.setattr(os, "fsync", sync)
-        schema.write_journal_again(database)
+        schema.rewrite_wal(database)
 
     ((path, written_at),) = synced
     assert path == journal
@@ -55,14 +55,14 @@ def test_opening_begins_with_it(database: Path, monkeypatch: pytest.MonkeyPatch)
     def refuse(_: Path) -> None:
         raise OSError(5, "Input/output error")
 
-    monkeypatch.setattr(schema, "write_journal_again", refuse)
+    monkeypatch.setattr(schema, "rewrite_wal", refuse)
     with pytest.raises(DamagedData, match="Input/output error"):
         schema.check(database)
 
 
 def test_a_database_without_a_journal_needs_nothing(tmp_path: Path) -> None:
     schema.create(tmp_path / "state.db")
-    schema.write_journal_again(tmp_path / "state.db")
+    schema.rewrite_wal(tmp_path / "state.db")
     assert not (tmp_path / "state.db-wal").exists()
 
 
@@ -76,7 +76,7 @@ def test_a_journal_that_has_grown_large_is_not_held_in_memory(tmp_path: Path) ->
         file.write(b"last")
     tracemalloc.start()
     try:
-        schema.write_journal_again(tmp_path / "state.db")
+        schema.rewrite_wal(tmp_path / "state.db")
         _, most = tracemalloc.get_traced_memory()
     finally:
         tracemalloc.stop()
@@ -88,9 +88,9 @@ def test_a_journal_that_has_grown_large_is_not_held_in_memory(tmp_path: Path) ->
 
 
 def test_all_of_it_is_written_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(schema, "_PIECE_BYTES", 1_000)
+    monkeypatch.setattr(schema, "_CHUNK_BYTES", 1_000)
     journal = tmp_path / "state.db-wal"
     before = os.urandom(3_500)
     journal.write_bytes(before)
-    schema.write_journal_again(tmp_path / "state.db")
+    schema.rewrite_wal(tmp_path / "state.db")
     assert journal.read_bytes() == before

@@ -14,9 +14,15 @@ from pathlib import Path
 
 import pytest
 
-from molecule.cli.waiting import until
+from molecule.cli.client.polling import poll_until
 from molecule.component import registry
-from molecule.forked import Child, Forked, Orphans, Starter, adopt_orphans
+from molecule.supervisor.child_starter import (
+    Child,
+    ChildStarter,
+    ForkedChild,
+    OrphanReaper,
+    adopt_orphans,
+)
 
 PATIENCE_S = 120
 SERVER = (sys.executable, "-m", "molecule.forkserver", "n1", "/data/of/n1")
@@ -49,15 +55,15 @@ def modules(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
 
 
 @pytest.fixture
-async def starter(modules: Path) -> AsyncIterator[Starter]:
+async def starter(modules: Path) -> AsyncIterator[ChildStarter]:
     made = a_starter()
     yield made
     await made.close()
 
 
-def a_starter(*command: str) -> Starter:
+def a_starter(*command: str) -> ChildStarter:
     environ = {**os.environ, "MOLECULE_SUPERVISOR_PID": str(os.getpid())}
-    return Starter(command or SERVER, environ)
+    return ChildStarter(command or SERVER, environ)
 
 
 def module(name: str, *words: str) -> tuple[str, ...]:
@@ -69,7 +75,7 @@ async def code_of(child: Child) -> int:
         return await child.wait()
 
 
-async def test_a_forked_child_is_what_its_command_would_be(starter: Starter) -> None:
+async def test_a_forked_child_is_what_its_command_would_be(starter: ChildStarter) -> None:
     ours, theirs = socket.socketpair()
     with ours:
         with theirs:
@@ -78,7 +84,7 @@ async def test_a_forked_child_is_what_its_command_would_be(starter: Starter) -> 
                 {"COLOR": "red", "CODE": "7"},
                 hands={"HANDLE": theirs.fileno()},
             )
-        assert isinstance(child, Forked)
+        assert isinstance(child, ForkedChild)
         assert await code_of(child) == 7
         told = json.loads(ours.recv(65536))
     assert told == {
@@ -93,45 +99,45 @@ async def test_a_forked_child_is_what_its_command_would_be(starter: Starter) -> 
 
 
 async def test_how_it_was_ended_is_told_and_nobody_else_gets_a_late_signal(
-    starter: Starter,
+    starter: ChildStarter,
 ) -> None:
     child = await starter.start(module("waits"), {})
-    assert isinstance(child, Forked)
+    assert isinstance(child, ForkedChild)
     child.kill()
     assert await code_of(child) == -signal.SIGKILL
     with pytest.raises(ProcessLookupError):
         child.terminate()
 
 
-async def test_who_is_asked_to_end_before_it_begins_ends(starter: Starter) -> None:
+async def test_who_is_asked_to_end_before_it_begins_ends(starter: ChildStarter) -> None:
     """A node that is stopped while it starts; nobody waits until it is killed."""
     child = await starter.start(module("waits"), {})
-    assert isinstance(child, Forked)
+    assert isinstance(child, ForkedChild)
     child.terminate()
     assert await code_of(child) == -signal.SIGTERM
 
 
-async def test_without_its_fork_server_a_child_starts_all_the_same(starter: Starter) -> None:
+async def test_without_its_fork_server_a_child_starts_all_the_same(starter: ChildStarter) -> None:
     first = await starter.start(module("waits"), {})
     assert starter._process is not None
     starter._process.terminate()  # reaches all processes of a node that is stopped
     again = await starter.start(module("played"), {"CODE": "5"})
-    assert isinstance(again, Forked)
+    assert isinstance(again, ForkedChild)
     assert await code_of(again) == 5
     starter._process.kill()
     await starter._process.wait()
     second = await starter.start(module("played"), {"CODE": "3"})
-    assert not isinstance(second, Forked)
+    assert not isinstance(second, ForkedChild)
     assert await code_of(second) == 3
     third = await starter.start(module("played"), {"CODE": "4"})
-    assert isinstance(third, Forked)
+    assert isinstance(third, ForkedChild)
     assert await code_of(third) == 4
     first.kill()  # the end of the one that forked it was none of its business
     assert await code_of(first) == -signal.SIGKILL
 
 
 async def test_after_its_file_was_replaced_a_child_is_what_was_loaded(
-    starter: Starter, modules: Path
+    starter: ChildStarter, modules: Path
 ) -> None:
     """New code of the main module beside old code of all others would end at once."""
     first = await starter.start(module("played"), {"CODE": "3"})
@@ -193,14 +199,14 @@ async def test_a_child_that_nobody_waits_for_any_more_does_not_begin(modules: Pa
     ours.settimeout(PATIENCE_S)
     born = json.loads(await asyncio.to_thread(ours.recv, 4096))["pid"]
     ours.close()
-    assert await code_of(Forked(born)) == 1
+    assert await code_of(ForkedChild(born)) == 1
     assert not began.exists()
     await starter.close()
 
 
 async def test_orphans_are_taken_off_the_process_table(modules: Path) -> None:
     assert adopt_orphans()
-    orphans = Orphans()
+    orphans = OrphanReaper()
     parent = await asyncio.create_subprocess_exec(
         "sh", "-c", "sleep 0.01 & echo $!", stdout=asyncio.subprocess.PIPE
     )
@@ -209,6 +215,6 @@ async def test_orphans_are_taken_off_the_process_table(modules: Path) -> None:
     async def is_gone() -> bool | None:
         return None if Path(f"/proc/{orphan}").exists() else True
 
-    await until(is_gone, what="the end of the orphan", within_s=PATIENCE_S)
+    await poll_until(is_gone, what="the end of the orphan", within_s=PATIENCE_S)
     assert parent.returncode == 0
     orphans.close()

@@ -6,22 +6,22 @@ from pathlib import Path
 
 import pytest
 
-from molecule.memory_group import MemoryGroup
+from molecule.supervisor.memory_cgroup import MemoryCgroup
 
 EATER = "import sys; sys.stdin.readline(); x = bytearray(400 * 1024 * 1024); print(len(x))"
 
 
 def test_where_there_are_no_groups_everything_works_without(tmp_path: Path) -> None:
-    assert MemoryGroup.make("w1", bytes_max=1, mount=tmp_path / "nowhere") is None
+    assert MemoryCgroup.create("w1", bytes_max=1, mount=tmp_path / "nowhere") is None
 
 
 def test_a_plain_folder_is_no_limit_and_nothing_is_left_in_it(tmp_path: Path) -> None:
-    assert MemoryGroup.make("w1", bytes_max=1, mount=tmp_path) is None
+    assert MemoryCgroup.create("w1", bytes_max=1, mount=tmp_path) is None
     assert list(tmp_path.rglob("molecule-*")) == []
 
 
 def test_a_process_over_its_limit_is_ended_by_the_kernel_and_that_is_known() -> None:
-    group = MemoryGroup.make("test", bytes_max=100 * 1024 * 1024)
+    group = MemoryCgroup.create("test", bytes_max=100 * 1024 * 1024)
     if group is None:
         pytest.skip("this machine lets us make no control groups")
     try:

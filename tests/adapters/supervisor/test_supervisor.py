@@ -13,10 +13,10 @@ from typing import Any
 
 import pytest
 
-from molecule.children import Programs
 from molecule.component.formats import reading
 from molecule.config import NodeConfig, TlsFiles
-from molecule.serve import EXIT_CONFIG, EXIT_RESTART, Supervisor, local_folder
+from molecule.supervisor.child_programs import Programs
+from molecule.supervisor.node_supervisor import EXIT_CONFIG, EXIT_RESTART, Supervisor, socket_folder
 
 CHILDREN = str(Path(__file__).with_name("children.py"))
 PATIENCE_S = 120
@@ -103,10 +103,10 @@ async def test_a_worker_knows_how_much_memory_it_may_have(tmp_path: Path) -> Non
     supervisor._programs = replace(supervisor._programs, worker=looks)
     assert await supervisor.run() == EXIT_CONFIG
     assert told(tmp_path) == ["node heard exit=7"]
-    memory = reading.Memory()
-    memory.know({})
+    memory = reading.MemoryLimit()
+    memory.load_from_environment({})
     assert memory.bytes_max == 4 * 1024**3
-    memory.know({"MOLECULE_WORKER_MEMORY": "300000000"})
+    memory.load_from_environment({"MOLECULE_WORKER_MEMORY": "300000000"})
     assert memory.bytes_max == 300_000_000
 
 
@@ -154,7 +154,7 @@ async def test_a_supervisor_that_waits_for_room_can_be_stopped(
 async def test_no_child_costs_a_thread() -> None:
     script = (
         "import asyncio, threading\n"
-        "from molecule.children import watch_without_threads\n"
+        "from molecule.supervisor.child_programs import use_pidfd_child_watcher\n"
         "async def main():\n"
         "    watch_without_threads()\n"
         "    child = await asyncio.create_subprocess_exec('cat', stdin=-1)\n"
@@ -202,7 +202,7 @@ async def test_a_gateway_that_has_served_does_not_take_its_node_along(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Somebody put a wrong certificate in its place, say: the node still votes and works."""
-    monkeypatch.setattr("molecule.children._HEALTHY_AFTER_S", 0.0)
+    monkeypatch.setattr("molecule.supervisor.child_programs._HEALTHY_AFTER_S", 0.0)
     (tmp_path / "gateway.txt").write_text(f"1\n{EXIT_CONFIG}", encoding="utf-8")
     supervisor = a_supervisor(tmp_path, "wait")
 
@@ -210,7 +210,7 @@ async def test_a_gateway_that_has_served_does_not_take_its_node_along(
         if facts.get("exit") == f"exit code {EXIT_CONFIG}":
             supervisor.stop()
 
-    monkeypatch.setattr("molecule.serve._say", say)
+    monkeypatch.setattr("molecule.supervisor.node_supervisor._log", say)
     assert await ran(supervisor) == 0
 
 
@@ -218,10 +218,10 @@ def test_folder_of_the_socket_is_ours_alone_and_the_same_for_the_next_start(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_RUNTIME_DIR", str(tmp_path))
-    folder = local_folder(str(tmp_path / "data"))
+    folder = socket_folder(str(tmp_path / "data"))
     assert folder.stat().st_mode & 0o777 == 0o700
-    assert local_folder(str(tmp_path / "data")) == folder
-    assert local_folder(str(tmp_path / "other")) != folder
+    assert socket_folder(str(tmp_path / "data")) == folder
+    assert socket_folder(str(tmp_path / "other")) != folder
 
 
 def test_folder_of_the_socket_goes_with_the_supervisor(tmp_path: Path) -> None:
@@ -251,8 +251,8 @@ def test_folder_of_the_socket_that_is_a_link_is_refused(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_RUNTIME_DIR", str(tmp_path))
-    folder = local_folder(str(tmp_path / "data"))
+    folder = socket_folder(str(tmp_path / "data"))
     folder.rmdir()
     folder.symlink_to(tmp_path)
     with pytest.raises(PermissionError, match="belongs to somebody else"):
-        local_folder(str(tmp_path / "data"))
+        socket_folder(str(tmp_path / "data"))

@@ -9,11 +9,11 @@ from typing import Any, Final
 
 import pytest
 
-from molecule.cli import alert_rules
-from molecule.model.alerts import ALERTS
+from molecule.cli.commands import prometheus_rules
+from molecule.model.alerting.alert_catalog import ALERTS
 from tests.fakes.alert_cases import CASES, Case, Line
 
-RULES: Final = alert_rules.rules()["groups"][0]["rules"]
+RULES: Final = prometheus_rules.rules()["groups"][0]["rules"]
 _JOB: Final = {"job": "molecule"}
 
 
@@ -119,7 +119,7 @@ def test_every_alert_has_a_case() -> None:
 
 @pytest.mark.server
 def test_promtool_has_nothing_to_say_of_the_rules(tmp_path: Path) -> None:
-    (tmp_path / "rules.yaml").write_text(json.dumps(alert_rules.rules()), encoding="utf-8")
+    (tmp_path / "rules.yaml").write_text(json.dumps(prometheus_rules.rules()), encoding="utf-8")
     promtool("check", "rules", "--lint-fatal", "rules.yaml", folder=tmp_path)
 
 

@@ -11,8 +11,8 @@ from typing import Any
 import httpx2
 import pytest
 
-from molecule.cli.waiting import NotInTime, until
-from molecule.telemetry.exposition import Form, asked_for
+from molecule.cli.client.polling import PollTimeout, poll_until
+from molecule.telemetry.exposition import MetricsFormat, negotiate_format
 from molecule.telemetry.os_metrics import RESTARTS
 from tests.connectors.programs import running
 from tests.fakes import busy_node
@@ -32,7 +32,7 @@ async def _answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) ->
     except asyncio.IncompleteReadError:
         writer.close()  # it hung up without asking; left open, this would fail a later test
         return
-    form = asked_for(asked)
+    form = negotiate_format(asked)
     body = busy_node.scraped(form)
     head = f"HTTP/1.1 200 OK\r\ncontent-type: {form.media_type}\r\ncontent-length: {len(body)}"
     writer.write(f"{head}\r\nconnection: close\r\n\r\n".encode() + body)
@@ -74,7 +74,7 @@ async def prometheus() -> AsyncIterator[httpx2.AsyncClient]:
             found = await _asked(client, "count_over_time(molecule_build_info[1m]) > 2")
             return bool(found) or None
 
-        await until(has_read, what="three scrapes", within_s=120)
+        await poll_until(has_read, what="three scrapes", within_s=120)
         yield client
 
 
@@ -92,8 +92,8 @@ async def _gives_data(client: httpx2.AsyncClient, expression: str) -> bool:
         return bool(await _asked(client, expression)) or None
 
     try:
-        return await until(look, what="data", within_s=30, pause_s=0.5)
-    except NotInTime:
+        return await poll_until(look, what="data", within_s=30, pause_s=0.5)
+    except PollTimeout:
         return False
 
 
@@ -124,4 +124,4 @@ async def test_every_expression_of_the_dashboards_gives_data(
 
 
 def test_promtool_has_nothing_to_say_of_the_metrics() -> None:
-    assert said_by_promtool(busy_node.scraped(Form.TEXT)) == ""
+    assert said_by_promtool(busy_node.scraped(MetricsFormat.TEXT)) == ""

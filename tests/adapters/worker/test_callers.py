@@ -8,14 +8,14 @@ from molecule.component import registry
 from molecule.config import Limits
 from molecule.definition import package
 from molecule.wire.v1 import worker_pb2 as w
-from molecule.worker import requests
-from molecule.worker.packages import Packages
+from molecule.worker.runtime.process_cache import ProcessCache
+from molecule.worker.services import node_requests
 
 REGISTRY = registry.discover(extensions=False)
 BODY = b'{"a": 1}'
 
 
-def packages(trigger: str) -> Packages:
+def packages(trigger: str) -> ProcessCache:
     """With one version, called v1."""
     files = {
         "processes/p.yaml": f"molecule: 1\nprocess: p\ntrigger: {{{trigger}}}\n"
@@ -26,7 +26,7 @@ def packages(trigger: str) -> Packages:
     }
     made = package.build({path: text.encode() for path, text in files.items()}, "test", REGISTRY)
     assert made.findings == ()
-    found = Packages(REGISTRY, Limits())
+    found = ProcessCache(REGISTRY, Limits())
     found.put("v1", made.versions[0].package)
     found.put("environment:test", made.environment_settings)
     return found
@@ -37,7 +37,7 @@ async def asked(trigger: str, headers: dict[str, str]) -> w.WorkerReply:
     door = w.EvaluateDoor(process="p", version="v1", environment="test", came=came)
     request = w.WorkerRequest(number=7, door=door)
     opened = packages(trigger)
-    reply = await requests.answer(request, opened, REGISTRY, Limits())
+    reply = await node_requests.handle_request(request, opened, REGISTRY, Limits())
     await opened.close()
     return reply
 

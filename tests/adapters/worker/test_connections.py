@@ -3,12 +3,12 @@
 import pytest
 
 from molecule.config import Limits
-from molecule.connectors.file import File
-from molecule.connectors.http import Http
-from molecule.connectors.target_errors import missing_library
+from molecule.connectors.file.connector import File
+from molecule.connectors.http.connector import Http
+from molecule.connectors.support.target_errors import missing_library
 from molecule.definition import package
 from molecule.wire.v1 import worker_pb2 as w
-from molecule.worker.packages import Packages
+from molecule.worker.runtime.process_cache import ProcessCache
 from tests.components.calls import REGISTRY
 from tests.fakes.executions import a_process, documents
 from tests.fakes.node_side import NodeSide, Owners
@@ -37,7 +37,7 @@ FETCH = (
 )
 
 
-def packages(steps: str) -> Packages:
+def packages(steps: str) -> ProcessCache:
     """With one version, called v1."""
     files = {
         "processes/p.yaml": f"molecule: 1\nprocess: p\nsteps:\n{steps}",
@@ -54,7 +54,7 @@ def packages(steps: str) -> Packages:
     }
     made = package.build({path: text.encode() for path, text in files.items()}, "test", REGISTRY)
     assert made.findings == ()
-    found = Packages(REGISTRY, Limits())
+    found = ProcessCache(REGISTRY, Limits())
     found.put("v1", made.versions[0].package)
     found.put("environment:test", made.environment_settings)
     return found

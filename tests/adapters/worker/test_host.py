@@ -11,17 +11,17 @@ from molecule.component.registry import trigger
 from molecule.component.spec import Spec
 from molecule.component.triggering import TriggerContext
 from molecule.config import Limits
-from molecule.model import payload
+from molecule.model.encoding import payload
 from molecule.model.errors import OutcomeUnknown
 from molecule.rpc.message_queue import MessageQueue
 from molecule.wire.v1 import worker_pb2 as w
-from molecule.worker.cluster_clock import ClusterClock
+from molecule.worker.attempts.runner import Services
 from molecule.worker.host import WorkerHost
-from molecule.worker.kernel import Lease
-from molecule.worker.packages import Packages
-from molecule.worker.processing import Processing
-from molecule.worker.runner import Services
-from molecule.worker.stream import NodeStream
+from molecule.worker.node_client.cluster_clock import ClusterClock
+from molecule.worker.node_client.kernel_lease import Lease
+from molecule.worker.node_client.node_stream import NodeStream
+from molecule.worker.runtime.process_cache import ProcessCache
+from molecule.worker.runtime.step_executor import StepExecutor
 from tests.fakes import target as fake_target
 from tests.fakes.executions import documents
 
@@ -83,8 +83,8 @@ class NodeEnd:
             for message in self.said:
                 if wanted(message):
                     return message
-            self._news.clear()
-            await self._news.wait()
+            self._newly_held.clear()
+            await self._newly_held.wait()
 
     async def kind(self, name: str) -> w.FromWorker:
         return await self.heard(lambda message: message.WhichOneof("kind") == name)
@@ -101,21 +101,21 @@ class NodeEnd:
     async def _read(self, outgoing: AsyncIterator[Sequence[w.FromWorker]]) -> None:
         async for messages in outgoing:
             self.said.extend(messages)
-            self._news.set()
+            self._newly_held.set()
 
 
 class Working:
     """A host that works with a `NodeEnd` inside `async with`."""
 
-    def __init__(self, packages: Packages | None = None, limits: Limits | None = None) -> None:
+    def __init__(self, packages: ProcessCache | None = None, limits: Limits | None = None) -> None:
         limits = limits or Limits()
         registry = fake_target.registry()
         registry.add(Waits)
         self.node = NodeEnd()
         self.stream = NodeStream(MessageQueue(Limits()))
         self.lease = QuietLease()
-        self.packages = packages or Packages(registry, limits)
-        self.processing = Processing()
+        self.packages = packages or ProcessCache(registry, limits)
+        self.processing = StepExecutor()
         services = Services(
             self.stream,
             self.lease,
@@ -136,7 +136,7 @@ class Working:
     async def __aexit__(self, *_: object) -> None:
         self.node.end()
         await self.running
-        self.processing.close()
+        self.step_executor.close()
 
 
 async def built(node: NodeEnd, files: Mapping[str, bytes]) -> w.WorkerReply:

@@ -6,15 +6,15 @@ from collections.abc import AsyncIterator, Sequence
 from pathlib import Path
 
 from molecule.config import Limits
-from molecule.node.worker_host import WorkerHost
-from molecule.node.worker_links import WorkerLinks
+from molecule.node.workers.grpc_service import WorkerHost
+from molecule.node.workers.streams import WorkerStreams
 from molecule.rpc.local_channel import local_channel
 from molecule.rpc.message_queue import MessageQueue
 from molecule.rpc.server import LocalServer
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.wire.v1.worker_pb2_grpc import WorkerHostStub, add_WorkerHostServicer_to_server
-from molecule.worker.stream import NodeStream
+from molecule.worker.node_client.node_stream import NodeStream
 
 LIMITS = Limits(document_bytes_max=3_000_000, rpc_message_bytes_max=1_000_000)
 
@@ -45,7 +45,7 @@ async def a_stream(socket: Path) -> AsyncIterator[NodeStream]:
         return []
 
     desk = Desk()
-    links = WorkerLinks(desk, no_packages, LIMITS)  # type: ignore[arg-type]  # what is asked here
+    links = WorkerStreams(desk, no_packages, LIMITS)  # type: ignore[arg-type]  # what is asked here
     server = LocalServer(socket, secret="s", limits=LIMITS)
     server.register(add_WorkerHostServicer_to_server, WorkerHost(links))
     await server.start()

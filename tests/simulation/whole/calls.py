@@ -107,7 +107,7 @@ class Calls:
                     if spoken.about == "answer":
                         future.set_result(spoken.content)
                     else:
-                        future.set_exception(errors.decoded(spoken.content))
+                        future.set_exception(errors.decode_error(spoken.content))
             case "say":
                 self._heard(key, spoken.content)
             case "tell":
@@ -158,7 +158,7 @@ class Calls:
             self._check(peer)
             content = await self.answers[spoken.name](peer, spoken.content)
         except MoleculeError as error:
-            self._say(peer, connection, Spoken("refusal", number, errors.encoded(error)))
+            self._say(peer, connection, Spoken("refusal", number, errors.encode_error(error)))
         else:
             self._say(peer, connection, Spoken("answer", number, content))
 
@@ -250,7 +250,7 @@ class Session:
                 yield message
         raise Unavailable("the leader ended the session")
 
-    async def carry(self) -> None:
+    async def run(self) -> None:
         """The connection carries it; reading tells its end."""
         await asyncio.Event().wait()
 

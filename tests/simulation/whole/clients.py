@@ -10,12 +10,12 @@ from collections.abc import Callable, Coroutine
 from dataclasses import dataclass
 from typing import Any
 
-from molecule.model import payload
 from molecule.model.document import Document
+from molecule.model.encoding import payload
 from molecule.model.errors import MoleculeError
-from molecule.model.execution import PARKED, ExecutionState
-from molecule.model.ids import DocumentId
-from molecule.node.submit import Accepted
+from molecule.model.naming.ids import DocumentId
+from molecule.model.runtime.execution_states import PARKED, ExecutionState
+from molecule.node.submission.submitter import SubmissionResult
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
 from tests.simulation.clients import Tally
@@ -89,7 +89,7 @@ class Users:
 
     def start(self) -> None:
         """Deploy, then begin."""
-        self._queue.after(0.5, self._deploy)
+        self._queue.after(0.5, self._deployer)
         self._queue.after(_DUTY_S, self._on_duty)
         if self._drains is not None:
             self._drains.next()
@@ -128,7 +128,7 @@ class Users:
     def _deploy(self) -> None:
         if self._deployed:
             return
-        self._queue.after(1.0, self._deploy)
+        self._queue.after(1.0, self._deployer)
         host = self._choose()
         deployed = processes.deployment(
             scheduled=self._scheduled,
@@ -189,7 +189,7 @@ class Users:
             else:
                 self._submit(client, key, request, tries + 1)
 
-        def told(found: Accepted | None, error: MoleculeError | None) -> None:
+        def told(found: SubmissionResult | None, error: MoleculeError | None) -> None:
             refusal = error or (found.refusal if found is not None else None)
             if found is not None and refusal is None:
                 # Also an answer that nobody waits for any more was given.
@@ -241,7 +241,7 @@ class Users:
         for name, execution in list(executions.items()):
             if execution.state is ExecutionState.IN_DOUBT:
                 answers = [
-                    {"effect": intent.effect_key, "answer": self._word(intent.effect_key)}
+                    {"effect": intent.effect_key, "answer": self._apply(intent.effect_key)}
                     for intent in execution.intents.values()
                     if intent.is_in_doubt
                 ]

@@ -14,7 +14,7 @@ from typing import NoReturn
 from molecule.config import Limits
 from molecule.model.document import DocumentRef
 from molecule.model.errors import DiskFailed, StorageFull
-from molecule.model.ids import Digest
+from molecule.model.naming.ids import Digest
 from tests.simulation.disk import Disk
 
 FOLDER = "/documents"

@@ -200,12 +200,12 @@ def _target_mute(scene: Whole, fault: Fault, rng: random.Random) -> bool:
 
 
 def _mood(scene: Whole, fault: Fault, mood: Mood) -> bool:
-    scene.target.mood = mood
+    scene.target.behaviour = mood
 
     def mend() -> None:
         scene.met += mood.was_felt
-        if scene.target.mood is mood:
-            scene.target.mood = Mood()
+        if scene.target.behaviour is mood:
+            scene.target.behaviour = Mood()
 
     scene.undo_after(fault.seconds, mend)
     return False

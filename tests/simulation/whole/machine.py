@@ -14,7 +14,7 @@ from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass, field
 from typing import Protocol
 
-from molecule.node.control import WorkerDied
+from molecule.node.agent.supervisor_channel import WorkerDied
 from tests.simulation.clock import EventQueue, MemberClock
 from tests.simulation.whole.loop import ProcessLoop
 

@@ -11,10 +11,10 @@ from typing import Any, cast
 
 from molecule.config import Limits
 from molecule.model.errors import Overloaded
-from molecule.raft.membership_calls import MembershipCalls
-from molecule.raft.outbox import Outbox, Role, SnapshotMark
-from molecule.raft.settings import Guards, Timing
-from molecule.raft.waiting import Waiting
+from molecule.raft.model.outbox import Outbox, Role, SnapshotMark
+from molecule.raft.model.settings import Guards, Timing
+from molecule.raft.runtime.membership_api import MembershipApi
+from molecule.raft.runtime.waiters import Waiters
 from tests.simulation.member import Port, View
 from tests.simulation.replica_member import BOUNDS, ReplicaMember
 from tests.simulation.whole.calls import Calls, Spoken
@@ -25,7 +25,7 @@ from tests.simulation.whole.replicated import Replicated
 MakeNode = Callable[["NodeMember"], Node]
 
 
-class NodeMember(MembershipCalls, ReplicaMember):
+class NodeMember(MembershipApi, ReplicaMember):
     """One life of a node process; a `node.Consensus` for its node."""
 
     # As in the product, a segment has room for two of the largest entries: an append may hold them.
@@ -49,7 +49,7 @@ class NodeMember(MembershipCalls, ReplicaMember):
         self.node: Node | None = None
         self._soon = soon
         self._limits = limits
-        self._waiting = Waiting()
+        self._waiters = Waiters()
         self._role: Role | None = None
         self._applied_last = 0
         # The seam is typed for consensus alone; whole worlds give this.
@@ -100,7 +100,7 @@ class NodeMember(MembershipCalls, ReplicaMember):
 
     @property
     def applied_index(self) -> int:
-        return max(self._applied_last, self._handed.index)
+        return max(self._applied_last, self._inherited_server.index)
 
     @property
     def is_leader(self) -> bool:
@@ -113,11 +113,11 @@ class NodeMember(MembershipCalls, ReplicaMember):
     def age_s(self) -> float | None:
         return self._replica.age(self._port.now_s(), self.applied_index)
 
-    def transfer(self, to: str | None = None) -> None:
+    def transfer_leadership(self, to: str | None = None) -> None:
         self._replica.transfer(self._port.now_s(), to)
         self._soon()
 
-    def _refuse_when_stopped(self) -> None:
+    def _require_running(self) -> None:
         """A driver that stands still belongs to a process that is about to end."""
 
     def _wake(self) -> None:
@@ -130,7 +130,7 @@ class NodeMember(MembershipCalls, ReplicaMember):
         ticket = self._waiting.next_ticket()
         self._replica.propose(data, ticket, self._port.now_s())
         future = self.loop.create_future()
-        self._waiting.proposal(ticket, future, time.monotonic())
+        self._waiting.add_proposal(ticket, future, time.monotonic())
         self._soon()
         return await future
 
@@ -161,7 +161,7 @@ class NodeMember(MembershipCalls, ReplicaMember):
         for answer in out.barriers:
             waiting.answered(answer, self.applied_index)
         if out.configuration is not None and self.node is not None:
-            self.node.members.changed(out.configuration)
+            self.node.members.on_configuration(out.configuration)
         if out.role is not None:
             self._role = out.role
             if self.node is not None:
@@ -171,7 +171,7 @@ class NodeMember(MembershipCalls, ReplicaMember):
             if entry.data:
                 port.applied(entry.index, entry.term, entry.data, in_term=self._replica.term)
                 result = (entry.index, self.copy.said)
-            self._handed = SnapshotMark(entry.index, entry.term)
+            self._inherited_server = SnapshotMark(entry.index, entry.term)
             self._applied_last = entry.index
             waiting.applied(entry.index, result)
         if out.committed:

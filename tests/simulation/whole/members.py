@@ -11,22 +11,22 @@ from types import SimpleNamespace
 from typing import Any
 
 from molecule.access.policy import ADMIN
-from molecule.cluster.outcome import Rejected
+from molecule.cluster.state.outcome import Rejected
 from molecule.config import Limits
 from molecule.model.errors import OutcomeUnknown
-from molecule.model.ids import NodeId
-from molecule.node import refusals
-from molecule.node.acts import CatchingUp
-from molecule.node.clock import ClusterClock
-from molecule.node.cluster_actions import ClusterActions
-from molecule.node.forwarder import Forwarder
-from molecule.node.holders import Holders
-from molecule.node.live_documents import LiveDocuments
-from molecule.node.member_parts import MemberParts
-from molecule.node.membership import Group
-from molecule.node.peers import change_members
-from molecule.node.replica import Replica
-from molecule.raft.configuration import Configuration
+from molecule.model.naming.ids import NodeId
+from molecule.node.actions.dispatch import ReadBarrier
+from molecule.node.actions.membership import MembershipActions
+from molecule.node.clocks.cluster_clock import ClusterClock
+from molecule.node.documents.referenced_documents import ReferencedDocuments
+from molecule.node.documents.replica_locator import ReplicaLocator
+from molecule.node.membership.manager import RaftGroup
+from molecule.node.replication import rejections
+from molecule.node.replication.forwarder import Forwarder
+from molecule.node.replication.replica import Replica
+from molecule.node.services.peer_service import change_members
+from molecule.node.wiring.membership import MembershipComponents
+from molecule.raft.model.configuration import Configuration
 from molecule.rpc.documents import MissingDocuments
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
@@ -44,7 +44,7 @@ class Places:
         """Where a node is."""
         return f"{node}:1"
 
-    def hear_of(self, node: str, address: str) -> None:
+    def add_if_unknown(self, node: str, address: str) -> None:
         """Each is where its name says."""
 
     def follow(self, configuration: Configuration) -> None:
@@ -63,12 +63,12 @@ class Members:
         birth: str,
         joins: bool,
         places: Places,
-        group: Group,
+        group: RaftGroup,
         replica: Replica,
         clock: ClusterClock,
         forwarder: Forwarder,
         leader: Callable[[], str | None],
-        live: LiveDocuments,
+        live: ReferencedDocuments,
         calls: Calls,
         limits: Limits,
         read_behind: Callable[[], Awaitable[None]],
@@ -81,7 +81,7 @@ class Members:
         self._places = places
         config: Any = SimpleNamespace(id=name, join=joins, limits=limits, rpc=places.of(name))
         addresses: Any = places
-        self._parts = MemberParts(
+        self._parts = MembershipComponents(
             config,
             birth=birth,
             group=group,
@@ -92,16 +92,16 @@ class Members:
             missing_at=self._missing_at,
             clock=clock,
         )
-        self._actions = ClusterActions(
+        self._actions = MembershipActions(
             config=config,
             forwarder=forwarder,
             state=lambda: replica.state,
             addresses=addresses,
-            holders=Holders(
+            replica_locator=ReplicaLocator(
                 me=name,
                 voters=lambda: places.voters,
                 missing_at=self._missing_at,
-                missing_here=live.lacking_at,
+                missing_here=live.missing_at,
                 referenced=live.referenced,
             ),
             change=self._parts.calls.change,
@@ -109,7 +109,7 @@ class Members:
         )
         self._replica = replica
         self._forwarder = forwarder
-        self.changed = self._parts.changed
+        self.changed = self._parts.on_configuration
         self.is_gone = self._parts.is_gone
         self._serve(calls)
 
@@ -139,12 +139,12 @@ class Members:
             result = await self._forwarder.insist([command], within_s=within_s)
             outcome = result.outcomes[0]
             if isinstance(outcome, Rejected):
-                raise refusals.error_of(outcome, node=node)
+                raise rejections.rejection_error(outcome, node=node)
 
     async def leave(self, node: str, *, within_s: float) -> None:
         """Take a node out: an empty one, or one that is lost."""
         # As the door does it: the copy of a newcomer may never have heard of the node.
-        await CatchingUp(self._read_behind, within_s).catch_up()
+        await ReadBarrier(self._read_behind, within_s).catch_up()
         known = self._replica.state.nodes.get(NodeId(node))
         fields = {"dead": known is not None and not known.is_up}
         await self._actions.leave(ADMIN, node, fields, within_s=within_s)
@@ -195,5 +195,5 @@ class Members:
 
     async def _answer_missing(self, peer: str, content: bytes) -> bytes:
         del peer
-        index, digests = await self._live.lacking_at(int(content))
+        index, digests = await self._live.missing_at(int(content))
         return json.dumps([index, [str(digest) for digest in digests]]).encode()

@@ -14,8 +14,8 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from molecule.definition import package
-from molecule.definition.built import RunnableProcess
-from molecule.worker import kernel
+from molecule.definition.resources.build_results import RunnableProcess
+from molecule.worker.node_client import kernel_lease
 from tests.simulation.whole.loop import RUNNING, ProcessLoop
 
 WALL_EPOCH_S = 1_700_000_000.0
@@ -89,7 +89,7 @@ def virtual() -> Iterator[None]:
         (secrets, "randbits", _chance(secrets.randbits, lambda p, n: p.rng.getrandbits(n))),
         (secrets, "token_bytes", _chance(secrets.token_bytes, lambda p, n: p.rng.randbytes(n))),
         (secrets, "token_hex", _chance(secrets.token_hex, lambda p, n: p.rng.randbytes(n).hex())),
-        (kernel, "resident_bytes", _memory),
+        (kernel_lease, "resident_bytes", _memory),
         (package, "open_package", _opener()),
     ]
     # The interpreter's list of all tasks: nobody asks for it, and keeping it takes long.

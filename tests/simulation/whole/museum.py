@@ -12,30 +12,23 @@ from dataclasses import dataclass, field
 from typing import Any, cast
 from unittest.mock import patch
 
-from molecule.cluster import (
-    apply_effects,
-    apply_executions,
-    apply_submissions,
-    commands,
-    losing,
-    queues,
-    stragglers,
-    tokens,
-    transitions,
-)
-from molecule.cluster.execution import Execution
-from molecule.cluster.outcome import Applied
-from molecule.cluster.state import ClusterState
-from molecule.model import cluster_time
+from molecule.cluster import commands
+from molecule.cluster.handlers import effect_commands, execution_commands, submission_commands
+from molecule.cluster.lifecycle import failover, transitions
+from molecule.cluster.rules import fencing, run_queues, stragglers
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.execution import Execution
+from molecule.cluster.state.outcome import Applied
 from molecule.model.errors import MoleculeError
-from molecule.node.agent_rounds import AgentRounds
-from molecule.node.leader import Leader
-from molecule.node.live_documents import LiveDocuments
-from molecule.node.membership import Membership
-from molecule.node.payloads import Payloads
-from molecule.raft.settings import Timing
+from molecule.model.runtime import clock_slew
+from molecule.node.agent.decisions import AgentCore
+from molecule.node.documents.payload_store import PayloadStore
+from molecule.node.documents.referenced_documents import ReferencedDocuments
+from molecule.node.leader.service import LeaderService
+from molecule.node.membership.manager import MembershipManager
+from molecule.raft.model.settings import Timing
 from molecule.scheduler import liveness
-from molecule.worker.speaker import Speaker
+from molecule.worker.node_client.assignment_client import AssignmentClient
 from tests.simulation.whole import member
 from tests.simulation.whole.conditions import (
     CRASHES,
@@ -109,7 +102,7 @@ def _half_are_lost(send: Callable[..., None]) -> Callable[..., None]:
     """A proxy before the target calls every other request lost while it is on its way."""
 
     def through_proxy(self: Target, *request: Any) -> None:
-        self.mood.twice = 0.5
+        self.behaviour.twice = 0.5
         send(self, *request)
 
     return through_proxy
@@ -146,7 +139,7 @@ def _cancel_nothing(state: Any, command: Any, changes: Any) -> Any:
     return _CANCEL(state, command, changes)
 
 
-_CANCEL = apply_executions.cancel_execution
+_CANCEL = execution_commands.cancel_execution
 
 
 def _nobody_was_heard(self: Any, state: Any, *, now_ms: int) -> None:
@@ -154,7 +147,7 @@ def _nobody_was_heard(self: Any, state: Any, *, now_ms: int) -> None:
     _NOTICE(self, state, now_ms=now_ms - _EVER_MS)
 
 
-_NOTICE = liveness.Liveness.notice
+_NOTICE = liveness.Liveness.track_nodes
 _EVER_MS = 1_000_000_000
 
 
@@ -163,7 +156,7 @@ def _lost_early(state: Any, heard: Any, *, now_ms: int, timing: Any) -> Any:
     return _LOST(state, heard, now_ms=now_ms + timing.lease_margin_ms, timing=timing)
 
 
-_LOST = liveness.lost
+_LOST = liveness.find_lost_nodes
 
 
 async def _asks_nobody(*, at_once: bool = True) -> int:
@@ -180,7 +173,7 @@ async def _answer_at_once(self: Any, rounds: Any) -> None:
         self._barrier = asks
 
 
-_ANSWER_BEATS = Leader._answer_beats
+_ANSWER_BEATS = LeaderService._answer_heartbeats
 
 
 def _stubborn() -> Timing:
@@ -196,7 +189,7 @@ def _heard_now(self: Any, message: Any, *, now_us: int) -> Any:
     return _HEARD_LEADER(self, message, now_us=now_us)
 
 
-_HEARD_LEADER = AgentRounds.heard_leader
+_HEARD_LEADER = AgentCore.handle_leader_message
 
 
 async def _put_here(self: Any, content: bytes, **_: Any) -> Any:
@@ -221,14 +214,14 @@ GUARDS: Mapping[str, Guard] = {
         Guard(
             "checkpoint_token",
             "a checkpoint of an old owner is refused",
-            _put((tokens, "may_checkpoint", _always)),
+            _put((fencing, "may_checkpoint", _always)),
             WORDS,
             busy("treks", clients=3, pause_s=0.5, slow=0.0),
         ),
         Guard(
             "intent_token",
             "an intent of an old owner is refused",
-            _put((tokens, "may_intend", _always)),
+            _put((fencing, "may_intend", _always)),
             WORDS,
             # With little to do: an intent counts only where the next holder is as far.
             busy("treks", clients=1, pause_s=1.0, slow=0.0),
@@ -236,14 +229,14 @@ GUARDS: Mapping[str, Guard] = {
         Guard(
             "confirm_token",
             "a confirmation of an old owner is refused",
-            _put((tokens, "may_confirm", _always)),
+            _put((fencing, "may_confirm", _always)),
             LATE,
             busy("journey", **CROWD),
         ),
         Guard(
             "end_token",
             "the end that an old owner says is refused",
-            _put((tokens, "may_end", _always)),
+            _put((fencing, "may_end", _always)),
             WORDS,
             busy("doubts", clients=8, slow=0.5),
         ),
@@ -258,7 +251,7 @@ GUARDS: Mapping[str, Guard] = {
         Guard(
             "intent_before_once",
             "before a once effect its intent is committed",
-            _put((Speaker, "_intents", _no_intents)),
+            _put((AssignmentClient, "_intents", _no_intents)),
             CRASHES,
             busy("orders", "doubts", "many"),
         ),
@@ -272,7 +265,7 @@ GUARDS: Mapping[str, Guard] = {
         Guard(
             "waits_cover_real_time",
             "verify waits long enough while the cluster's time catches up",
-            _put((cluster_time, "covering_ms", _as_long)),
+            _put((clock_slew, "covering_ms", _as_long)),
             WORKERS,
             busy("patient", wall_set_s=60.0),
         ),
@@ -287,14 +280,14 @@ GUARDS: Mapping[str, Guard] = {
         Guard(
             "dedup",
             "the same key is the same execution",
-            _put((apply_submissions, "_first_answer", _no_first_answer)),
+            _put((submission_commands, "_first_answer", _no_first_answer)),
             CRASHES,
             busy("orders"),
         ),
         Guard(
             "crash_budget",
             "poison work is quarantined",
-            _put((losing, "_is_budget_spent", _never_spent)),
+            _put((failover, "_is_budget_spent", _never_spent)),
             {"kinds": (WholeKind.KILL_WORKER,), "fault_every_s": 1.0, "faults": 5},
             busy("poison", "orders"),
         ),
@@ -308,7 +301,7 @@ GUARDS: Mapping[str, Guard] = {
         Guard(
             "order_key",
             "executions of a key run in the order of their commit",
-            _put((queues, "holds_key", _always)),
+            _put((run_queues, "holds_key", _always)),
             CRASHES,
             busy("lanes"),
         ),
@@ -322,7 +315,7 @@ GUARDS: Mapping[str, Guard] = {
         Guard(
             "given_up",
             "nothing overtakes a request that a person gave up",
-            _put((apply_effects, "_too_early_to_go_on", _ignore)),
+            _put((effect_commands, "_too_early_to_go_on", _ignore)),
             {**WORKERS, "kinds": (WholeKind.CALL_BREAKS,)},
             busy("batch", slow=0.0, **UNHURRIED),
             beside=_put((Target, "send", _half_are_lost(Target.send))),
@@ -344,14 +337,14 @@ GUARDS: Mapping[str, Guard] = {
         Guard(
             "lease_from_sending",
             "a lease lasts from the question on, not from the answer",
-            _put((AgentRounds, "heard_leader", _heard_now)),
+            _put((AgentCore, "heard_leader", _heard_now)),
             {**WORDS, "kinds": (WholeKind.LATE_ANSWERS,)},
             busy("journey", **FEW),
         ),
         Guard(
             "majority_round",
             "who renews leases leads",
-            _put((Leader, "_answer_beats", _answer_at_once)),
+            _put((LeaderService, "_answer_beats", _answer_at_once)),
             CUTS,
             busy("journey"),
             beside=_put((member, "Timing", _stubborn)),
@@ -359,28 +352,28 @@ GUARDS: Mapping[str, Guard] = {
         Guard(
             "document_majority",
             "what the log names is on the disks of a majority",
-            _put((Payloads, "put", _put_here)),
+            _put((PayloadStore, "put", _put_here)),
             CRASHES,
             busy("orders", **LARGE),
         ),
         Guard(
             "document_before_vote",
             "who votes has every live document",
-            _put((Membership, "_promote_if_complete", _promote_at_once)),
+            _put((MembershipManager, "_promote_if_complete", _promote_at_once)),
             GROWS,
             busy("treks", slow=0.0, changes=("join",), changes_from_s=4.0, **LARGE),
         ),
         Guard(
             "document_token",
             "a document of an old owner is refused, by its node and by each voter",
-            _put((tokens, "may_write", _always), (AgentRounds, "holds", _always)),
+            _put((fencing, "may_write", _always), (AgentCore, "holds", _always)),
             LATE,
             busy("journey", **CROWD, **LARGE),
         ),
         Guard(
             "document_pin",
             "what the log names is not collected",
-            _put((LiveDocuments, "is_referenced", _nothing_is_needed)),
+            _put((ReferencedDocuments, "is_referenced", _nothing_is_needed)),
             CRASHES,
             busy("waits", "doubts", documents_kept_s=5.0, **LARGE),
         ),

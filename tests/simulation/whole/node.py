@@ -10,33 +10,33 @@ from dataclasses import dataclass
 from typing import Any, Protocol, cast
 
 from molecule.access.policy import ADMIN
-from molecule.cluster import since
-from molecule.cluster.outcome import Outcome
+from molecule.cluster.rules import feature_gates
+from molecule.cluster.state.outcome import Outcome
 from molecule.config import Limits, Timing
 from molecule.model.errors import NoLeader, Unavailable
-from molecule.model.ids import ExecutionId
-from molecule.node import wire
-from molecule.node.actions import Actions
-from molecule.node.agent import Agent, LeaderSession
-from molecule.node.agent_rounds import AgentRounds
-from molecule.node.clock import ClusterClock, wall_ms
-from molecule.node.desk import AskedState, Desk
-from molecule.node.dispatching import Dispatching
-from molecule.node.forwarder import Commands, Forwarder
-from molecule.node.gates import Gates
-from molecule.node.gray_watch import GrayWatch
-from molecule.node.leader import Leader
-from molecule.node.live_documents import LiveDocuments
-from molecule.node.local_session import LocalSession
-from molecule.node.membership import Group
-from molecule.node.packages import Packages, StoredPackages
-from molecule.node.payloads import Payloads
-from molecule.node.proposer import GroupResult, Proposer
-from molecule.node.seats import Seats
-from molecule.node.speaking import check_speaker
-from molecule.node.submit import Accepted, SubmitDoor
-from molecule.node.worker_links import WorkerLinks
-from molecule.raft.outbox import Role
+from molecule.model.naming.ids import ExecutionId
+from molecule.node.actions.executions import ExecutionActions
+from molecule.node.agent.decisions import AgentCore
+from molecule.node.agent.local_session import LocalSession
+from molecule.node.agent.service import Agent, LeaderSession
+from molecule.node.agent.worker_pool import WorkerPool
+from molecule.node.clocks.cluster_clock import ClusterClock, wall_ms
+from molecule.node.documents.package_cache import PackageCache, StoredPackages
+from molecule.node.documents.payload_store import PayloadStore
+from molecule.node.documents.referenced_documents import ReferencedDocuments
+from molecule.node.leader.service import LeaderService
+from molecule.node.membership.manager import RaftGroup
+from molecule.node.monitoring.gray_failure import GrayFailureMonitor
+from molecule.node.replication import wire_conversion
+from molecule.node.replication.command_permissions import check_sender
+from molecule.node.replication.forwarder import Commands, Forwarder
+from molecule.node.replication.proposer import GroupResult, Proposer
+from molecule.node.submission.dispatcher import Dispatcher
+from molecule.node.submission.submitter import SubmissionResult, Submitter
+from molecule.node.workers.connection_gates import ConnectionGates
+from molecule.node.workers.request_handler import WorkerRequestHandler, WorkerStateReader
+from molecule.node.workers.streams import WorkerStreams
+from molecule.raft.model.outbox import Role
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
 from molecule.wire.v1 import peer_pb2 as p
@@ -51,7 +51,7 @@ from tests.simulation.whole.watching import gray_watch
 _SLOTS = 6
 
 
-class Consensus(Group, Protocol):
+class Consensus(RaftGroup, Protocol):
     """What a node asks of its part in consensus; as `raft.driver.RaftDriver`."""
 
     @property
@@ -115,7 +115,7 @@ class Node:
             send=self._propose_at,
             limits=limits,
         )
-        self.leader = Leader(
+        self.leader = LeaderService(
             node=around.name,
             life=around.life,
             replica=replica,
@@ -126,7 +126,7 @@ class Node:
             timing=timing,
             limits=limits,
         )
-        self._payloads = Payloads(
+        self._payloads = PayloadStore(
             me=around.name,
             voters=lambda: places.voters,
             learners=lambda: places.learners,
@@ -136,16 +136,16 @@ class Node:
             age_s=around.consensus.age_s,
             limits=limits,
         )
-        self._live_documents = LiveDocuments(
+        self._live_documents = ReferencedDocuments(
             replica,
             cast("Any", around.documents),
             until_applied=around.consensus.until_applied,
-            on_lacking=self._payloads.hurry,
+            on_missing=self._payloads.request_repair,
             age_s=lambda: around.documents.to_scale(around.consensus.age_s(), limits),
         )
         self._build_members(places)
         self._build_agent(rows)
-        self._door = SubmitDoor(
+        self._door = Submitter(
             node=around.name,
             state=lambda: self.replica.state,
             forwarder=self.forwarder,
@@ -153,7 +153,7 @@ class Node:
             ask_worker=self._ask_worker,
             limits=limits,
         )
-        self._actions = Actions(
+        self._actions = ExecutionActions(
             forwarder=self.forwarder, state=lambda: self.replica.state, limits=limits
         )
         self._serve(around.calls)
@@ -192,14 +192,14 @@ class Node:
         stored = StoredPackages(
             state=lambda: self.replica.state, store=rows, payloads=self._payloads
         )
-        self._packages = Packages.of(stored, limits)
-        asked = AskedState(lambda: self.replica.state, self._read_behind)
+        self._packages = PackageCache.for_voter(stored, limits)
+        asked = WorkerStateReader(lambda: self.replica.state, self._read_behind)
         lease_us = timing.lease_ms * 1000
         self.agent = Agent(
-            rounds=AgentRounds(
+            rounds=AgentCore(
                 node=around.name,
                 life=around.life,
-                seats=Seats(shared_max=1, starting_max=2, lease_us=lease_us, limits=limits),
+                pool=WorkerPool(shared_max=1, starting_max=2, lease_us=lease_us, limits=limits),
                 lease_us=lease_us,
                 limits=limits,
             ),
@@ -209,26 +209,26 @@ class Node:
                 slots=_SLOTS,
                 rpc_address=f"{around.name}:1",
                 http_address=f"{around.name}:2",
-                software=since.software("sim"),
+                software=feature_gates.software_string("sim"),
                 voter=True,
             ),
             heartbeat_s=timing.heartbeat_ms / 1000,
             report_s=limits.report_ms_max / 1000,
             # Nobody's memory is measured here: it would be that of the simulator.
             memory_sample_s=1e9,
-            control=around.control,  # type: ignore[arg-type]
+            supervisor=around.control,  # type: ignore[arg-type]
             forwarder=self.forwarder,
             leader=self._leader_id,
             open_session=self._open_session,
             send_worker=self._to_worker,
             on_worker_death=lambda _: None,
             on_fatal=around.on_fatal,
-            on_refused=around.on_refused,
+            on_removed=around.on_refused,
             wall=wall_ms,
         )
-        self.agent.keep_time(self._clock)
-        gates = Gates(self.replica, self.forwarder, limits)
-        desk = Desk(
+        self.agent.attach_clock(self._clock)
+        gates = ConnectionGates(self.replica, self.forwarder, limits)
+        desk = WorkerRequestHandler(
             gates=gates,
             agent=self.agent,
             versions=asked.active_version,
@@ -239,7 +239,7 @@ class Node:
             limits=limits,
             dispatch=self._dispatch,
         )
-        self.workers = WorkerLinks(desk, self._packages.needed_by, limits)
+        self.workers = WorkerStreams(desk, self._packages.needed_by, limits)
 
     async def run(self) -> None:
         """Until something in it fails."""
@@ -249,11 +249,11 @@ class Node:
             if self._around.changes:
                 group.create_task(self.members.run())
             if self._around.watched:
-                group.create_task(self._gray_watch().run())
+                group.create_task(self._gray_failure().run())
             group.create_task(self._payloads.repair(self._live_documents.lacking))
             group.create_task(self._payloads.collect(self._live_documents.is_referenced))
 
-    def _gray_watch(self) -> GrayWatch:
+    def _gray_watch(self) -> GrayFailureMonitor:
         around = self._around
         return gray_watch(
             around.name,
@@ -272,7 +272,7 @@ class Node:
 
     # ---- what clients, people and supervisors ask
 
-    async def submit(self, request: d.SubmitRequest, *, within_s: float) -> Accepted:
+    async def submit(self, request: d.SubmitRequest, *, within_s: float) -> SubmissionResult:
         """One submission."""
         answers, _ = await self._door.submit(ADMIN, request, within_s=within_s)
         return answers[0]
@@ -304,7 +304,7 @@ class Node:
         """A supervisor tells the end of a life; `NoLeader` where nobody leads."""
         said = c.ReportNodeDeath(node=node, life=life, evidence="reaped")
         result = await self._proposer.propose([c.Command(version=1, report_node_death=said)])
-        return wire.outcome_to_wire(result.outcomes[0]).applied
+        return wire_conversion.outcome_to_wire(result.outcomes[0]).applied
 
     # ---- what the parts ask of each other
 
@@ -341,16 +341,16 @@ class Node:
 
     async def _dispatch(self, asked: w.DispatchAsk) -> w.WordOutcome:
         # The door needs the agent, which needs this.
-        dispatching = Dispatching(
+        dispatching = Dispatcher(
             submit=self._door,
             forwarder=self.forwarder,
-            read_behind=self._read_behind,
+            read_barrier=self._read_behind,
             limits=self._around.limits,
         )
         return await dispatching.start(asked)
 
     async def _ask_worker(self, request: w.WorkerRequest) -> w.WorkerReply:
-        self.agent.want_worker()
+        self.agent.request_worker()
         return await self.workers.ask(request)
 
     # ---- calls to and of other nodes
@@ -359,15 +359,17 @@ class Node:
         request = p.ProposeRequest(groups=[p.CommandGroup(commands=group) for group in groups])
         content = await self._around.calls.ask(node, "propose", request.SerializeToString())
         reply = p.ProposeReply.FromString(content)
-        return [wire.result_from_wire(group) for group in reply.groups]
+        return [wire_conversion.result_from_wire(group) for group in reply.groups]
 
     async def _answer_propose(self, peer: str, content: bytes) -> bytes:
         request = p.ProposeRequest.FromString(content)
         for group in request.groups:
             for command in group.commands:
-                check_speaker(peer, command)
+                check_sender(peer, command)
         results = await self._proposer.propose_all([list(g.commands) for g in request.groups])
-        reply = p.ProposeReply(groups=[wire.result_to_wire(result) for result in results])
+        reply = p.ProposeReply(
+            groups=[wire_conversion.result_to_wire(result) for result in results]
+        )
         return reply.SerializeToString()
 
     async def _answer_read_index(self, peer: str, content: bytes) -> bytes:

@@ -7,7 +7,7 @@ from molecule.component.registry import Registry
 from molecule.config import Limits
 from molecule.definition import package as packages
 from molecule.wire.v1 import commands_pb2 as c
-from molecule.worker import requests
+from molecule.worker.services import node_requests
 from tests.simulation.whole import target
 
 ENVIRONMENT = "sim"
@@ -212,7 +212,7 @@ def deployment(*, scheduled: bool, optional: bool = False, long: bool = False) -
     files[f"environments/{ENVIRONMENT}.yaml"] = (
         b"environment: sim\nconnections:\n  desk: {name: target}\n"
     )
-    built = requests._told(packages.build(files, ENVIRONMENT, registry(), Limits()))
+    built = node_requests._build_reply(packages.build(files, ENVIRONMENT, registry(), Limits()))
     if built.findings:
         raise ValueError([str(finding) for finding in built.findings])
     settings = built.environment_settings

@@ -8,14 +8,15 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Any, Protocol
 
-from molecule.cluster import invariants
-from molecule.cluster.changes import EntryResult
-from molecule.cluster.outcome import Applied, Outcome
-from molecule.cluster.state import ClusterState
-from molecule.model import part_ids, reasons
+from molecule.cluster.invariants import state_checks
+from molecule.cluster.state.changes import EntryResult
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.outcome import Applied, Outcome
 from molecule.model.effect import Effect
-from molecule.model.execution import TERMINAL, ExecutionState
-from molecule.model.ids import ExecutionId
+from molecule.model.naming import part_ids
+from molecule.model.naming.ids import ExecutionId
+from molecule.model.runtime import reason_codes
+from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
 from molecule.wire.v1 import commands_pb2 as c
 from tests.simulation.whole import processes
 from tests.simulation.whole.firings import Firings
@@ -25,7 +26,7 @@ _RECOUNT_EVERY = 40
 _TRIES_MAX = 40
 """Three deaths of a worker of its own are allowed, and whatever faults add to them."""
 _WORDS = ("record_checkpoint", "record_intents", "confirm_effects", "end_attempt")
-_MOVES = (*reasons.OWNER_LOST, "drained")
+_MOVES = (*reason_codes.OWNER_LOST, "drained")
 Missed = Callable[[str, str], None]
 
 
@@ -176,7 +177,7 @@ class Promises:
 
     def recount(self, state: ClusterState) -> None:
         """Every index and counter of a state equals what its tables say."""
-        broken = invariants.broken(state)
+        broken = state_checks.violations(state)
         if broken:
             self._missed("the state is consistent with itself", "; ".join(broken[:3]))
         self._are_kept(state.documents, is_new=False)
@@ -280,7 +281,7 @@ class Promises:
                 )
 
     def _all_steps(self, name: str, known: Known) -> None:
-        if part_ids.whole_of(name):
+        if part_ids.parent_of(name):
             return
         for step in processes.STEPS[known.process]:
             documents = processes.documents_of(known.process, known.key)
@@ -335,7 +336,7 @@ class Promises:
                 f"{sent.key} leaves {sent.process} under {token} while {known.begun} runs",
             )
         else:
-            self._one_after_the_other(part_ids.whole_of(execution) or execution, sent, "leaves")
+            self._one_after_the_other(part_ids.parent_of(execution) or execution, sent, "leaves")
 
     def _one_after_the_other(self, execution: str, sent: Sent, what: str) -> None:
         """In true time: nothing of an execution follows what a later one of its lane has sent."""

@@ -9,10 +9,10 @@ from collections.abc import Mapping, Sequence
 import orjson
 
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.changes import EntryResult
-from molecule.cluster.outcome import Outcome as Said
+from molecule.cluster.state.changes import EntryResult
+from molecule.cluster.state.outcome import Outcome as Said
 from molecule.config import Limits
-from molecule.node.replica import Replica
+from molecule.node.replication.replica import Replica
 from molecule.storage.rows import Batch, Mark, PayloadRow
 from tests.simulation.register import NOTHING, Outcome, StateCopy
 
@@ -64,7 +64,7 @@ class Replicated(StateCopy):
         self.said: tuple[Said, ...] = ()
         # The store is a stranger to the type only: it is asked for `stage` here.
         self.replica = Replica(machine, self.rows, self._limits)
-        self.replica.listen(self._keep_last)
+        self.replica.add_listener(self._keep_last)
 
     def _keep_last(self, result: EntryResult) -> None:
         self.last = result

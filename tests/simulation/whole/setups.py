@@ -16,7 +16,7 @@ from typing import Any
 
 import structlog
 
-from molecule.raft.settings import Guards
+from molecule.raft.model.settings import Guards
 from tests.simulation.collecting import uncollected
 from tests.simulation.disk import DRAWN, Survival
 from tests.simulation.faults import Fault
@@ -170,7 +170,7 @@ def run(
         guard = GUARDS[setup.guard_off]
         options = replace(options, **guard.options, forgives=True)
         whole = replace(whole, small_every_s=0.0, **guard.whole)
-        beside = guard.beside()
+        beside = guard.concurrent_fault()
         if not setup.is_control:
             whole = replace(whole, **guard.whole_off)
             guards = Guards(**guard.raft_guards)

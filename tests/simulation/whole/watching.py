@@ -4,10 +4,10 @@ from types import SimpleNamespace
 from typing import Any
 
 from molecule.config import Limits
-from molecule.node.gray_watch import GrayWatch, Group
-from molecule.node.leader import Leader
-from molecule.node.proposer import Proposer
-from molecule.node.replica import Replica
+from molecule.node.leader.service import LeaderService
+from molecule.node.monitoring.gray_failure import GrayFailureMonitor, RaftGroup
+from molecule.node.replication.proposer import Proposer
+from molecule.node.replication.replica import Replica
 
 LIMITS = {"watchdog_stuck_ms": 5_000, "watchdog_stuck_min": 3}
 """Soon, and with the few executions that a run has."""
@@ -27,14 +27,14 @@ def gray_watch(
     name: str,
     *,
     replica: Replica,
-    leader: Leader,
-    group: Group,
+    leader: LeaderService,
+    group: RaftGroup,
     proposer: Proposer,
     limits: Limits,
-) -> GrayWatch:
+) -> GrayFailureMonitor:
     """As the product's node has it."""
     metrics: Any = SimpleNamespace(alarms=_Uncounted())
-    return GrayWatch(
+    return GrayFailureMonitor(
         me=name,
         state=lambda: replica.state,
         leads=lambda: leader.epoch is not None,

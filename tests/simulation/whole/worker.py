@@ -10,14 +10,14 @@ from collections.abc import Callable
 from molecule.config import Limits, Timing
 from molecule.rpc.message_queue import MessageQueue
 from molecule.wire.v1 import worker_pb2 as w
-from molecule.worker.caches import Caches
-from molecule.worker.cluster_clock import ClusterClock
+from molecule.worker.attempts.runner import Services
 from molecule.worker.host import WorkerHost
-from molecule.worker.kernel import KernelTimer, Lease
-from molecule.worker.packages import Packages
-from molecule.worker.processing import Processing
-from molecule.worker.runner import Services
-from molecule.worker.stream import NodeStream
+from molecule.worker.node_client.cluster_clock import ClusterClock
+from molecule.worker.node_client.kernel_lease import KernelTimer, Lease
+from molecule.worker.node_client.node_stream import NodeStream
+from molecule.worker.runtime.memory_cache import Caches
+from molecule.worker.runtime.process_cache import ProcessCache
+from molecule.worker.runtime.step_executor import StepExecutor
 from tests.simulation.whole import processes
 from tests.simulation.whole.loop import ProcessLoop
 from tests.simulation.whole.machine import Machine
@@ -86,7 +86,7 @@ class SimWorker:
 
         def killed() -> None:
             kill()
-            self._pipe.worker_ended()
+            self._send_loop.worker_ended()
 
         self.loop.kill = killed  # type: ignore[method-assign]
 
@@ -99,8 +99,8 @@ class SimWorker:
                 calls=stream,
                 lease=Lease(timer=_Timer(self._arm, self._fired)),
                 clock=ClusterClock(self.loop.time),
-                packages=Packages(registry, limits),
-                processing=Processing(),
+                packages=ProcessCache(registry, limits),
+                step_executor=StepExecutor(),
                 limits=limits,
                 settle_ms=timing.lease_ms + timing.lease_margin_ms,
                 caches=Caches(limits),
@@ -116,11 +116,11 @@ class SimWorker:
 
             host.handle = seen  # type: ignore[method-assign]
             hello = w.WorkerHello(worker=self.name, pid=1, software="sim")
-            self.loop.start(host.run(hello, self._pipe.open_stream), self._ended)
+            self.loop.start(host.run(hello, self._send_loop.open_stream), self._ended)
 
     def stick(self) -> None:
         """From now on it lives and gets nowhere."""
-        self._pipe.is_stuck = True
+        self._send_loop.is_stuck = True
 
     @property
     def is_leased(self) -> bool:
@@ -133,14 +133,14 @@ class SimWorker:
         """The kernel's timer, which needs nothing of the process."""
         machine = self._machine
         self._armed_until_s = until_s = machine.clock.now_s() + seconds
-        machine.queue.at(machine.clock.true_s(until_s), self._alarm, until_s)
+        machine.queue.at(machine.clock.true_s(until_s), self._report_level_change, until_s)
 
     def _alarm(self, until_s: float) -> None:
         if until_s != self._armed_until_s or self.loop.is_dead:
             return
         clock = self._machine.clock
         if clock.now_s() < until_s - 1e-7:
-            self._machine.queue.at(clock.true_s(until_s), self._alarm, until_s)
+            self._machine.queue.at(clock.true_s(until_s), self._report_level_change, until_s)
         else:
             self._machine.alarm(self)
 

@@ -10,7 +10,7 @@ from typing import Any
 
 from molecule.config import Limits, Timing
 from molecule.model.errors import DiskFailed
-from molecule.raft.settings import Guards
+from molecule.raft.model.settings import Guards
 from molecule.wire.v1 import worker_pb2 as w
 from tests.simulation.clients import Traffic
 from tests.simulation.faults import Fault
@@ -254,7 +254,7 @@ class WholeWorld(World):
             self.checker.missed("a node does not stop by itself", f"{host.name}: {message}")
 
         def refused(message: str) -> None:
-            if self.operator.is_out(host):
+            if self.operator.is_expelled(host):
                 host.refused(message)
             else:
                 fatal(message)
@@ -324,7 +324,7 @@ class WholeWorld(World):
         self.note("fault", fault)
         kind: object = fault.kind
         is_whole = isinstance(kind, WholeKind)
-        self._struck += (whole_faults.strike if is_whole else strike)(self, fault)
+        self._fault_intervals += (whole_faults.strike if is_whole else strike)(self, fault)
 
     def lose_tree(self, host: Host, restart_s: float) -> None:
         """Kill the supervisor with all below it; connections close as with any process."""

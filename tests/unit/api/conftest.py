@@ -30,7 +30,7 @@ def time() -> VirtualTime:
 async def http(
     door: FakeDoor, limits: Limits, time: VirtualTime
 ) -> AsyncIterator[httpx2.AsyncClient]:
-    app = build(door, limits, patience=time.patience())
+    app = build(door, limits, retry_timing=time.retry_timing())
     transport = httpx2.ASGITransport(app=app, raise_app_exceptions=False)
     async with httpx2.AsyncClient(
         transport=transport,

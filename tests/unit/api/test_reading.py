@@ -8,8 +8,8 @@ import pytest
 from prometheus_client.openmetrics.parser import text_string_to_metric_families
 from pydantic import BaseModel
 
-from molecule.api import shapes
-from molecule.api.metrics import GatewayMetrics
+from molecule.api.middleware.metrics import GatewayMetrics
+from molecule.api.schemas import responses
 from molecule.config import Limits
 from molecule.model.errors import NoLeader, OutcomeUnknown
 from molecule.telemetry.os_metrics import RESTARTS
@@ -354,7 +354,7 @@ async def test_openapi_document_tells_body_problem_and_summary_of_every_operatio
     assert len(ids) == sum(len(methods) for methods in ADDRESSES.values())
 
 
-@pytest.mark.parametrize(("model", "shown"), [(shapes.Execution, an_execution())])
+@pytest.mark.parametrize(("model", "shown"), [(responses.Execution, an_execution())])
 def test_shape_of_the_document_is_the_shape_of_the_fake(
     model: type[BaseModel], shown: dict[str, Any]
 ) -> None:

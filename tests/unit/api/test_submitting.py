@@ -7,7 +7,7 @@ import orjson
 import pytest
 
 from molecule.config import Limits
-from molecule.model import payload
+from molecule.model.encoding import payload
 from molecule.model.errors import (
     Draining,
     InMaintenance,
@@ -16,7 +16,7 @@ from molecule.model.errors import (
     Overloaded,
     StorageFull,
 )
-from molecule.model.keys import made_at_ms
+from molecule.model.naming.idempotency_keys import created_at_ms
 from tests.fakes.door import FakeDoor
 from tests.fakes.patience import VirtualTime
 
@@ -48,7 +48,7 @@ async def test_submit_makes_a_key_that_holds_its_time_when_the_caller_has_none(
     answer = await http.post(EXECUTIONS, json={"process": "echo"})
 
     key = answer.headers["idempotency-key"]
-    assert made_at_ms(key) is not None
+    assert created_at_ms(key) is not None
     assert [item.idempotency_key for item in door.calls[0].submissions] == [key]
 
 

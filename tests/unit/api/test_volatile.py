@@ -6,7 +6,7 @@ import pytest
 from molecule.model.errors import NoLeader, Overloaded
 from molecule.wire.v1.door_pb2 import SubmitReply, SubmitRequest, SubmitResult
 from tests.fakes.door import FakeDoor
-from tests.unit.api.test_listening import a_listener
+from tests.unit.api.ingress.test_handler import a_listener
 
 EXECUTIONS = "/api/v1/executions"
 

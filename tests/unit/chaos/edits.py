@@ -6,9 +6,9 @@ from typing import Any, TypeVar
 
 from chaos import records as r
 from chaos.history import History, Operation
-from chaos.record import Record
+from chaos.record_base import Record
 from chaos.records import Outcome
-from molecule.model.execution import ExecutionState
+from molecule.model.runtime.execution_states import ExecutionState
 from tests.unit.chaos.good_runs import FINAL_US
 
 _R = TypeVar("_R", bound=Record)
@@ -22,11 +22,11 @@ class Edit:
         self.good = history
         self._records: list[Record] = list(history.records)
 
-    def made(self) -> History:
+    def sign(self) -> History:
         """The changed history, closed anew."""
         body = [one for one in self._records if not isinstance(one, r.Closed)]
         closed = self.good.each(r.Closed)[0]
-        return History.of([*body, closed.model_copy(update={"records": len(body)})])
+        return History.from_records([*body, closed.model_copy(update={"records": len(body)})])
 
     # Changes.
 
@@ -108,7 +108,7 @@ class Edit:
 
     # Finding a place.
 
-    def ending(
+    def execution_status(
         self,
         process: str = "",
         state: ExecutionState = ExecutionState.COMPLETED,

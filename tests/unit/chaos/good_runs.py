@@ -5,12 +5,12 @@ from collections import Counter
 from functools import cache
 
 from chaos import records as r
-from chaos.declared import Bounds, Demands, Header
+from chaos.external_records import Due, Held, Publish
 from chaos.history import History
-from chaos.outside import Due, Held, Publish
-from chaos.record import Record
+from chaos.history_header import Bounds, Demands, Header
+from chaos.record_base import Record
 from chaos.records import Outcome, Phase
-from molecule.model.execution import ExecutionState
+from molecule.model.runtime.execution_states import ExecutionState
 from tests.unit.chaos import stories
 from tests.unit.chaos.stories import NODES, Story, Told
 
@@ -66,7 +66,7 @@ def written(header: Header, records: list[Record]) -> History:
     """The records in the order of their instants, between a header and an end."""
     ordered = sorted(records, key=lambda record: record.at_us)
     closed = r.Closed(at_us=9_999_999, wall_ms=0, records=len(ordered) + 1)
-    return History.of([header, *ordered, closed])
+    return History.from_records([header, *ordered, closed])
 
 
 def executions(story: Story, size: int) -> list[Told]:
@@ -78,15 +78,15 @@ def executions(story: Story, size: int) -> list[Told]:
         if told is None:
             continue
         start_us = told.accepted_us + story.some()
-        if story.chance(0.2):
+        if story.rng(0.2):
             stories.cancelled(story, told, start_us)
         else:
-            if story.chance(0.2):
+            if story.rng(0.2):
                 told.state = ExecutionState.FAILED
             stories.run_through(story, told, start_us)
         stories.shown(story, told)
         found.append(told)
-        if told.state is ExecutionState.FAILED and story.chance(0.5):
+        if told.state is ExecutionState.FAILED and story.rng(0.5):
             found.append(stories.retried(story, told, told.ended_us + story.some()))
     # At least one that moves and one whose answer never comes, whatever chance says.
     found.append(at_once(story, "orders", 500_000, is_lost_first=True))
@@ -116,7 +116,7 @@ def lane(story: Story, order_key: str, count: int) -> list[Told]:
     free_us = 0
     for told in found:
         start_us = max(told.accepted_us, free_us)
-        if story.chance(0.2):
+        if story.rng(0.2):
             free_us = stories.cancelled(story, told, start_us, may_be_late=False)
         else:
             free_us = stories.run_through(story, told, start_us)
@@ -129,7 +129,7 @@ def messages(story: Story, count: int) -> list[Told]:
     free_us, at_us = 0, 30_000
     for _ in range(count):
         ask = Publish(process="relay", idempotency_key=story.name("message"), order_key="gate")
-        if story.chance(0.3):  # the answer was lost
+        if story.rng(0.3):  # the answer was lost
             story.ask(ask, at_us, at_us + 300, outcome=Outcome.UNKNOWN)
             at_us += 400
         story.ask(ask, at_us, at_us + 300, outcome=Outcome.OK)

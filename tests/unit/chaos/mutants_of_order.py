@@ -4,7 +4,7 @@ from itertools import pairwise
 
 from chaos import records as r
 from chaos.records import Outcome
-from molecule.model.execution import ExecutionState
+from molecule.model.runtime.execution_states import ExecutionState
 from tests.unit.chaos.edits import Edit, first, fits
 from tests.unit.chaos.mutants import Mutants
 
@@ -98,7 +98,7 @@ def request_of_a_cancelled_one_is_under_way_when_the_next_begins(edit: Edit) -> 
         pair for pair in pairwise(edit.lane()) if edit.good.endings[pair[0]][0].state is CANCELLED
     )
     last, after = edit.effect(one, "tell"), edit.effect(two, "tell")
-    fits(not edit.good.is_struck(last.at_us, after.at_us))
+    fits(not edit.good.has_fault_between(last.at_us, after.at_us))
     edit.change(last, arrival=77)
     edit.add(r.EffectOver, at_us=after.at_us + 1, arrival=77)
     # A fault of somebody else is no reason.

@@ -1,6 +1,6 @@
 """Mutants of I10: what a real server holds, and of I1 and I5: what a broker was given."""
 
-from chaos.outside import Held, Publish
+from chaos.external_records import Held, Publish
 from chaos.records import Answered, Ending, Outcome
 from tests.unit.chaos.edits import Edit, first
 from tests.unit.chaos.good_runs import CALM_US, FINAL_US

@@ -1,10 +1,10 @@
 """Mutants of I6 to I9: copies, registers, recovery and leaks."""
 
 from chaos import records as r
-from chaos.outside import Lost
-from chaos.record import Record
+from chaos.external_records import Lost
+from chaos.record_base import Record
 from chaos.records import Outcome
-from molecule.model.execution import ExecutionState
+from molecule.model.runtime.execution_states import ExecutionState
 from tests.unit.chaos.edits import Edit, first, fits
 from tests.unit.chaos.good_runs import FINAL_US
 from tests.unit.chaos.mutants import Mutants

@@ -11,11 +11,11 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from chaos import records as r
-from chaos.declared import DeclaredProcess, DeclaredStep
-from chaos.record import Record
+from chaos.history_header import DeclaredProcess, DeclaredStep
+from chaos.record_base import Record
 from chaos.records import Outcome
 from molecule.model.effect import Effect
-from molecule.model.execution import ExecutionState
+from molecule.model.runtime.execution_states import ExecutionState
 
 NODES = ("n1", "n2", "n3")
 LATE_EFFECT_MS = 50
@@ -122,12 +122,12 @@ def submitted(
         order_key=order_key,
         about=f"document of {key}",
     )
-    while story.chance(0.15):  # nobody could take it, and said so
+    while story.rng(0.15):  # nobody could take it, and said so
         ended_us = at_us + story.some()
         story.ask(ask, at_us, ended_us, outcome=Outcome.REFUSED, code="no_leader")
         at_us = ended_us + story.some()
-    is_unknown = story.chance(unknown)
-    if is_unknown and story.chance(0.3):
+    is_unknown = story.rng(unknown)
+    if is_unknown and story.rng(0.3):
         story.ask(ask, at_us, at_us + 5_000, outcome=Outcome.UNKNOWN)
         return None
     accepted_us = at_us + story.some()
@@ -136,12 +136,12 @@ def submitted(
     if is_unknown:
         story.ask(ask, at_us, at_us + 5_000, outcome=Outcome.UNKNOWN)
         at_us += 6_000
-        if story.chance(0.3):
+        if story.rng(0.3):
             return told  # nobody asks again, and it runs all the same
         accepted_us = at_us + story.some()
     answer = {"outcome": Outcome.OK, "execution": told.execution}
     story.ask(ask, at_us, accepted_us + story.some(), **answer)
-    while story.chance(0.2):
+    while story.rng(0.2):
         at_us = accepted_us + story.some(1_000, 20_000)
         story.ask(ask, at_us, at_us + story.some(), **answer)
     return told
@@ -155,21 +155,21 @@ def run_through(
     steps = PROCESSES[told.process].steps
     while True:
         # A hint may have it assigned in the entry of its acceptance.
-        at_us += 0 if attempt == 0 and story.chance(0.3) else story.some()
+        at_us += 0 if attempt == 0 and story.rng(0.3) else story.some()
         attempt += 1
         owner = story.rng.choice([node for node in NODES if node != owner])
         story.tokens += 1
         holder = {"node": owner, "token": story.tokens, "attempt": attempt}
         told.row("assigned", at_us, **holder)
-        dies = (is_lost_first and attempt == 1) or story.chance(moves)
+        dies = (is_lost_first and attempt == 1) or story.rng(moves)
         for step in steps[done:]:
             at_us += story.some()
-            if dies and story.chance(0.5):
+            if dies and story.rng(0.5):
                 break
             if attempt == 1 or step.effect is not Effect.ONCE or not _is_known(story, told, step):
                 _effect(story, told, at_us, step=step, node=owner)
             at_us += story.some()
-            if dies and story.chance(0.5):
+            if dies and story.rng(0.5):
                 break  # between the effect and its checkpoint
             told.row("step", at_us, **holder, facts={"step": step.step})
             told.row("checkpoint", at_us, **holder)
@@ -203,12 +203,12 @@ def cancelled(story: Story, told: Told, at_us: int, *, may_be_late: bool = True)
     told.ended_us = at_us
     _zombie(story, told, at_us + 300, holder=holder)
     cancel = r.Cancel(execution=told.execution)
-    if story.chance(0.3):
+    if story.rng(0.3):
         story.ask(cancel, at_us - 50, at_us + 4_000, outcome=Outcome.UNKNOWN)
     else:
         answer = {"outcome": Outcome.OK, "state": ExecutionState.CANCELLED}
         story.ask(cancel, at_us - 50, at_us + 80, **answer)
-    if may_be_late and story.chance(0.5):
+    if may_be_late and story.rng(0.5):
         late_us = at_us + 80 + story.some(0, LATE_EFFECT_MS * 1000 - 1)
         _effect(story, told, late_us, step=step, node="n1")
     return at_us
@@ -218,7 +218,7 @@ def shown(story: Story, told: Told) -> None:
     """Clients look at it; a copy that is old tells an earlier state."""
     for _ in range(story.rng.randint(0, 2)):
         at_us = told.accepted_us + story.some(1_000, 30_000)
-        is_old = at_us < told.ended_us or story.chance(0.3)
+        is_old = at_us < told.ended_us or story.rng(0.3)
         state = ExecutionState.ASSIGNED if is_old else told.state
         show = r.Show(execution=told.execution)
         story.ask(show, at_us, at_us + story.some(), outcome=Outcome.OK, state=state)
@@ -289,9 +289,9 @@ def register(story: Story, name: str, at_us: int, *, operations: int) -> None:
     value: int | None = None
     for point_us, number in _instants(story, at_us, operations):
         began_us, ended_us = point_us - story.some(0, 1500), point_us + story.some(0, 1500)
-        is_unknown = story.chance(0.2)
-        happens = not is_unknown or story.chance(0.5)
-        if is_unknown and story.chance(0.5):
+        is_unknown = story.rng(0.2)
+        happens = not is_unknown or story.rng(0.5)
+        if is_unknown and story.rng(0.5):
             ended_us = max(began_us, point_us - 100)  # given up before it took effect
         answer: dict[str, Any] = {"outcome": Outcome.UNKNOWN if is_unknown else Outcome.OK}
         ask: Any
@@ -300,11 +300,11 @@ def register(story: Story, name: str, at_us: int, *, operations: int) -> None:
                 ask = r.Read(register_name=name)
                 answer["value"] = None if is_unknown else value
             case "write":
-                new = None if story.chance(0.1) else number
+                new = None if story.rng(0.1) else number
                 ask = r.Write(register_name=name, value=new)
                 value = new if happens else value
             case "swap":
-                expected = value if story.chance(0.6) else number + 1000
+                expected = value if story.rng(0.6) else number + 1000
                 ask = r.Swap(register_name=name, expected=expected, value=number)
                 answer["matched"] = None if is_unknown else expected == value
                 value = number if happens and expected == value else value

@@ -5,11 +5,11 @@ from itertools import pairwise
 
 import pytest
 
+from chaos import checker
 from chaos import records as r
-from chaos import verdict
 from chaos.history import History
-from chaos.record import Record
-from molecule.model.execution import ExecutionState
+from chaos.record_base import Record
+from molecule.model.runtime.execution_states import ExecutionState
 from tests.unit.chaos.edits import Edit
 from tests.unit.chaos.good_runs import FINAL_US, good
 from tests.unit.chaos.stories import PROCESSES
@@ -20,13 +20,13 @@ GOOD = good(5)
 def broken(change: Callable[[Edit], None], good: History = GOOD) -> set[str]:
     edit = Edit(good)
     change(edit)
-    history: History = edit.made()
-    return {f"{one.invariant} {one.rule}" for one in verdict.judge(history).violations}
+    history: History = edit.sign()
+    return {f"{one.invariant} {one.rule}" for one in checker.check_history(history).violations}
 
 
 def test_a_process_that_may_begin_anew_tells_its_steps_again() -> None:
     def again(edit: Edit, *, may_restart: bool) -> None:
-        execution = edit.ending("orders").execution
+        execution = edit.execution_status("orders").execution
         edit.rows(execution, lambda row: [row, row] if row.facts.get("step") == "note" else [row])
         orders = PROCESSES["orders"].model_copy(update={"may_restart": may_restart})
         edit.change(GOOD.header, processes={**PROCESSES, "orders": orders})
@@ -39,7 +39,7 @@ def test_a_process_that_may_begin_anew_tells_its_steps_again() -> None:
 
 def test_a_timeline_that_was_cut_misses_no_step() -> None:
     def cut(edit: Edit, *, is_told: bool) -> None:
-        execution = edit.ending("orders").execution
+        execution = edit.execution_status("orders").execution
         truncated = r.TimelineRow(index=1, kind="truncated")
         edit.rows(
             execution,
@@ -89,7 +89,7 @@ def test_what_a_process_loads_while_it_is_young_is_no_growth() -> None:
 
 def test_what_a_later_submission_replaced_was_cancelled_by_nobody() -> None:
     def replaced(edit: Edit, *, is_declared: bool) -> None:
-        ending = edit.ending(state=ExecutionState.CANCELLED)
+        ending = edit.execution_status(state=ExecutionState.CANCELLED)
         edit.refuse_cancels(ending.execution)
         declared = PROCESSES[ending.process].model_copy(update={"may_be_replaced": is_declared})
         edit.change(GOOD.header, processes={**PROCESSES, ending.process: declared})
@@ -100,7 +100,7 @@ def test_what_a_later_submission_replaced_was_cancelled_by_nobody() -> None:
 
 def test_what_nobody_answers_for_may_stay_parked() -> None:
     def in_doubt(edit: Edit, *, may_remain: bool) -> None:
-        execution = edit.ending("orders").execution
+        execution = edit.execution_status("orders").execution
         edit.rows(execution, lambda row: [] if row.kind == "ended" else [row])
         edit.change_each(
             r.Ending,
@@ -138,7 +138,7 @@ def test_what_nobody_answers_for_may_stay_parked() -> None:
 
 def test_an_owner_that_lost_it_may_be_heard_until_its_request_must_have_ended() -> None:
     def late(edit: Edit, *, by_us: int) -> None:
-        execution = edit.ending("orders").execution
+        execution = edit.execution_status("orders").execution
         edit.shows(execution, ExecutionState.COMPLETED)
         told = FINAL_US + 6
         same = edit.effect(execution, "note").model_dump(exclude={"kind", "wall_ms", "at_us"})
@@ -167,7 +167,7 @@ def test_an_owner_that_lost_it_may_be_heard_until_its_request_must_have_ended() 
 
 def test_the_end_of_a_token_and_its_last_word_may_stand_in_one_entry() -> None:
     def last_word(edit: Edit, *, behind: int) -> None:
-        execution = edit.ending(moved=True).execution
+        execution = edit.execution_status(moved=True).execution
         rows = GOOD.timelines[execution].rows
         lost = next(row for row in rows if row.kind == "pending")
         edit.add(

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from chaos import verdict
+from chaos import checker
 from chaos.history import History
 from tests.unit.chaos import (
     mutants_of_keeping,
@@ -41,13 +41,13 @@ def planted(mutant: Mutant) -> Iterator[tuple[History, str]]:
             named = mutant.plant(edit)
         except Unfit:
             continue
-        yield edit.made(), named
+        yield edit.sign(), named
 
 
 @given(st.integers(0, 2**32))
 @settings(max_examples=60, deadline=None)
 def test_a_good_history_alarms_nobody(seed: int) -> None:
-    found = verdict.judge(good(seed))
+    found = checker.check_history(good(seed))
     assert (found.violations, found.lacks) == ((), ())
 
 
@@ -70,7 +70,7 @@ def test_a_planted_fault_is_found_by_its_invariant_alone(name: str) -> None:
     count = 0
     for history, named in planted(mutant):
         count += 1
-        found = verdict.judge(history).violations
+        found = checker.check_history(history).violations
         assert {one.invariant for one in found} == {mutant.invariant}, found
         assert mutant.rule in {one.rule for one in found}, found
         assert any(named in one.ids for one in found if one.rule == mutant.rule), found
@@ -83,4 +83,4 @@ def test_a_planted_fault_is_found_by_its_invariant_alone(name: str) -> None:
 
 
 def test_every_invariant_has_mutants() -> None:
-    assert {mutant.invariant for mutant in MUTANTS.values()} == set(verdict.CHECKS)
+    assert {mutant.invariant for mutant in MUTANTS.values()} == set(checker.CHECKS)

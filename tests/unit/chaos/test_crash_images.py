@@ -1,7 +1,7 @@
 """What a crash may leave: everything that was not synced is in doubt, and nothing else."""
 
-from chaos.crashpoints.disk import Disk, Image
-from chaos.crashpoints.syscalls import (
+from chaos.crashpoints.disk_model import DiskImage, DiskModel
+from chaos.crashpoints.strace_parser import (
     Create,
     MakeFolder,
     Operation,
@@ -13,11 +13,11 @@ from chaos.crashpoints.syscalls import (
 )
 
 
-def images(*operations: Operation) -> dict[str, Image]:
+def images(*operations: Operation) -> dict[str, DiskImage]:
     """Those behind the last operation, by kind and detail."""
-    disk = Disk("/d")
+    disk = DiskModel("/d")
     for operation in operations:
-        disk.do(operation)
+        disk.apply(operation)
     return {f"{one.kind} {one.detail}".strip(): one for one in disk.images(operations[-1])}
 
 

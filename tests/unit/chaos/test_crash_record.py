@@ -2,17 +2,17 @@
 
 import pytest
 
-from chaos.crashpoints.syscalls import (
+from chaos.crashpoints.strace_parser import (
     Create,
-    Misread,
     Operation,
+    ProgressMarker,
     Remove,
     Rename,
-    Said,
     Sync,
+    TraceParseError,
     Truncate,
     Write,
-    operations,
+    parse_operations,
 )
 
 
@@ -29,7 +29,7 @@ def descriptor(number: int, path: str) -> str:
 
 
 def read(*lines: str) -> list[Operation]:
-    return operations(lines, within="/d")
+    return parse_operations(lines, within="/d")
 
 
 FILE = descriptor(3, "/d/f")
@@ -77,7 +77,7 @@ def test_a_call_that_another_thread_interrupts_counts_when_it_returns() -> None:
         f"7 pwrite64({FILE}, {quoted('ab')}, 2, 0 <unfinished ...>",
         f"8 write({descriptor(1, '/dev/null')}, {quoted('done 1')}, 6) = 6",
         "7 <... pwrite64 resumed>) = 2",
-    ) == [Said("done 1"), Write("/d/f", 0, b"ab")]
+    ) == [ProgressMarker("done 1"), Write("/d/f", 0, b"ab")]
 
 
 @pytest.mark.parametrize(
@@ -104,5 +104,5 @@ def test_what_changed_nothing_that_can_be_found_again_is_left_out(line: str) -> 
     ],
 )
 def test_what_is_not_understood_is_an_error(line: str) -> None:
-    with pytest.raises(Misread):
+    with pytest.raises(TraceParseError):
         read(line)

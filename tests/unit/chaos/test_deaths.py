@@ -5,13 +5,13 @@ import random
 import pytest
 
 from chaos import records as r
-from chaos.checks import i8_deaths
-from chaos.faults.kinds import KINDS
+from chaos.checker import check_history
+from chaos.checks import i8_false_node_loss
+from chaos.external_records import Lost
+from chaos.faults.registry import KINDS
 from chaos.history import History
-from chaos.outside import Lost
-from chaos.report import figures
-from chaos.report.page import page
-from chaos.verdict import judge
+from chaos.report import report_data
+from chaos.report.html_report import render_page
 from tests.unit.chaos.edits import Edit
 from tests.unit.chaos.good_runs import FINAL_US, good, written
 from tests.unit.chaos.stories import Story, log_index, submitted
@@ -46,7 +46,7 @@ def lost_at_20_s(*faults: Struck, reason: str = "lease_expired") -> History:
     ],
 )
 def test_a_fault_of_the_node_or_of_its_way_to_a_majority_explains_it(faults: list[Struck]) -> None:
-    assert i8_deaths.false(lost_at_20_s(*faults)) == []
+    assert i8_false_node_loss.false_losses(lost_at_20_s(*faults)) == []
 
 
 @pytest.mark.parametrize(
@@ -60,24 +60,26 @@ def test_a_fault_of_the_node_or_of_its_way_to_a_majority_explains_it(faults: lis
     ],
 )
 def test_a_fault_at_another_time_or_of_somebody_else_explains_nothing(faults: list[Struck]) -> None:
-    assert [death.node for death in i8_deaths.false(lost_at_20_s(*faults))] == ["n2"]
+    assert [death.node for death in i8_false_node_loss.false_losses(lost_at_20_s(*faults))] == [
+        "n2"
+    ]
 
 
 def test_a_process_that_ended_is_no_verdict() -> None:
-    assert i8_deaths.verdicts(lost_at_20_s(reason="node_dead")) == []
+    assert i8_false_node_loss.declared_losses(lost_at_20_s(reason="node_dead")) == []
 
 
 def test_the_kinds_that_explain_nothing_elsewhere_exist() -> None:
-    assert KINDS.keys() >= i8_deaths._CONFINED
+    assert KINDS.keys() >= i8_false_node_loss._CONFINED
 
 
 def test_on_a_busy_machine_a_false_verdict_is_told_and_fails_no_run() -> None:
     edit = Edit(GOOD)
     edit.add(Lost, at_us=FINAL_US, node="n2", index=log_index(30_000), reason="lease_expired")
     edit.change(GOOD.header, bounds=GOOD.header.bounds.model_copy(update={"goals_times": None}))
-    history = edit.made()
-    found = figures.of(history, judge(history))
+    history = edit.sign()
+    found = report_data.build_report_data(history, check_history(history))
 
     assert found["passed"]
     assert len(found["deaths"]["false"]) == 1
-    assert "not judged on this machine: n2 was called lost" in page(found)
+    assert "not judged on this machine: n2 was called lost" in render_page(found)

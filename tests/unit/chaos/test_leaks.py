@@ -3,11 +3,11 @@
 import pytest
 
 from chaos import records as r
+from chaos.checker import check_history
 from chaos.history import History
-from chaos.report import figures
-from chaos.report.page import page
-from chaos.runner.main import tell
-from chaos.verdict import judge
+from chaos.report import report_data
+from chaos.report.html_report import render_page
+from chaos.runner.main import print_result
 from tests.unit.chaos.edits import Edit
 from tests.unit.chaos.good_runs import CALM_US, good
 
@@ -21,26 +21,26 @@ def young_at_the_end(*nodes: str, at_us: int | None = None) -> History:
         if end.moment == "end" and end.node in nodes:
             fields = end.model_dump(exclude={"kind", "wall_ms"})
             edit.add(r.Measured, **{**fields, "moment": "base", "at_us": at_us or end.at_us - 1})
-    return edit.made()
+    return edit.sign()
 
 
 def test_a_run_whose_processes_are_all_young_passes_and_says_that_leaks_were_not_judged(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     history = young_at_the_end("n1", "n2", "n3")
-    verdict = judge(history)
-    found = figures.of(history, verdict)
-    tell(history, verdict)
+    verdict = check_history(history)
+    found = report_data.build_report_data(history, verdict)
+    print_result(history, verdict)
 
     assert verdict.has_passed
     assert found["leaks"]["compared"] == 0
-    assert "leaks of processes were not judged" in page(found)
+    assert "leaks of processes were not judged" in render_page(found)
     assert "leaks of processes were not judged" in capsys.readouterr().out
 
 
 def test_only_lives_with_work_between_their_looks_are_told_as_compared() -> None:
     history = young_at_the_end("n2")
-    found = figures.of(history, judge(history))["leaks"]
+    found = report_data.build_report_data(history, check_history(history))["leaks"]
 
     assert (found["compared"], found["measured"]) == (2, 9)
     assert found["nodes_not_judged"] == ["n2"]
@@ -50,7 +50,8 @@ def test_only_lives_with_work_between_their_looks_are_told_as_compared() -> None
 def test_work_before_the_last_base_is_not_counted() -> None:
     history = young_at_the_end("n1", "n2", "n3", at_us=CALM_US)
     late, whole = (
-        figures.of(one, judge(one))["leaks"]["submissions_between"] for one in (history, GOOD)
+        report_data.build_report_data(one, check_history(one))["leaks"]["submissions_between"]
+        for one in (history, GOOD)
     )
 
     assert 0 < max(late) < min(whole)

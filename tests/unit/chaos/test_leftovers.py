@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from chaos.runner import leftovers
-from molecule.cli import local_files, local_process
-from molecule.cli.local_files import Layout
+from chaos.runner import killed_run_cleanup
+from molecule.cli.local import cluster_folder, process_sessions
+from molecule.cli.local.cluster_folder import Layout
 
 SLEEPS = [sys.executable, "-c", "import time; time.sleep(600)"]
 
@@ -33,23 +33,23 @@ def ended() -> int:
 
 
 @pytest.fixture
-def node(tmp_path: Path) -> Iterator[local_process.ProcessMark]:
+def node(tmp_path: Path) -> Iterator[process_sessions.ProcessIdentity]:
     """A process that stands for a node of a cluster in `cluster`."""
-    place = local_files.make(
+    place = cluster_folder.create(
         tmp_path / "temporary" / "molecule-chaos-1" / "cluster", Layout(nodes=1)
     )
     log = tmp_path / "log"
-    mark = local_process.start(SLEEPS, log=log, environ={})
+    mark = process_sessions.start(SLEEPS, log=log, environ={})
     kept = f'{{"pid": {mark.pid}, "started_ticks": {mark.started_ticks}}}'
     (place.nodes[0].folder / "supervisor.json").write_text(kept, encoding="utf-8")
     yield mark
-    local_process.signal_all(mark, signal.SIGKILL)
-    asyncio.run(local_process.until_gone(mark, within_s=20))
+    process_sessions.signal_all(mark, signal.SIGKILL)
+    asyncio.run(process_sessions.wait_until_exited(mark, within_s=20))
 
 
 def entry(name: str, tmp_path: Path) -> Path:
     """What a run of this name would have written down."""
-    folder = leftovers.registry()
+    folder = killed_run_cleanup.registry()
     folder.mkdir(exist_ok=True)
     path = folder / name
     cluster = tmp_path / "temporary" / "molecule-chaos-1" / "cluster"
@@ -58,51 +58,56 @@ def entry(name: str, tmp_path: Path) -> Path:
 
 
 def test_the_nodes_of_a_dead_run_are_killed_and_its_folder_goes(
-    node: local_process.ProcessMark, ended: int, tmp_path: Path
+    node: process_sessions.ProcessIdentity, ended: int, tmp_path: Path
 ) -> None:
     path = entry(f"{ended}-1", tmp_path)
 
-    said = asyncio.run(leftovers.sweep())
+    said = asyncio.run(killed_run_cleanup.sweep())
 
-    assert not local_process.members(node)
+    assert not process_sessions.members(node)
     assert not path.exists()
     assert not (tmp_path / "temporary" / "molecule-chaos-1").exists()
     assert len(said) == 1
 
 
-def test_a_run_that_lives_keeps_its_nodes(node: local_process.ProcessMark, tmp_path: Path) -> None:
-    own = local_process.own()
+def test_a_run_that_lives_keeps_its_nodes(
+    node: process_sessions.ProcessIdentity, tmp_path: Path
+) -> None:
+    own = process_sessions.current_process()
     entry(f"{own.pid}-{own.started_ticks}", tmp_path)
 
-    assert asyncio.run(leftovers.sweep()) == []
-    assert local_process.members(node)
+    assert asyncio.run(killed_run_cleanup.sweep()) == []
+    assert process_sessions.members(node)
 
 
 def test_a_number_that_was_given_to_somebody_else_is_no_run_that_lives(
-    node: local_process.ProcessMark, tmp_path: Path
+    node: process_sessions.ProcessIdentity, tmp_path: Path
 ) -> None:
-    own = local_process.own()
+    own = process_sessions.current_process()
     entry(f"{own.pid}-{own.started_ticks - 1}", tmp_path)
 
-    asyncio.run(leftovers.sweep())
+    asyncio.run(killed_run_cleanup.sweep())
 
-    assert not local_process.members(node)
+    assert not process_sessions.members(node)
 
 
 def test_a_run_that_ends_is_not_listed_any_more(tmp_path: Path) -> None:
-    with leftovers.told(tmp_path / "cluster"):
-        assert len(list(leftovers.registry().iterdir())) == 1
-    assert list(leftovers.registry().iterdir()) == []
+    with killed_run_cleanup.registered(tmp_path / "cluster"):
+        assert len(list(killed_run_cleanup.registry().iterdir())) == 1
+    assert list(killed_run_cleanup.registry().iterdir()) == []
 
 
 def test_a_run_that_named_no_folder_had_no_cluster(
-    node: local_process.ProcessMark, ended: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    node: process_sessions.ProcessIdentity,
+    ended: int,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """A full disk leaves such an entry; where we stand is somebody else's cluster."""
     path = entry(f"{ended}-1", tmp_path)
     monkeypatch.chdir(path.read_text(encoding="utf-8"))
     path.write_text("", encoding="utf-8")
 
-    assert asyncio.run(leftovers.sweep()) == []
-    assert local_process.members(node)
+    assert asyncio.run(killed_run_cleanup.sweep()) == []
+    assert process_sessions.members(node)
     assert not path.exists()

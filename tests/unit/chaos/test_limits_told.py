@@ -2,8 +2,8 @@
 
 import re
 
-from chaos import goals
-from chaos.faults.kinds import KINDS
+from chaos import recovery_goals
+from chaos.faults.registry import KINDS
 from chaos.report.record import ROOT
 
 
@@ -14,7 +14,7 @@ def test_the_page_names_the_kinds_whose_outage_is_judged() -> None:
         (name.replace("_", " "), str(aim))
         for name, kind in KINDS.items()
         for aim in kind.aims
-        if goals.of_outage(name, aim) is not None
+        if recovery_goals.outage_goal(name, aim) is not None
     }
 
     assert named is not None

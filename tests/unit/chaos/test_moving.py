@@ -1,10 +1,10 @@
 """How long a victim's work was nowhere: what counts as moved by a fault, and from when."""
 
-from chaos import goals
 from chaos import records as r
+from chaos import recovery_goals
+from chaos.failover_times import FailoverTimes, measure_failovers
 from chaos.history import History
-from chaos.moving import Moves, moved
-from chaos.record import Record
+from chaos.record_base import Record
 from tests.unit.chaos.good_runs import good
 
 HEADER = good(3).header
@@ -32,8 +32,8 @@ def story(name: str, *rows: tuple[int, str, str]) -> r.Timeline:
     )
 
 
-def told(*records: Record) -> list[Moves]:
-    return moved(History(HEADER, (HEADER, *records)))
+def told(*records: Record) -> list[FailoverTimes]:
+    return measure_failovers(History(HEADER, (HEADER, *records)))
 
 
 def test_the_longest_move_of_a_victims_work_is_told_from_the_fault_and_from_its_loss() -> None:
@@ -44,7 +44,7 @@ def test_the_longest_move_of_a_victims_work_is_told_from_the_fault_and_from_its_
         story("c", (600, "assigned", "n2"), (1_200, "pending", ""), (1_900, "assigned", "n3")),
     )
 
-    assert found == [Moves(executions=2, since_fault_ms=700, since_known_ms=400)]
+    assert found == [FailoverTimes(executions=2, since_fault_ms=700, since_revoked_ms=400)]
 
 
 def test_work_that_left_by_itself_or_came_back_was_not_moved() -> None:
@@ -63,7 +63,7 @@ def test_work_that_left_by_itself_or_came_back_was_not_moved() -> None:
         ),
     )
 
-    assert found == [Moves(executions=0, since_fault_ms=None, since_known_ms=None)]
+    assert found == [FailoverTimes(executions=0, since_fault_ms=None, since_revoked_ms=None)]
 
 
 def test_what_the_next_fault_moved_is_not_the_first_ones() -> None:
@@ -77,14 +77,14 @@ def test_what_the_next_fault_moved_is_not_the_first_ones() -> None:
 
 
 def test_a_goal_stands_beside_the_faults_of_its_sentence_alone() -> None:
-    of_kill = goals.of_outage("kill", "leader")
+    of_kill = recovery_goals.outage_goal("kill", "leader")
     assert of_kill is not None
     assert str(of_kill) == "300 / 1,000 ms"
     assert of_kill.is_met([250, 290, 999])
     assert not of_kill.is_met([250, 290, 1_000])
     assert not of_kill.is_met([310, 320, 330])
-    assert goals.of_outage("kill", "busy follower") is None
-    assert goals.of_outage("all_apart", "all nodes") is None
-    assert str(goals.of_work("isolate", "busy follower")) == "4,000 ms"
-    assert str(goals.of_work("freeze", "leader")) == "5,500 ms"
-    assert goals.of_known_work("freeze", "leader") is None
+    assert recovery_goals.outage_goal("kill", "busy follower") is None
+    assert recovery_goals.outage_goal("all_apart", "all nodes") is None
+    assert str(recovery_goals.failover_goal("isolate", "busy follower")) == "4,000 ms"
+    assert str(recovery_goals.failover_goal("freeze", "leader")) == "5,500 ms"
+    assert recovery_goals.reassignment_goal("freeze", "leader") is None

@@ -8,10 +8,10 @@ import pytest
 
 from chaos.crashpoints import campaign
 from chaos.crashpoints import main as crashpoints
-from chaos.faults.kinds import KINDS
+from chaos.faults.registry import KINDS
 from chaos.report import record
 from chaos.runner import main, servers
-from chaos.runner.run import Order, broken_off
+from chaos.runner.run import RunOptions, collect_failures
 
 
 @pytest.mark.parametrize("minutes", ["0.01", "-1", "nan", "soon"])
@@ -38,7 +38,7 @@ def test_a_folder_with_the_cluster_of_an_earlier_run_is_refused(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     (tmp_path / "cluster").mkdir()
-    monkeypatch.setattr(main, "_play", None)
+    monkeypatch.setattr(main, "_execute", None)
 
     assert main.run(["--faults", "kill", "--out", str(tmp_path)]) == main.WRONG_USAGE
     assert "holds the cluster of an earlier run" in capsys.readouterr().out
@@ -56,7 +56,7 @@ def test_neither_a_history_nor_a_file_is_written_over(
     told: str,
 ) -> None:
     (tmp_path / "history.jsonl").touch()
-    monkeypatch.setattr(main, "_play", None)
+    monkeypatch.setattr(main, "_execute", None)
 
     assert main.run(["--faults", "kill", "--out", str(tmp_path / out)]) == main.WRONG_USAGE
     assert told in capsys.readouterr().out
@@ -76,9 +76,9 @@ def test_help_shows_commands_line_by_line_and_names_what_can_be_chosen(
 def test_a_run_of_which_no_fault_is_left_starts_nothing(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(main, "why_not", lambda name: "not here")
+    monkeypatch.setattr(main, "unavailable_reason", lambda name: "not here")
 
-    assert main.run(["--faults", "kill"]) == main.PROVES_NOTHING
+    assert main.run(["--faults", "kill"]) == main.INCONCLUSIVE
     assert "no kind of fault is left" in capsys.readouterr().out
 
 
@@ -87,16 +87,16 @@ def test_faults_of_servers_are_left_out_where_no_process_uses_one(
 ) -> None:
     asked = ["--workload", "orders", "--faults", "server_killed"]
 
-    assert main.run(asked) == main.PROVES_NOTHING
+    assert main.run(asked) == main.INCONCLUSIVE
     assert "left out: server_killed: it needs a process that uses" in capsys.readouterr().out
 
 
 def test_a_workload_whose_server_is_not_installed_is_left_out_with_its_faults(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(servers, "why_not", lambda name: f"no {name} here")
+    monkeypatch.setattr(servers, "unavailable_reason", lambda name: f"no {name} here")
 
-    assert main.run(["--workload", "messages", "--faults", "server_killed"]) == main.PROVES_NOTHING
+    assert main.run(["--workload", "messages", "--faults", "server_killed"]) == main.INCONCLUSIVE
     told = capsys.readouterr().out
     assert "left out: messages: no broker here" in told
     assert "left out: server_killed: " in told
@@ -105,19 +105,21 @@ def test_a_workload_whose_server_is_not_installed_is_left_out_with_its_faults(
 def test_rare_kinds_strike_both_clusters_and_their_figures_are_added(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    played: list[tuple[Order, Path | None]] = []
+    played: list[tuple[RunOptions, Path | None]] = []
     recorded: list[Sequence[str]] = []
 
-    def play(order: Order, out: Path | None) -> int:
+    def play(order: RunOptions, out: Path | None) -> int:
         played.append((order, out))
-        return main.PROVES_NOTHING if order.voters == 3 else 0
+        return main.INCONCLUSIVE if order.voters == 3 else 0
 
     monkeypatch.setattr(main, "_run", play)
     monkeypatch.setattr(record, "main", recorded.append)
     # The real check mounts volumes, which takes many seconds on a busy machine.
-    monkeypatch.setattr(main, "why_not", lambda name: "not here" if name == "damage" else "")
+    monkeypatch.setattr(
+        main, "unavailable_reason", lambda name: "not here" if name == "damage" else ""
+    )
 
-    assert main.rare(["--each", "3", "--record", "--out", str(tmp_path)]) == main.PROVES_NOTHING
+    assert main.rare(["--each", "3", "--record", "--out", str(tmp_path)]) == main.INCONCLUSIVE
     long = [name for name in main.RARE if name != "damage"]
     assert {"long_freeze", "damage", "leave_and_join"} <= set(main.RARE)
     for voters in (3, 5):
@@ -134,12 +136,12 @@ def test_rare_kinds_end_with_the_run_that_was_interrupted_or_never_began(
 ) -> None:
     played: list[int] = []
 
-    def play(order: Order, _out: Path | None) -> int:
+    def play(order: RunOptions, _out: Path | None) -> int:
         played.append(order.voters)
         return code
 
     monkeypatch.setattr(main, "_run", play)
-    monkeypatch.setattr(main, "why_not", lambda name: "")
+    monkeypatch.setattr(main, "unavailable_reason", lambda name: "")
 
     assert main.rare(["--out", str(tmp_path)]) == code
     assert played == [3]
@@ -148,7 +150,7 @@ def test_rare_kinds_end_with_the_run_that_was_interrupted_or_never_began(
 def test_a_smoke_plans_every_kind_and_more_faults_than_it_demands() -> None:
     kinds = [kind for kind in KINDS.values() if not kind.is_long]
 
-    assert 25 <= main.SMOKE_FAULTS_MIN < len(kinds) < main.SMOKE_STRIKES
+    assert 25 <= main.SMOKE_FAULTS_MIN < len(kinds) < main.SMOKE_INJECTIONS
 
 
 async def test_whoever_stops_recording_before_the_end_is_trouble() -> None:
@@ -163,7 +165,7 @@ async def test_whoever_stops_recording_before_the_end_is_trouble() -> None:
     for task in tasks:
         task.cancel()
 
-    assert await broken_off(tasks, "a watcher") == ["a watcher broke off: KeyError: 'epoch'"]
+    assert await collect_failures(tasks, "a watcher") == ["a watcher broke off: KeyError: 'epoch'"]
 
 
 def test_the_middle_of_two_is_between_them() -> None:
@@ -182,7 +184,7 @@ def test_a_point_is_one_of_a_script(scripts: list[str], capsys: pytest.CaptureFi
 def test_a_point_that_a_script_does_not_have_proves_nothing(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(crashpoints, "why_not", lambda: "")
+    monkeypatch.setattr(crashpoints, "unavailable_reason", lambda: "")
     monkeypatch.setattr(campaign, "run", lambda script, point: campaign.Result(script, points=125))
 
     assert crashpoints.main(["--script", "journal", "--point", "99999"]) == 1

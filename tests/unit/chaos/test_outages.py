@@ -2,8 +2,8 @@
 
 from chaos import records as r
 from chaos.history import History
-from chaos.outages import alone, outages_ms
-from chaos.record import Record
+from chaos.outages import isolated_faults, outages_ms
+from chaos.record_base import Record
 from chaos.records import Outcome
 from tests.unit.chaos.good_runs import good
 
@@ -54,4 +54,4 @@ def test_what_nobody_asked_for_any_more_is_no_outage() -> None:
 def test_faults_that_were_there_at_the_same_time_are_not_alone() -> None:
     faults = (*a_fault(1, 10, 30), *a_fault(2, 20, 40), *a_fault(3, 50, 60))
 
-    assert alone(history(list(faults))) == {3}
+    assert isolated_faults(history(list(faults))) == {3}

@@ -2,28 +2,28 @@
 
 import random
 
-from chaos.faults.at_target import Moody
-from chaos.faults.fault import Aim, Fault, may_strike_together
-from chaos.faults.kinds import KINDS
-from chaos.faults.network import Cut, Halves, OneWay
+from chaos.faults.base import Fault, VictimRole, may_overlap
+from chaos.faults.partitions import MinorityPartition, OneWayPartition, Partition
 from chaos.faults.processes import Kill
-from chaos.faults.shaping import Resets, Slow
-from chaos.runner.plan import Plan, Strike
-from chaos.runner.target import Mood
-from chaos.workloads import all as workloads
-from chaos.workloads.workload import repository
+from chaos.faults.registry import KINDS
+from chaos.faults.target_system import TargetMisbehaves
+from chaos.faults.traffic_shaping import ConnectionResets, SlowLinks
+from chaos.runner.fault_plan import FaultPlan, PlannedFault
+from chaos.runner.recording_target import TargetBehaviour
+from chaos.workloads import registry as workloads
+from chaos.workloads.base import repository_files
 from molecule.component.registry import discover
 from molecule.config import Limits
-from molecule.definition.calls import Processes
-from molecule.definition.parse import parse_process
+from molecule.definition.process.parser import parse_process
+from molecule.definition.process.subprocess_calls import ProcessIndex
 
 
 def planned(seed: int, count: int) -> list[str]:
     return [str(one) for one in struck(seed, count)]
 
 
-def struck(seed: int, count: int) -> list[Strike]:
-    plan = Plan(random.Random(seed), tuple(KINDS))
+def struck(seed: int, count: int) -> list[PlannedFault]:
+    plan = FaultPlan(random.Random(seed), tuple(KINDS))
     return [plan.next() for _ in range(count)]
 
 
@@ -41,75 +41,80 @@ def test_each_round_has_every_kind_and_few_rounds_have_every_aim() -> None:
 
 
 def test_what_was_not_seen_to_work_is_struck_again_but_not_for_ever() -> None:
-    plan = Plan(random.Random(1), tuple(KINDS))
+    plan = FaultPlan(random.Random(1), tuple(KINDS))
     missed = plan.next()
     for _ in range(2):
         plan.missed(missed)
-        assert plan.owes
+        assert plan.has_pending
         assert plan.next() == missed
     plan.missed(missed)
 
-    assert not plan.owes
+    assert not plan.has_pending
     assert plan.next() != missed
 
 
 def test_a_plan_owes_a_turn_to_each_kind_that_was_named_and_can_be_made() -> None:
-    plan = Plan(random.Random(1), ("kill", "deaf", "stop"), ("kill", "deaf", "stop", "clock"))
+    plan = FaultPlan(random.Random(1), ("kill", "deaf", "stop"), ("kill", "deaf", "stop", "clock"))
     for _ in range(3):
-        assert plan.owes
+        assert plan.has_pending
         plan.next()
 
-    assert not plan.owes
+    assert not plan.has_pending
 
 
 def test_faults_that_would_confirm_or_heal_each_other_do_not_strike_together() -> None:
-    one = Cut("isolate", ("n1",), False, (), 1.0)
-    other = Cut("isolate", ("n2",), False, (), 1.0)
-    fails, slow = Moody("fails", Mood(fails=1.0), 1.0), Moody("slow", Mood(delay_s=1.0), 1.0)
+    one = Partition("isolate", ("n1",), False, (), 1.0)
+    other = Partition("isolate", ("n2",), False, (), 1.0)
+    fails, slow = (
+        TargetMisbehaves("fails", TargetBehaviour(failure_probability=1.0), 1.0),
+        TargetMisbehaves("slow", TargetBehaviour(delay_s=1.0), 1.0),
+    )
 
-    assert not may_strike_together(one, other)
-    assert not may_strike_together(fails, slow)
-    assert not may_strike_together(one, Kill(("n1",), False, 0.0))
-    assert may_strike_together(one, Kill(("n2",), False, 0.0))
-    assert may_strike_together(one, fails)
+    assert not may_overlap(one, other)
+    assert not may_overlap(fails, slow)
+    assert not may_overlap(one, Kill(("n1",), False, 0.0))
+    assert may_overlap(one, Kill(("n2",), False, 0.0))
+    assert may_overlap(one, fails)
 
 
 def test_faults_of_links_do_not_strike_together_for_two_nodes_share_one() -> None:
-    apart = Cut("isolate", ("n2",), False, (), 1.0)
+    apart = Partition("isolate", ("n2",), False, (), 1.0)
     others = (
-        OneWay(("n1",), False, is_mute=True, seconds=1.0, kind="mute"),
-        Halves("halves", ("n1",), False, (), 1.0),
-        Slow("slow_link", ("n1",), 0.1, 0.0, 1.0),
-        Resets(("n1",), 1),
+        OneWayPartition(("n1",), False, is_mute=True, seconds=1.0, kind="mute"),
+        MinorityPartition("halves", ("n1",), False, (), 1.0),
+        SlowLinks("slow_link", ("n1",), 0.1, 0.0, 1.0),
+        ConnectionResets(("n1",), 1),
     )
-    assert not any(may_strike_together(apart, other) for other in others)
-    assert may_strike_together(apart, Kill(("n1",), unseats=False, down_s=1.0))
+    assert not any(may_overlap(apart, other) for other in others)
+    assert may_overlap(apart, Kill(("n1",), unseats=False, down_s=1.0))
 
 
 def test_a_node_leaves_beside_kills_and_cuts_but_not_while_another_loses_its_disk() -> None:
     def made(name: str, node: str) -> Fault:
-        return KINDS[name].make(random.Random(1), (node,), Aim.BUSY)
+        return KINDS[name].make(random.Random(1), (node,), VictimRole.BUSY)
 
     leaves = made("leave_and_join", "n1")
     others = ("kill", "isolate", "damage", "damage_and_rejoin")
 
-    together = [name for name in others if may_strike_together(leaves, made(name, "n2"))]
+    together = [name for name in others if may_overlap(leaves, made(name, "n2"))]
     assert together == ["kill", "isolate"]
 
 
 def test_leaders_and_followers_with_work_are_among_the_victims() -> None:
-    for aim in (Aim.LEADER, Aim.BUSY):
+    for aim in (VictimRole.LEADER, VictimRole.BUSY):
         assert sum(aim in kind.aims for kind in KINDS.values()) >= 8
 
 
 def test_what_the_workloads_deploy_has_no_findings() -> None:
-    made = workloads.made(workloads.NAMES)
-    files = repository(made, target="http://127.0.0.1:9")
+    made = workloads.create_workloads(workloads.NAMES)
+    files = repository_files(made, target="http://127.0.0.1:9")
     texts = {name: text.encode() for name, text in files.items() if name.startswith("processes/")}
     registry = discover(extensions=False)
 
     for name, text in texts.items():
-        parsed = parse_process(text, name, registry, Limits(), processes=Processes(texts, Limits()))
+        parsed = parse_process(
+            text, name, registry, Limits(), processes=ProcessIndex(texts, Limits())
+        )
         assert [str(finding) for finding in parsed.findings] == [], name
     assert {name for one in made for name in one.declared()} == {
         name.removeprefix("processes/").removesuffix(".yaml") for name in texts

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from chaos.report import figures, record
-from chaos.verdict import judge
+from chaos.checker import check_history
+from chaos.report import record, report_data
 from tests.unit.chaos.good_runs import good
 
 
@@ -24,7 +24,7 @@ def add(option: str, result: dict[str, Any]) -> None:
 
 
 def a_report(**changed: Any) -> dict[str, Any]:
-    return {**figures.of(good(3), judge(good(3))), **changed}
+    return {**report_data.build_report_data(good(3), check_history(good(3))), **changed}
 
 
 def stored() -> Any:

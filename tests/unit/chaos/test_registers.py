@@ -10,12 +10,12 @@ from hypothesis import strategies as st
 
 from chaos.checks import i7_registers
 from chaos.history import Operation
-from chaos.linearizable import NEVER, Call, Judgement, judge
+from chaos.linearizability import NEVER, Call, SearchOutcome, check_register
 from chaos.records import Answered, Invoked
 from tests.unit.chaos import stories
 from tests.unit.chaos.stories import Story
 
-YES, NO = Judgement.LINEARIZABLE, Judgement.NOT_LINEARIZABLE
+YES, NO = SearchOutcome.LINEARIZABLE, SearchOutcome.NOT_LINEARIZABLE
 
 
 def write(value: str | None, began: int, ended: float) -> Call:
@@ -32,7 +32,7 @@ def swap(
     return Call("swap", began, ended, value, expected, matched)
 
 
-def by_trying_all(calls: Sequence[Call]) -> Judgement:
+def by_trying_all(calls: Sequence[Call]) -> SearchOutcome:
     """Every subset of the unknown calls, in every order that time allows."""
     unknown = [call for call in calls if call.ended == NEVER]
     known = [call for call in calls if call.ended != NEVER]
@@ -76,60 +76,62 @@ def any_calls(draw: st.DrawFn) -> list[Call]:
 @given(any_calls())
 @settings(max_examples=400, deadline=None)
 def test_search_finds_what_trying_all_orders_finds(calls: list[Call]) -> None:
-    assert judge(calls).judgement is by_trying_all(calls)
+    assert check_register(calls).outcome is by_trying_all(calls)
 
 
 def test_both_judgements_come_from_calls_at_random() -> None:
     """So that the comparison above is not one of a constant."""
-    assert judge([]).judgement is YES
-    assert judge([read("a", 1, 2)]).judgement is NO
+    assert check_register([]).outcome is YES
+    assert check_register([read("a", 1, 2)]).outcome is NO
 
 
 def test_a_read_may_see_a_write_that_is_under_way_or_not() -> None:
-    assert judge([write("a", 1, 9), read("a", 2, 3)]).judgement is YES
-    assert judge([write("a", 1, 9), read(None, 2, 3)]).judgement is YES
+    assert check_register([write("a", 1, 9), read("a", 2, 3)]).outcome is YES
+    assert check_register([write("a", 1, 9), read(None, 2, 3)]).outcome is YES
 
 
 def test_what_one_reader_saw_the_next_one_sees() -> None:
     calls = [write("a", 1, 9), read("a", 2, 3), read(None, 4, 5)]
-    assert judge(calls).judgement is NO
+    assert check_register(calls).outcome is NO
 
 
 def test_a_read_after_an_acknowledged_write_is_not_old() -> None:
     calls = [write("a", 1, 2), write("b", 3, 4), read("a", 5, 6)]
-    found = judge(calls)
-    assert (found.judgement, found.stuck) == (NO, (2,))
+    found = check_register(calls)
+    assert (found.outcome, found.stuck) == (NO, (2,))
 
 
 def test_an_unknown_write_may_come_late_and_only_once() -> None:
     calls = [write("a", 1, NEVER), write("b", 2, 3), read("b", 4, 5), read("a", 6, 7)]
-    assert judge(calls).judgement is YES
-    assert judge([*calls, write("b", 8, 9), read("a", 10, 11)]).judgement is NO
+    assert check_register(calls).outcome is YES
+    assert check_register([*calls, write("b", 8, 9), read("a", 10, 11)]).outcome is NO
 
 
 def test_an_unknown_write_may_never_come() -> None:
     calls = [write("a", 1, 2), write("b", 3, NEVER), read("a", 4, 5)]
-    assert judge(calls).judgement is YES
+    assert check_register(calls).outcome is YES
 
 
 def test_of_two_swaps_from_one_value_one_wins() -> None:
     first = swap(None, "a", 1, 5, matched=True)
-    assert judge([first, swap(None, "b", 2, 6, matched=False)]).judgement is YES
-    assert judge([first, swap(None, "b", 2, 6, matched=True)]).judgement is NO
+    assert check_register([first, swap(None, "b", 2, 6, matched=False)]).outcome is YES
+    assert check_register([first, swap(None, "b", 2, 6, matched=True)]).outcome is NO
 
 
 def test_a_swap_that_found_nothing_changes_nothing() -> None:
     calls = [write("a", 1, 2), swap("x", "b", 3, 4, matched=False), read("a", 5, 6)]
-    assert judge(calls).judgement is YES
+    assert check_register(calls).outcome is YES
 
 
 def test_instants_that_are_equal_are_at_the_same_time() -> None:
-    assert judge([write("a", 1, 2), read(None, 2, 3)]).judgement is YES
+    assert check_register([write("a", 1, 2), read(None, 2, 3)]).outcome is YES
 
 
 def test_a_search_that_takes_too_long_decides_nothing() -> None:
     calls = [write(str(number), 1, NEVER) for number in range(12)]
-    assert judge([*calls, read("x", 2, 3)], steps_max=100).judgement is Judgement.UNDECIDED
+    assert (
+        check_register([*calls, read("x", 2, 3)], steps_max=100).outcome is SearchOutcome.UNDECIDED
+    )
 
 
 def of_a_run(seed: int, operations: int) -> list[Call]:
@@ -138,7 +140,7 @@ def of_a_run(seed: int, operations: int) -> list[Call]:
     stories.register(story, "x", 10_000, operations=operations)
     answers = {one.operation: one for one in story.records if isinstance(one, Answered)}
     asked = [one for one in story.records if isinstance(one, Invoked)]
-    called = [i7_registers.call_of(Operation(one, answers[one.operation])) for one in asked]
+    called = [i7_registers.to_call(Operation(one, answers[one.operation])) for one in asked]
     return [call for call in called if call is not None]
 
 
@@ -146,7 +148,7 @@ def of_a_run(seed: int, operations: int) -> list[Call]:
 def test_a_thousand_operations_of_a_run_are_explained(seed: int) -> None:
     calls = of_a_run(seed, 1_000)
     assert sum(call.ended == NEVER for call in calls) > 50
-    assert judge(calls).judgement is YES
+    assert check_register(calls).outcome is YES
 
 
 @pytest.mark.parametrize("seed", range(3))
@@ -155,7 +157,7 @@ def test_one_stale_read_among_many_unknown_writes_is_found(seed: int) -> None:
     end = max(call.began for call in calls) + 5_000
     old = next(call for call in calls if call.action == "write" and call.value and call.ended < end)
     assert sum(call.ended == NEVER for call in calls) > 20
-    assert judge([*calls, read(old.value, end, end + 1)]).judgement is NO
+    assert check_register([*calls, read(old.value, end, end + 1)]).outcome is NO
 
 
 def test_a_thousand_operations_of_ten_clients_take_few_steps() -> None:
@@ -166,4 +168,4 @@ def test_a_thousand_operations_of_ten_clients_take_few_steps() -> None:
         ended = NEVER if number % 10 == 0 else began + 95
         calls.append(write(str(number), began, ended))
         calls.append(read(str(number), began + 5, began + 100))
-    assert judge(calls, steps_max=20_000).judgement is YES
+    assert check_register(calls, steps_max=20_000).outcome is YES

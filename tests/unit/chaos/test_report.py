@@ -7,15 +7,15 @@ from pathlib import Path
 
 import pytest
 
-from chaos.commit import short
+from chaos.checker import check_history
+from chaos.git_commit import abbreviate
 from chaos.history import History
 from chaos.records import Probed, Searched
-from chaos.report import figures, record
+from chaos.report import record, report_data
 from chaos.report.__main__ import main
-from chaos.report.page import page
+from chaos.report.html_report import render_page
 from chaos.report.record import joined
-from chaos.runner.recording import write
-from chaos.verdict import judge
+from chaos.runner.history_recorder import write_history
 from tests.unit.chaos.edits import Edit
 from tests.unit.chaos.good_runs import good
 from tests.unit.chaos.mutants_of_keeping import MUTANTS
@@ -42,7 +42,7 @@ class Reader(HTMLParser):
 
 
 def told(history: History) -> dict[str, object]:
-    return figures.of(history, judge(history))
+    return report_data.build_report_data(history, check_history(history))
 
 
 def test_figures_of_a_good_run_pass_and_are_json() -> None:
@@ -91,10 +91,10 @@ def test_the_cost_of_faults_that_struck_together_is_nobodys() -> None:
 def test_each_kind_stands_beside_its_goals_and_whether_it_missed_them(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(figures, "outages_ms", lambda _: {1: 400, 2: 400})
-    found = figures.of(good(3), judge(good(3)))
+    monkeypatch.setattr(report_data, "outages_ms", lambda _: {1: 400, 2: 400})
+    found = report_data.build_report_data(good(3), check_history(good(3)))
     goals = {kind["kind"]: kind["goals"] for kind in found["kinds"]}
-    text = page(found)
+    text = render_page(found)
 
     assert goals["kill"]["outage_ms"] == {"median": 300, "largest": 1_000, "is_missed": True}
     assert goals["isolate"]["outage_ms"] == {"median": None, "largest": 2_000, "is_missed": False}
@@ -105,17 +105,17 @@ def test_each_kind_stands_beside_its_goals_and_whether_it_missed_them(
 
 
 def test_each_kind_that_struck_alone_has_a_histogram(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(figures, "outages_ms", lambda _: {1: 400, 2: 2_500})
-    found = figures.of(good(3), judge(good(3)))
+    monkeypatch.setattr(report_data, "outages_ms", lambda _: {1: 400, 2: 2_500})
+    found = report_data.build_report_data(good(3), check_history(good(3)))
     outages = {kind["kind"]: kind["outage_ms"] for kind in found["kinds"]}
 
     assert found["bins_from_ms"][outages["kill"]["histogram"].index(1)] == 300
-    assert 'aria-label="1 from 2,000 ms"' in page(found)
+    assert 'aria-label="1 from 2,000 ms"' in render_page(found)
 
 
 @pytest.mark.parametrize("kind", ["deaf", "mute", "halves"])
 def test_who_is_cut_off_in_any_way_has_the_goals_of_who_is_isolated(kind: str) -> None:
-    for goal_of in figures.GOALS.values():
+    for goal_of in report_data.GOALS.values():
         for aim in ("leader", "busy follower"):
             assert goal_of(kind, aim) == goal_of("isolate", aim)
 
@@ -123,7 +123,7 @@ def test_who_is_cut_off_in_any_way_has_the_goals_of_who_is_isolated(kind: str) -
 def test_the_page_is_whole_and_fetches_nothing() -> None:
     found = told(good(3))
     reader = Reader()
-    reader.feed(page(found))
+    reader.feed(render_page(found))
 
     assert reader.open == []
     assert reader.fetched == []
@@ -133,8 +133,8 @@ def test_the_page_is_whole_and_fetches_nothing() -> None:
 def test_what_broke_stands_on_the_page() -> None:
     edit = Edit(good(3))
     named = MUTANTS["execution_lost_everywhere"].plant(edit)
-    found = told(edit.made())
-    text = page(found)
+    found = told(edit.sign())
+    text = render_page(found)
 
     assert found["passed"] is False
     assert '<span class="failed">' in text
@@ -144,13 +144,15 @@ def test_what_broke_stands_on_the_page() -> None:
 def test_words_of_a_run_are_text_and_no_markup() -> None:
     found = {**told(good(3)), "trouble": ["<script>alert(1)</script>"]}
 
-    assert "<script>" not in page(found)
+    assert "<script>" not in render_page(found)
 
 
 def test_a_tree_that_was_changed_is_not_told_as_its_commit() -> None:
-    assert short("d944731e35f658da7df8fecb4dcb7887a19f36a2") == "d944731e35f6"
-    assert short("d944731e35f658da7df8fecb4dcb7887a19f36a2-dirty") == "d944731e35f6 and changes"
-    assert short("") == "unknown"
+    assert abbreviate("d944731e35f658da7df8fecb4dcb7887a19f36a2") == "d944731e35f6"
+    assert (
+        abbreviate("d944731e35f658da7df8fecb4dcb7887a19f36a2-dirty") == "d944731e35f6 and changes"
+    )
+    assert abbreviate("") == "unknown"
 
 
 def test_runs_that_are_added_count_beside_those_before() -> None:
@@ -186,13 +188,13 @@ def test_a_history_that_is_judged_again_is_told_as_after_its_run(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     history = good(3)
-    write(history, tmp_path / "history.jsonl")
+    write_history(history, tmp_path / "history.jsonl")
 
     assert main([str(tmp_path)]) == 0
 
     told = capsys.readouterr().out.splitlines()
     assert told[-1] == "passed: seed 3"
-    assert f"submissions {judge(history).counts['submissions']}, " in told[-2]
+    assert f"submissions {check_history(history).counts['submissions']}, " in told[-2]
 
 
 @pytest.mark.parametrize(("gone", "code"), [(Searched, 3), (Probed, 1)])
@@ -201,7 +203,7 @@ def test_a_history_that_is_judged_again_ends_as_its_run(
 ) -> None:
     edit = Edit(good(3))
     edit.drop(gone)
-    write(edit.made(), tmp_path / "history.jsonl")
+    write_history(edit.sign(), tmp_path / "history.jsonl")
 
     assert main([str(tmp_path)]) == code
 
@@ -228,7 +230,7 @@ def test_where_there_is_no_history_it_says_what_to_name(
 def test_a_report_that_cannot_be_written_is_no_failed_run(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], option: str
 ) -> None:
-    write(good(3), tmp_path / "history.jsonl")
+    write_history(good(3), tmp_path / "history.jsonl")
 
     assert main([str(tmp_path), option, str(tmp_path / "nowhere" / "report")]) == 2
     assert "the report cannot be written" in capsys.readouterr().err

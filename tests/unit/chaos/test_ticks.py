@@ -4,16 +4,16 @@ from typing import Any, cast
 
 import pytest
 
-from chaos.outside import Due
-from chaos.runner.recording import Recording
-from chaos.runner.site import Site
+from chaos.external_records import Due
+from chaos.runner.cluster_under_test import ClusterUnderTest
+from chaos.runner.history_recorder import HistoryRecorder
 from chaos.workloads import ticks
 
 
 def test_what_falls_due_is_told_without_a_look_at_what_fired() -> None:
-    recording = Recording()
+    recording = HistoryRecorder()
 
-    ticks.due(recording, on_ms=(100_300, 101_300), off_ms=(110_200, 111_200))
+    ticks.record_due_times(recording, on_ms=(100_300, 101_300), off_ms=(110_200, 111_200))
 
     (due,) = recording.records
     assert isinstance(due, Due)
@@ -23,9 +23,9 @@ def test_what_falls_due_is_told_without_a_look_at_what_fired() -> None:
 
 
 def test_the_middle_has_to_fire_and_the_edges_may() -> None:
-    recording = Recording()
+    recording = HistoryRecorder()
 
-    ticks.due(recording, on_ms=(100_000, 100_000), off_ms=(112_000, 112_000))
+    ticks.record_due_times(recording, on_ms=(100_000, 100_000), off_ms=(112_000, 112_000))
 
     (due,) = recording.records
     assert isinstance(due, Due)
@@ -50,4 +50,4 @@ async def test_a_schedule_has_caught_up_when_it_fired_for_the_instant(
 ) -> None:
     monkeypatch.setattr(ticks, "_CAUGHT_UP_WITHIN_S", 0.0)
 
-    assert await ticks.caught_up(cast("Site", Telling()), at_ms) is is_known
+    assert await ticks.wait_until_caught_up(cast("ClusterUnderTest", Telling()), at_ms) is is_known

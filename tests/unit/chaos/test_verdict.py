@@ -5,13 +5,13 @@ from collections.abc import Callable
 
 import pytest
 
+from chaos import checker
 from chaos import records as r
-from chaos import verdict
 from chaos.checks import i7_registers
-from chaos.declared import DeclaredProcess, Demands
+from chaos.external_records import Trouble
 from chaos.history import History
-from chaos.linearizable import Finding, Judgement
-from chaos.outside import Trouble
+from chaos.history_header import DeclaredProcess, Demands
+from chaos.linearizability import SearchOutcome, SearchResult
 from tests.unit.chaos.edits import Edit
 from tests.unit.chaos.good_runs import CALM_US, FINAL_US, good
 
@@ -20,17 +20,17 @@ NAMES = tuple(Demands.model_fields)
 
 
 def rules(history: History) -> set[str]:
-    return {lack.rule for lack in verdict.judge(history).lacks}
+    return {lack.rule for lack in checker.check_history(history).lacks}
 
 
 def changed(change: Callable[[Edit], None]) -> History:
     edit = Edit(GOOD)
     change(edit)
-    return edit.made()
+    return edit.sign()
 
 
 def test_a_good_run_passes_and_tells_its_recoveries() -> None:
-    found = verdict.judge(GOOD)
+    found = checker.check_history(GOOD)
     assert found.has_passed
     assert [(one.fault, one.fault_kind) for one in found.recoveries] == [
         (1, "kill"),
@@ -42,11 +42,11 @@ def test_a_good_run_passes_and_tells_its_recoveries() -> None:
 
 
 def test_a_violation_or_a_lack_alone_fails_a_run() -> None:
-    leaked = verdict.judge(
+    leaked = checker.check_history(
         changed(lambda edit: edit.change(GOOD.each(r.Searched)[0], found=("line 1",)))
     )
     assert (len(leaked.violations), leaked.lacks, leaked.has_passed) == (1, (), False)
-    empty = verdict.judge(changed(lambda edit: edit.drop(r.Searched)))
+    empty = checker.check_history(changed(lambda edit: edit.drop(r.Searched)))
     assert (empty.violations, len(empty.lacks), empty.has_passed) == ((), 1, False)
 
 
@@ -54,10 +54,10 @@ def test_trouble_fails_a_run_however_often_its_history_is_judged() -> None:
     trouble = Trouble(at_us=FINAL_US, wall_ms=0, what="fault 7 (kill) is not healed")
     closed = GOOD.records[-1].model_copy(update={"records": len(GOOD.records)})
     file = io.StringIO()
-    History.of([*GOOD.records[:-1], trouble, closed]).write(file)
+    History.from_records([*GOOD.records[:-1], trouble, closed]).write(file)
     file.seek(0)
 
-    found = verdict.judge(History.read(file))
+    found = checker.check_history(History.read(file))
 
     assert (found.violations, found.lacks, found.has_passed) == ((), (), False)
     assert found.trouble == (trouble.what,)
@@ -66,19 +66,21 @@ def test_trouble_fails_a_run_however_often_its_history_is_judged() -> None:
 def test_a_register_about_which_nothing_was_found_out_proves_nothing_and_accuses_nobody(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(i7_registers, "judge", lambda _: Finding(Judgement.UNDECIDED))
-    found = verdict.judge(changed(lambda _: None))
+    monkeypatch.setattr(
+        i7_registers, "check_register", lambda _: SearchResult(SearchOutcome.UNDECIDED)
+    )
+    found = checker.check_history(changed(lambda _: None))
     assert found.violations == ()
     assert {lack.rule for lack in found.lacks} == {"nothing could be decided about a register"}
 
 
 @pytest.mark.parametrize("name", NAMES)
 def test_a_run_that_shows_less_than_demanded_proves_nothing(name: str) -> None:
-    shown = verdict.counts(GOOD)[name]
+    shown = checker.count_events(GOOD)[name]
     exactly = GOOD.header.demands.model_copy(update={name: shown})
     more = GOOD.header.demands.model_copy(update={name: shown + 1})
     assert rules(changed(lambda edit: edit.change(GOOD.header, demands=exactly))) == set()
-    found = verdict.judge(changed(lambda edit: edit.change(GOOD.header, demands=more)))
+    found = checker.check_history(changed(lambda edit: edit.change(GOOD.header, demands=more)))
     assert [lack.detail for lack in found.lacks] == [f"{shown}, and {shown + 1} are demanded"]
 
 
@@ -87,13 +89,13 @@ def test_a_kind_without_a_turn_is_told_and_lacks_only_when_it_was_named() -> Non
     planned = changed(lambda edit: edit.change(GOOD.header, kinds=kinds))
     named = changed(lambda edit: edit.change(GOOD.header, kinds_demanded=kinds))
 
-    assert (verdict.without_turn(planned), rules(planned)) == (["deaf"], set())
-    assert [lack.detail for lack in verdict.lacks(named)] == ["deaf"]
+    assert (checker.kinds_never_injected(planned), rules(planned)) == (["deaf"], set())
+    assert [lack.detail for lack in checker.find_coverage_gaps(named)] == ["deaf"]
 
 
 def test_a_run_in_which_nothing_happened_proves_nothing() -> None:
     header = GOOD.header.model_copy(update={"demands": Demands()})
-    nothing = History.of([header, r.Closed(at_us=1, wall_ms=1, records=1)])
+    nothing = History.from_records([header, r.Closed(at_us=1, wall_ms=1, records=1)])
     assert rules(nothing) >= {
         "too few submissions were acknowledged",
         "too few executions completed",
@@ -279,7 +281,7 @@ def test_a_verdict_reads_as_text() -> None:
     edit = Edit(GOOD)
     edit.change(GOOD.each(r.Searched)[0], found=("line 1",))
     edit.drop(r.Led)
-    found = verdict.judge(edit.made())
+    found = checker.check_history(edit.sign())
     (violation,) = found.violations
     assert str(violation).startswith("I9 the canary secret got out: log of n1: line 1 [lines ")
     assert "proves nothing: nobody told who led: no line of any node says so" in {

@@ -2,11 +2,11 @@
 
 from pathlib import Path
 
-from chaos.runner import words
+from chaos.runner import log_replay
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.changes import EntryResult
-from molecule.raft import records
-from molecule.raft.log import COMMAND, NO_OPERATION
+from molecule.cluster.state.changes import EntryResult
+from molecule.raft.persistence import record_format
+from molecule.raft.persistence.memory_log import COMMAND, NO_OPERATION
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import Replica
 
@@ -38,10 +38,12 @@ def a_story() -> Logged:
 
 
 def on_disk(data: Path, log: Log) -> Path:
-    content = records.encode_header(records.SegmentHeader(0, 0, 1, 0, 1, None, is_doubtful=False))
+    content = record_format.encode_header(
+        record_format.SegmentHeader(0, 0, 1, 0, 1, None, is_doubtful=False)
+    )
     for index, command in log:
-        payload = records.encode_entry(index, 1, command)
-        content += records.encode_record(records.Kind.ENTRY, payload, len(content))
+        payload = record_format.encode_entry(index, 1, command)
+        content += record_format.encode_record(record_format.Kind.ENTRY, payload, len(content))
     journal = data / "generations" / "1" / "journal"
     journal.mkdir(parents=True)
     (journal / "0000000001.segment").write_bytes(content)
@@ -54,7 +56,7 @@ def test_only_a_word_that_changed_something_counted_whichever_disk_has_it(tmp_pa
     parts = {"n1": story.log[:5], "n2": story.log[5:]}
     saved = {on_disk(tmp_path / node, log): story.machine for node, log in parts.items()}
 
-    told = [(word["word"], word["accepted"]) for word in words.replayed(saved)]
+    told = [(word["word"], word["accepted"]) for word in log_replay.replay_worker_commands(saved)]
 
     assert told == [("checkpoint", False), ("end", True), ("end", False)]
 
@@ -62,11 +64,13 @@ def test_only_a_word_that_changed_something_counted_whichever_disk_has_it(tmp_pa
 def test_nothing_is_told_of_a_log_without_its_beginning(tmp_path: Path) -> None:
     story = a_story()
 
-    assert words.replayed({on_disk(tmp_path, story.log[2:]): story.machine}) == []
+    assert (
+        log_replay.replay_worker_commands({on_disk(tmp_path, story.log[2:]): story.machine}) == []
+    )
 
 
 def test_nothing_is_told_of_a_replay_that_ends_with_another_hash(tmp_path: Path) -> None:
     story = a_story()
     other = StateMachine(story.state, rolling_hash=b"another")
 
-    assert words.replayed({on_disk(tmp_path, story.log): other}) == []
+    assert log_replay.replay_worker_commands({on_disk(tmp_path, story.log): other}) == []

@@ -10,7 +10,8 @@ import httpx2
 import pytest
 
 from molecule.api.application import build
-from molecule.cli import calls, main, rival
+from molecule.cli import ansible_conflict, main
+from molecule.cli.client import api_client
 from molecule.config import Limits
 from tests.fakes.door import TOKEN, FakeDoor
 from tests.fakes.patience import VirtualTime
@@ -20,7 +21,7 @@ class Nodes(httpx2.BaseTransport):
     """Two nodes that answer with one application. `silent` ones raise instead."""
 
     def __init__(self, door: FakeDoor) -> None:
-        self._app = build(door, Limits(), patience=VirtualTime().patience())
+        self._app = build(door, Limits(), retry_timing=VirtualTime().retry_timing())
         self.silent: dict[str, Callable[[httpx2.Request], Exception]] = {}
         self.asked: list[tuple[str, str]] = []
         self.keys: list[str] = []
@@ -88,10 +89,10 @@ def shell(
     (tmp_path / ".molecule" / "context.json").write_text(json.dumps(context))
     monkeypatch.chdir(tmp_path)
     monkeypatch.delenv("MOLECULE_CONTEXT", raising=False)
-    monkeypatch.setattr(rival, "refuse", lambda: None)
-    real = calls.Cluster.__init__
+    monkeypatch.setattr(ansible_conflict, "check_not_installed", lambda: None)
+    real = api_client.ClusterClient.__init__
     monkeypatch.setattr(
-        calls.Cluster,
+        api_client.ClusterClient,
         "__init__",
         lambda self, context, **more: real(self, context, transport=nodes, **more),
     )

@@ -3,7 +3,7 @@
 import copy
 from typing import Any
 
-from molecule.cli.looking import Metrics, NodeSeen, Seen
+from molecule.cli.client.cluster_probe import ClusterSnapshot, Metrics, NodeSnapshot
 
 NOW_MS = 1_800_000_000_000
 DAY_MS = 86_400_000
@@ -92,14 +92,14 @@ class Healthy:
             "upgrade": {"rules": 6, "final": True, "nodes": [{"software": "0.2.0", "up": True}]},
         }
 
-    def seen(self, *, at_ms: int = NOW_MS) -> Seen:
+    def seen(self, *, at_ms: int = NOW_MS) -> ClusterSnapshot:
         nodes = [
-            NodeSeen(f"https://{name}:7443", name, self.faults[name])
+            NodeSnapshot(f"https://{name}:7443", name, self.faults[name])
             if name in self.faults
-            else NodeSeen(f"https://{name}:7443", name, "", told, Metrics(self.metrics[name]))
+            else NodeSnapshot(f"https://{name}:7443", name, "", told, Metrics(self.metrics[name]))
             for name, told in self.nodes.items()
         ]
-        return Seen(at_ms, nodes, self.cluster)
+        return ClusterSnapshot(at_ms, nodes, self.cluster)
 
 
 def _node(name: str, names: tuple[str, ...]) -> dict[str, Any]:

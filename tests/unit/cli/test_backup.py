@@ -3,7 +3,7 @@
 import orjson
 import pytest
 
-from molecule.cli import generations
+from molecule.cli.commands import backup
 from molecule.model.errors import NoLeader
 from molecule.wire.v1.door_pb2 import ActRequest, ReadReply
 from tests.fakes.door import FakeDoor
@@ -15,7 +15,7 @@ LAST = {"name": "molecule-1.backup", "under_way": False}
 
 @pytest.fixture(autouse=True)
 def _at_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(generations, "_PAUSE_S", 0)
+    monkeypatch.setattr(backup, "_PAUSE_S", 0)
 
 
 def test_a_backup_that_failed_behind_the_answer_is_not_waited_for(
@@ -46,7 +46,7 @@ def test_behind_one_address_the_node_that_makes_it_may_answer_seldom(
             door.resources["last_backup/"] = {**LAST, "name": "molecule-2.backup"}
         return False
 
-    monkeypatch.setattr(generations, "_is_made_somewhere", of_another_node)
+    monkeypatch.setattr(backup, "_is_backup_running", of_another_node)
     assert shell.run("cluster", "backup", "--timeout", "60s").code == 0
 
 
@@ -63,7 +63,7 @@ def test_what_goes_on_when_nobody_can_be_asked_did_not_fail(
         return ReadReply(json=orjson.dumps({**DRAINING, **LAST, "under_way": begun}))
 
     monkeypatch.setattr(door, "act", begin)
-    monkeypatch.setattr(generations, "_is_made_somewhere", lambda _: True)
+    monkeypatch.setattr(backup, "_is_backup_running", lambda _: True)
     door.down = NoLeader("electing")
     said = shell.run(*words, "--timeout", "60s")
     assert (said.code, "it goes on meanwhile; then: molecule" in said.talk) == (3, True)

@@ -8,12 +8,14 @@ from typing import Any
 import httpx2
 import pytest
 
-from molecule.cli import cluster, joining, local_files
-from molecule.cli.calls import Cluster
-from molecule.cli.context import Context
-from molecule.cli.joining import JoinToken
-from molecule.cli.local_files import NodePlace
-from molecule.rpc import authorities, certificates
+from molecule.cli.client.api_client import ClusterClient
+from molecule.cli.client.context import Context
+from molecule.cli.commands import cluster
+from molecule.cli.install import node_enrollment
+from molecule.cli.install.node_enrollment import JoinToken
+from molecule.cli.local import cluster_folder
+from molecule.cli.local.cluster_folder import LocalNode
+from molecule.rpc import certificate_authorities, certificates
 from tests.unit.cli.conftest import Shell
 
 
@@ -23,7 +25,7 @@ def test_the_token_comes_from_stdin(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     def obtain(_address: str, token: JoinToken, **_: Any) -> None:
         used.append(token)
 
-    monkeypatch.setattr(joining, "obtain", obtain)
+    monkeypatch.setattr(node_enrollment, "enroll_node", obtain)
     monkeypatch.setattr("sys.stdin", io.StringIO(f"mjt_ours_{'a' * 64}_s3cret\n"))
     asked = ["join", "https://n1:8443", "--token", "-", "--folder", str(tmp_path), "--no-start"]
     cluster.app(asked, result_action="return_value")
@@ -46,14 +48,16 @@ def test_who_joins_asks_again_with_the_same_keys_when_the_answer_is_lost(
             return httpx2.Response(504, json={**problem, "definite": False})
         return httpx2.Response(200, json={"ca": "-"})
 
-    def to_node(known: Context) -> Cluster:
-        return Cluster(known, transport=httpx2.MockTransport(answer))
+    def to_node(known: Context) -> ClusterClient:
+        return ClusterClient(known, transport=httpx2.MockTransport(answer))
 
-    monkeypatch.setattr(joining, "_authority", lambda *_: "-")
-    monkeypatch.setattr(joining, "Cluster", to_node)
-    monkeypatch.setattr(local_files, "write_joined", lambda *told, **_: joined.append(told))
-    place = NodePlace("n4", tmp_path / "n4", http="127.0.0.1:1", rpc="127.0.0.1:2")
-    joining.obtain("n1:1", JoinToken("local", "0" * 64, "s"), node=place, folder=tmp_path)
+    monkeypatch.setattr(node_enrollment, "_fetch_verified_ca", lambda *_: "-")
+    monkeypatch.setattr(node_enrollment, "ClusterClient", to_node)
+    monkeypatch.setattr(cluster_folder, "write_joined", lambda *told, **_: joined.append(told))
+    place = LocalNode("n4", tmp_path / "n4", http="127.0.0.1:1", rpc="127.0.0.1:2")
+    node_enrollment.enroll_node(
+        "n1:1", JoinToken("local", "0" * 64, "s"), node=place, folder=tmp_path
+    )
     assert len(asked) == 3
     assert len(set(asked)) == len(joined) == 1
 
@@ -70,8 +74,8 @@ def test_no_authority_is_trusted_that_the_token_does_not_name(
     )
     monkeypatch.setattr(httpx2, "Client", lambda **_: client)
     trusted = tmp_path / "ca.pem"
-    token = JoinToken("local", authorities.fingerprint(ours), "s")
-    trusted.write_text(joining._authority("https://n1:1", token))
+    token = JoinToken("local", certificate_authorities.fingerprint(ours), "s")
+    trusted.write_text(node_enrollment._fetch_verified_ca("https://n1:1", token))
 
     assert len(ssl.create_default_context(cafile=trusted).get_ca_certs()) == 1
 

@@ -4,21 +4,23 @@ import json
 
 import pytest
 
-from molecule.cli import local_files
-from molecule.cli.local_files import Layout
+from molecule.cli.local import cluster_folder
+from molecule.cli.local.cluster_folder import Layout
 from tests.fakes.door import FakeDoor
 from tests.unit.cli.conftest import Shell
 
 
 @pytest.mark.parametrize("is_ours", [True, False])
 def test_a_namesake_of_another_cluster_stays(shell: Shell, door: FakeDoor, is_ours: bool) -> None:
-    made = [local_files.make(shell.folder / name, Layout(nodes=3)) for name in ("here", "there")]
+    made = [
+        cluster_folder.create(shell.folder / name, Layout(nodes=3)) for name in ("here", "there")
+    ]
     context = shell.folder / ".molecule" / "context.json"
     told = json.loads(context.read_text())
     context.write_text(json.dumps({**told, "ca": str(made[0 if is_ours else 1].ca)}))
     door.resources["leave/n2"] = {"node": "n2", "left": True}
     said = shell.run("cluster", "leave", "n2", "--dead", "--yes", "--folder", "here")
     assert said.code == 0, said.talk
-    left = [node.id for node in local_files.load(made[0].folder).nodes]
+    left = [node.id for node in cluster_folder.load(made[0].folder).nodes]
     assert left == (["n1", "n3"] if is_ours else ["n1", "n2", "n3"])
     assert ("its files are kept" in said.talk) == is_ours

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from molecule.cli import many
+from molecule.cli.client import bulk_actions
 from tests.fakes.door import FakeDoor
 from tests.unit.cli.conftest import Shell
 
@@ -32,9 +32,9 @@ def test_many_are_planned_asked_for_begun_and_followed(
         name = acted(door)[-1][2]["id"]
         door.resources[f"bulk/{name}"] = bulk("done", done=1, refused=1, open=0)
 
-    monkeypatch.setattr(many, "pause", works)
-    monkeypatch.setattr("molecule.cli.many.secrets.token_hex", lambda _: "aa")
-    monkeypatch.setattr("molecule.cli.many.time.time_ns", lambda: 7_000_000)
+    monkeypatch.setattr(bulk_actions, "pause", works)
+    monkeypatch.setattr("molecule.cli.client.bulk_actions.secrets.token_hex", lambda _: "aa")
+    monkeypatch.setattr("molecule.cli.client.bulk_actions.time.time_ns", lambda: 7_000_000)
     door.resources["bulk/cancel-7-aa"] = bulk("running", open=2)
     said = shell.run(
         *("execution", "cancel", "--process", "echo", "--error", "no route", "--reason", "wrong"),

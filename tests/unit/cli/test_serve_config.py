@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from molecule.cli import serve
-from molecule.cli.serve import node_config
+from molecule.cli.local import serve
+from molecule.cli.local.serve import node_config
 from molecule.model.errors import InvalidConfig
 
 _GIVEN: dict[str, Any] = {
@@ -85,6 +85,9 @@ def test_a_master_key_is_not_repeated_and_its_file_lies_beside_the_configuration
         node_config({**_GIVEN, "master_key": "bmV2ZXI="}, {}, source="n1.yaml")
     assert "bmV2ZXI" not in str(refused.value)
     (tmp_path / "n1.yaml").write_text(json.dumps({**_GIVEN, "master_key": "file:../m.key"}))
-    read = serve.read(tmp_path / "n1.yaml", {"MOLECULE_SLOTS": "3"})
+    read = serve.load_config(tmp_path / "n1.yaml", {"MOLECULE_SLOTS": "3"})
     assert read.master_key == f"file:{tmp_path.parent / 'm.key'}"
-    assert serve.read(tmp_path / "n1.yaml", {"MOLECULE_MASTER_KEY": "env:K"}).master_key == "env:K"
+    assert (
+        serve.load_config(tmp_path / "n1.yaml", {"MOLECULE_MASTER_KEY": "env:K"}).master_key
+        == "env:K"
+    )

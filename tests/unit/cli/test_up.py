@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from molecule.cli import local, local_files, local_process
-from molecule.cli.local import LocalCluster, LocalError
-from molecule.cli.local_files import Layout, NodePlace
-from molecule.cli.local_process import ProcessMark
+from molecule.cli.local import cluster_folder, local_cluster, process_sessions
+from molecule.cli.local.cluster_folder import Layout, LocalNode
+from molecule.cli.local.local_cluster import LocalCluster, LocalClusterError
+from molecule.cli.local.process_sessions import ProcessIdentity
 from tests.unit.cli.conftest import Shell
 
 
@@ -42,7 +42,7 @@ def test_ports_of_a_cluster_that_is_there_stay_as_they_are(
 ) -> None:
     async def up(*_arguments: object, **_settings: object) -> None: ...
 
-    monkeypatch.setattr(local, "up", up)
+    monkeypatch.setattr(local_cluster, "up", up)
     (shell.folder / ".molecule" / "cluster.json").write_text("[]")
     said = shell.run("up", "--first-port", "7400")
     assert said.talk == (
@@ -55,40 +55,40 @@ async def test_a_node_that_somebody_starts_again_as_it_is_stopped_is_found(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """`molecule up` in one window, `molecule down` in another."""
-    cluster = LocalCluster(local_files.make((tmp_path / "c").resolve(), Layout(nodes=1)))
+    cluster = LocalCluster(cluster_folder.create((tmp_path / "c").resolve(), Layout(nodes=1)))
     node = cluster.node("n1")
-    truly, begun = local_process.stop, list[ProcessMark]()
+    truly, begun = process_sessions.stop, list[ProcessIdentity]()
 
     def start() -> None:
         idle = [shutil.which("sleep") or "/bin/sleep", "600"]
-        begun.append(local_process.start(idle, log=node.log, environ=os.environ))
-        local.remember(node, begun[-1])
+        begun.append(process_sessions.start(idle, log=node.log, environ=os.environ))
+        local_cluster.write_pid_file(node, begun[-1])
 
-    async def stop(mark: ProcessMark, *, grace_s: float) -> None:
+    async def stop(mark: ProcessIdentity, *, grace_s: float) -> None:
         await truly(mark, grace_s=grace_s)
         start()
 
-    monkeypatch.setattr(local_process, "stop", stop)
+    monkeypatch.setattr(process_sessions, "stop", stop)
     start()
     try:
         assert await cluster.stop(node)
         assert cluster.mark(node) == begun[1]
     finally:
         for mark in begun:
-            local_process.signal_all(mark, signal.SIGKILL)
+            process_sessions.signal_all(mark, signal.SIGKILL)
 
 
 def test_who_starts_a_node_that_somebody_else_is_starting_finds_it(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """`molecule up` twice at once: `molecule down` would know one of two supervisors."""
-    cluster = LocalCluster(local_files.make((tmp_path / "c").resolve(), Layout(nodes=1)))
+    cluster = LocalCluster(cluster_folder.create((tmp_path / "c").resolve(), Layout(nodes=1)))
     node = cluster.node("n1")
     idle = shutil.which("sleep") or "/bin/sleep"
-    truly, begun, found = local_process.start, list[ProcessMark](), list[ProcessMark]()
+    truly, begun, found = process_sessions.start, list[ProcessIdentity](), list[ProcessIdentity]()
     other = threading.Thread(target=lambda: found.append(cluster.start(node)))
 
-    def start(*_: object, log: Path, **__: object) -> ProcessMark:
+    def start(*_: object, log: Path, **__: object) -> ProcessIdentity:
         if not begun:
             begun.append(truly([idle, "600"], log=log, environ=os.environ))
             other.start()
@@ -97,27 +97,27 @@ def test_who_starts_a_node_that_somebody_else_is_starting_finds_it(
             begun.append(truly([idle, "600"], log=log, environ=os.environ))
         return begun[-1]
 
-    monkeypatch.setattr(local_process, "start", start)
+    monkeypatch.setattr(process_sessions, "start", start)
     try:
         found.append(cluster.start(node))
         other.join()
         assert found == begun * 2
     finally:
         for mark in begun:
-            local_process.signal_all(mark, signal.SIGKILL)
+            process_sessions.signal_all(mark, signal.SIGKILL)
 
 
 async def test_a_cluster_of_which_a_node_cannot_run_says_so_and_ends(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def not_ready(_: LocalCluster, node: NodePlace, **__: object) -> None:
-        raise LocalError(f"node {node.id} cannot run.")
+    async def not_ready(_: LocalCluster, node: LocalNode, **__: object) -> None:
+        raise LocalClusterError(f"node {node.id} cannot run.")
 
     monkeypatch.setattr(LocalCluster, "start", lambda *_: None)
     monkeypatch.setattr(LocalCluster, "ready", not_ready)
 
-    with pytest.raises(LocalError, match="node n1 cannot run"):
-        await local.up((tmp_path / "c").resolve())
+    with pytest.raises(LocalClusterError, match="node n1 cannot run"):
+        await local_cluster.up((tmp_path / "c").resolve())
 
 
 async def test_a_node_that_is_left_out_is_not_started_and_a_majority_has_to_be(
@@ -129,18 +129,18 @@ async def test_a_node_that_is_left_out_is_not_started_and_a_majority_has_to_be(
     async def ready(*_: object) -> None:
         """At once."""
 
-    async def miss(_: LocalCluster, node: NodePlace, **__: object) -> None:
+    async def miss(_: LocalCluster, node: LocalNode, **__: object) -> None:
         missed.append(node.id)
 
     monkeypatch.setattr(LocalCluster, "start", lambda _, node: started.append(node.id))
     monkeypatch.setattr(LocalCluster, "ready", ready)
-    monkeypatch.setattr(LocalCluster, "missed", miss)
+    monkeypatch.setattr(LocalCluster, "wait_until_lost", miss)
     folder = (tmp_path / "c").resolve()
 
-    with pytest.raises(LocalError, match="no majority"):
-        await local.up(folder, without=("n1", "n2"))
-    with pytest.raises(LocalError, match="there is no node n9"):
-        await local.up(folder, without=("n9",))
-    await local.up(folder, without=("n1",))
+    with pytest.raises(LocalClusterError, match="no majority"):
+        await local_cluster.up(folder, without=("n1", "n2"))
+    with pytest.raises(LocalClusterError, match="there is no node n9"):
+        await local_cluster.up(folder, without=("n9",))
+    await local_cluster.up(folder, without=("n1",))
 
     assert (started, missed) == (["n2", "n3"], ["n1"])

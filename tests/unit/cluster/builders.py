@@ -3,11 +3,11 @@
 from typing import Any
 
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.changes import EntryResult
-from molecule.cluster.execution import Execution
-from molecule.cluster.outcome import Applied, Outcome, Rejected
-from molecule.cluster.state import RULES_VERSION, ClusterState
-from molecule.model.ids import ExecutionId
+from molecule.cluster.state.changes import EntryResult
+from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
+from molecule.cluster.state.execution import Execution
+from molecule.cluster.state.outcome import Applied, Outcome, Rejected
+from molecule.model.naming.ids import ExecutionId
 from molecule.wire.v1 import commands_pb2 as wire
 
 NOW_MS = 1_700_000_000_000
@@ -20,7 +20,7 @@ class Replica:
     def __init__(
         self, *, nodes: int = 2, slots: int = 4, rules: int = RULES_VERSION, **bounds: int
     ) -> None:
-        self.machine = self.made()
+        self.machine = self.sign()
         self.at_ms = NOW_MS
         self.stored: dict[str, bytes] = {}
         """What a document store would have, by digest."""
@@ -32,7 +32,7 @@ class Replica:
         self.say(put_environment=wire.PutEnvironment(environment=ENVIRONMENT, digest="1"))
         self.deploy("orders")
 
-    def made(self) -> StateMachine:
+    def sign(self) -> StateMachine:
         """An empty one."""
         return StateMachine()
 

@@ -8,9 +8,9 @@ from weakref import WeakKeyDictionary
 
 import pytest
 
-from molecule.cluster import rows
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.changes import DirtyMarks, EntryResult
+from molecule.cluster.snapshot import state_encoder
+from molecule.cluster.state.changes import DirtyMarks, EntryResult
 
 ROWS_MAX = 200
 """Larger states take too long to be compared at each entry."""
@@ -38,7 +38,7 @@ def _each_changed_row_is_marked(monkeypatch: pytest.MonkeyPatch) -> None:
         result = apply(machine, index, term, entry)
         dirty = marks_of[machine] = result.changes.dirty
         for table, key in dirty.marks:
-            value = rows.encode(machine.state, table, key)
+            value = state_encoder.encode(machine.state, table, key)
             stored.pop((table, key), None)
             if value is not None:
                 stored[table, key] = value

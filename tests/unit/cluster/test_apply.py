@@ -2,11 +2,12 @@
 
 import pytest
 
-from molecule.cluster import apply_submissions, commands
+from molecule.cluster import commands
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.changes import Changes
-from molecule.cluster.outcome import Outcome, Rejected, StopNode
-from molecule.cluster.state import ClusterState
+from molecule.cluster.handlers import submission_commands
+from molecule.cluster.state.changes import Changes
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.outcome import Outcome, Rejected, StopNode
 from molecule.model.errors import DamagedData
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import NOW_MS, Replica
@@ -19,7 +20,7 @@ def test_fault_before_installing_is_rejected_and_alarms(monkeypatch: pytest.Monk
     def broken(_: object, __: object, ___: object) -> Outcome:
         raise KeyError("bug")
 
-    monkeypatch.setattr(apply_submissions, "submit_execution", broken)
+    monkeypatch.setattr(submission_commands, "submit_execution", broken)
     result = replica.result(submit_execution=replica.submission("e1"))
     assert result.outcomes == (Rejected("internal"),)
     assert [alarm.name for alarm in result.changes.alarms] == ["apply_failed"]
@@ -33,7 +34,7 @@ def test_fault_while_installing_stops_the_node(monkeypatch: pytest.MonkeyPatch) 
         changes.dirty.mark("executions", "e1")
         raise KeyError("bug")
 
-    monkeypatch.setattr(apply_submissions, "submit_execution", broken)
+    monkeypatch.setattr(submission_commands, "submit_execution", broken)
     with pytest.raises(StopNode, match="half installed"):
         replica.submit("e1")
 

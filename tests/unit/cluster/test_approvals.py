@@ -3,9 +3,9 @@
 import pytest
 
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.outcome import Applied, Outcome, Rejected
-from molecule.model.execution import ExecutionState
-from molecule.model.ids import ExecutionId
+from molecule.cluster.state.outcome import Applied, Outcome, Rejected
+from molecule.model.naming.ids import ExecutionId
+from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import NOW_MS, Replica, reason
 

@@ -2,14 +2,14 @@
 
 import pytest
 
-from molecule.cluster import views
-from molecule.cluster.outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.outcome import Applied, Outcome, Rejected
+from molecule.cluster.views import core_views
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import ENVIRONMENT, Replica, reason
 
 
 def hint(replica: Replica, node: str = "n1", *, life: int = 0) -> wire.PlacementHint:
-    known = views.node(replica.state, replica.state.nodes[node])  # type: ignore[index]  # a NodeId
+    known = core_views.node_view(replica.state, replica.state.nodes[node])  # type: ignore[index]  # a NodeId
     return wire.PlacementHint(node=node, incarnation=known["incarnation"] + life)
 
 
@@ -97,7 +97,7 @@ def test_paused_process_is_told_with_who_and_why_and_survives_a_new_version() ->
             environment=ENVIRONMENT, process="orders", version="v2"
         )
     )
-    (told,) = views.deployments(replica.state)
+    (told,) = core_views.list_deployments(replica.state)
     assert (told["version"], told["paused"], told["pause_reason"]) == ("v2", True, "a fault there")
     replica.submit("e1")
     assert reason(replica.assign("e1")) == "paused"
@@ -161,7 +161,7 @@ def test_key_that_is_held_for_dead_letters_counts_like_work_and_is_told() -> Non
     token = replica.start("e1", process="ledger", concurrency_key="a/b%2F")
     replica.end("e1", token, dead_letters=[wire.DeadLetter(document="d")] * 2)
     assert reason(replica.submit("e2", process="ledger")) == "overloaded"
-    (held,) = views.held_keys(replica.state)
+    (held,) = core_views.list_held_keys(replica.state)
     assert (held["concurrency_key"], held["dead_letters"], held["execution"]) == ("a/b%2F", 2, "e1")
     settled = wire.SettleKey(environment=ENVIRONMENT, process="ledger", concurrency_key="a/b%2F")
     assert isinstance(replica.say(settle_key=settled), Applied)

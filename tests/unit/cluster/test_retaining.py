@@ -1,10 +1,10 @@
 """The option `retain`: a process has a horizon of its own, on every replica the same."""
 
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.invariants import broken
-from molecule.cluster.outcome import Applied, Outcome
+from molecule.cluster.invariants.state_checks import violations
+from molecule.cluster.state.outcome import Applied, Outcome
 from molecule.model.effect import TAKES_BACK
-from molecule.model.ids import ProcessName
+from molecule.model.naming.ids import ProcessName
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import ENVIRONMENT, NOW_MS, Replica, stored
 
@@ -37,10 +37,10 @@ def test_documents_of_this_process_alone_are_let_go_in_slices() -> None:
     replica.at_ms = NOW_MS + 10
     end(replica, "e4")
     assert purge(replica, NOW_MS + 1) == Applied(2, {"left": True})
-    assert broken(replica.state) == []
+    assert violations(replica.state) == []
     assert purge(replica, NOW_MS + 1) == Applied(1, {"left": False})
     assert sorted(replica.state.documents) == ["e4", "other"]
-    assert broken(replica.state) == []
+    assert violations(replica.state) == []
 
 
 def test_what_left_dead_letters_is_kept_by_the_times_of_the_cluster() -> None:

@@ -15,27 +15,26 @@ from typing import Any, Final, Literal, NewType, Union, get_args, get_origin, ge
 
 import pytest
 
-from molecule.cluster import (
-    admission,
+from molecule.cluster.snapshot import state_decoder, state_encoder
+from molecule.cluster.state import (
     alert,
+    cluster_state,
     collection,
-    concurrency,
+    concurrency_key,
     connection,
     credential,
+    dead_letter,
     execution,
-    item,
-    kept,
-    key_rows,
-    letter,
-    loss,
-    notice,
-    restoring,
-    rows,
-    state,
-    steering,
+    failover_report,
+    key_table,
+    node_admission,
+    notification,
+    operator_controls,
+    queue_item,
+    retained_documents,
     upgrade,
 )
-from molecule.model.retention import RetentionClass
+from molecule.model.runtime.retention_classes import RetentionClass
 
 _MADE_ANEW: Final = {"held", "waiting", "lines"}
 """Indexes of `Node` and `Connection`."""
@@ -96,16 +95,16 @@ class _Maker:
         return kind(**{one: self.of(hints[one], one) for one in names if one not in _MADE_ANEW})
 
 
-def _place(known: state.ClusterState, table: str) -> dict[Any, Any]:
+def _place(known: cluster_state.ClusterState, table: str) -> dict[Any, Any]:
     """Where the objects of a table lie."""
     places: dict[str, dict[Any, Any]] = {
         "ended": known.ended,
         "retained": known.retained[RetentionClass.FAILED_DOCUMENTS],
         "alerts": known.alerts.fired,
         "silences": known.alerts.silences,
-        "bulks": known.steering.bulks,
-        "happenings": known.steering.happenings,
-        "notices": known.steering.notices,
+        "bulks": known.controls.bulks,
+        "happenings": known.controls.history,
+        "notices": known.controls.notices,
     }
     return places[table] if table in places else getattr(known, table)
 
@@ -113,35 +112,35 @@ def _place(known: state.ClusterState, table: str) -> dict[Any, Any]:
 @pytest.mark.parametrize(
     ("table", "kind", "key"),
     [
-        ("nodes", state.Node, "{id}"),
-        ("join_tokens", admission.JoinToken, "{digest}"),
-        ("admissions", admission.Admission, "{node}"),
-        ("versions", state.Version, ("{process}", "{id}")),
-        ("environments", state.Environment, "{name}"),
-        ("deployments", state.Deployment, ("{environment}", "{process}")),
-        ("triggers", state.TriggerAssignment, ("{environment}", "{process}")),
+        ("nodes", cluster_state.Node, "{id}"),
+        ("join_tokens", node_admission.JoinToken, "{digest}"),
+        ("admissions", node_admission.Admission, "{node}"),
+        ("versions", cluster_state.Version, ("{process}", "{id}")),
+        ("environments", cluster_state.Environment, "{name}"),
+        ("deployments", cluster_state.Deployment, ("{environment}", "{process}")),
+        ("triggers", cluster_state.TriggerAssignment, ("{environment}", "{process}")),
         ("executions", execution.Execution, "{id}"),
-        ("ended", execution.Ended, "{id}"),
-        ("groups", state.Group, "{id}"),
-        ("documents", kept.DocumentUse, "digest"),
-        ("retained", kept.Retained, "{id}"),
-        ("losses", loss.Loss, "{id}"),
-        ("stragglers", concurrency.Straggler, "{execution}"),
-        ("letters", letter.Letter, "7.0"),
+        ("ended", execution.EndedExecution, "{id}"),
+        ("groups", cluster_state.Group, "{id}"),
+        ("documents", retained_documents.DocumentUse, "digest"),
+        ("retained", retained_documents.RetainedExecution, "{id}"),
+        ("losses", failover_report.FailoverReport, "{id}"),
+        ("stragglers", concurrency_key.Straggler, "{execution}"),
+        ("letters", dead_letter.DeadLetterRecord, "7.0"),
         ("connections", connection.Connection, ("{environment}", "{policy.connection}")),
         ("credentials", credential.Credential, credential.CredentialName("test", "db")),
-        ("claims", key_rows.Claim, "claim"),
-        ("key_holds", concurrency.KeyHold, concurrency.KeyName("test", "orders", "k")),  # type: ignore[arg-type]  # a ProcessName
-        ("collections", collection.Collection, item.QueueName("test", "collect:k")),
-        ("alerts", alert.Fired, "{id}"),
+        ("claims", key_table.Claim, "claim"),
+        ("key_holds", concurrency_key.KeyHold, concurrency_key.KeyName("test", "orders", "k")),  # type: ignore[arg-type]  # a ProcessName
+        ("collections", collection.Collection, queue_item.QueueName("test", "collect:k")),
+        ("alerts", alert.AlertInstance, "{id}"),
         ("silences", alert.Silence, "{id}"),
-        ("notices", notice.Kept, "{notice.id}"),
-        ("happenings", steering.Happening, (7, 0)),
+        ("notices", notification.PendingNotification, "{notice.id}"),
+        ("happenings", operator_controls.ChangeRecord, (7, 0)),
         ("upgrades", upgrade.Upgrade, 6),
     ],
 )
 def test_a_row_holds_every_field(table: str, kind: type, key: Any) -> None:
-    before, after = state.ClusterState(), state.ClusterState()
+    before, after = cluster_state.ClusterState(), cluster_state.ClusterState()
     made = _Maker().of(kind)
     said = {name: getattr(made, name) for name in get_type_hints(kind) if hasattr(made, name)}
     if isinstance(key, str):
@@ -149,15 +148,15 @@ def test_a_row_holds_every_field(table: str, kind: type, key: Any) -> None:
     elif type(key) is tuple and isinstance(key[0], str):
         key = tuple(part.format(**said) for part in key)
     _place(before, table)[key] = made
-    for name, row_key, value in rows.every(before):
+    for name, row_key, value in state_encoder.all_rows(before):
         if name == table and value is not None:
-            restoring.READERS[name](after, row_key, value)
+            state_decoder.READERS[name](after, row_key, value)
     assert _place(after, table) == {key: made}
 
 
 def test_the_header_holds_what_has_no_table() -> None:
-    before, after = state.ClusterState(), state.ClusterState()
-    hints, maker = get_type_hints(state.ClusterState), _Maker()
+    before, after = cluster_state.ClusterState(), cluster_state.ClusterState()
+    hints, maker = get_type_hints(cluster_state.ClusterState), _Maker()
     tables = (dict, collections.OrderedDict, list)
     names = [
         one.name
@@ -167,9 +166,9 @@ def test_the_header_holds_what_has_no_table() -> None:
     ]
     for name in names:
         setattr(before, name, maker.of(hints[name]))
-    header = rows.encode(before, "header", "")
+    header = state_encoder.encode(before, "header", "")
     assert header is not None
-    restoring.READERS["header"](after, "", header)
+    state_decoder.READERS["header"](after, "", header)
     assert len(names) > 15
     assert {name: getattr(after, name) for name in names} == {
         name: getattr(before, name) for name in names

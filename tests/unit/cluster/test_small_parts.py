@@ -3,11 +3,12 @@
 from collections import OrderedDict
 from itertools import islice
 
-from molecule.cluster import bounds, invariants
-from molecule.cluster.due import DueTimes
+from molecule.cluster.invariants import state_checks
+from molecule.cluster.state import replicated_limits
+from molecule.cluster.state.due_times import DueTimes
 from molecule.config import Limits, Timing
-from molecule.model.execution import ExecutionState
-from molecule.model.ids import ExecutionId, NodeId
+from molecule.model.naming.ids import ExecutionId, NodeId
+from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import Replica
 
@@ -46,19 +47,19 @@ def test_due_of_nothing_is_nothing() -> None:
 
 
 def test_bounds_of_a_configuration_come_back_from_a_claim() -> None:
-    told = bounds.to_wire(Limits(dedup_keys_max=7), Timing(lease_ms=9_000))
-    back = bounds.from_wire(told)
+    told = replicated_limits.to_wire(Limits(dedup_keys_max=7), Timing(lease_ms=9_000))
+    back = replicated_limits.from_wire(told)
     assert (back.dedup_keys_max, back.lease_ms) == (7, 9_000)
 
 
 def test_senseless_bounds_give_way_to_defaults() -> None:
-    assert bounds.from_wire(wire.Bounds(dedup_keys_max=-1)) == bounds.Bounds()
+    assert replicated_limits.from_wire(wire.Bounds(dedup_keys_max=-1)) == replicated_limits.Bounds()
 
 
 def test_numbers_from_commands_are_kept_in_range() -> None:
-    assert bounds.duration(-5) == 0
-    assert bounds.duration(2**63 - 1) == bounds.DURATION_MS_MAX
-    assert bounds.instant(2**63 - 1) == bounds.INSTANT_MS_MAX
+    assert replicated_limits.clamp_duration(-5) == 0
+    assert replicated_limits.clamp_duration(2**63 - 1) == replicated_limits.DURATION_MS_MAX
+    assert replicated_limits.clamp_instant(2**63 - 1) == replicated_limits.INSTANT_MS_MAX
 
 
 def test_invariants_see_what_is_broken() -> None:
@@ -66,7 +67,7 @@ def test_invariants_see_what_is_broken() -> None:
         replica = Replica()
         replica.start("e1", concurrency_key="k", input=wire.Payload(inline=b"x"))
         replica.submit("e2")
-        assert invariants.broken(replica.state) == []
+        assert state_checks.violations(replica.state) == []
         return replica
 
     lost = spoiled()
@@ -86,5 +87,5 @@ def test_invariants_see_what_is_broken() -> None:
     parked = spoiled()
     parked.state.parked = OrderedDict({ExecutionId("e2"): None})
     for replica in (lost, counted, two_owners, keyless, doubled, waiting, parked):
-        assert invariants.broken(replica.state) != []
-    assert "lanes and ready executions differ" in invariants.broken(out_of_lane.state)
+        assert state_checks.violations(replica.state) != []
+    assert "lanes and ready executions differ" in state_checks.violations(out_of_lane.state)

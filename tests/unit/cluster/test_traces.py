@@ -2,13 +2,14 @@
 
 import pytest
 
-from molecule.cluster import since, views
-from molecule.cluster.state import RULES_VERSION
-from molecule.model import trace_context
-from molecule.model.trace_context import Sampling, TraceContext
+from molecule.cluster.rules import feature_gates
+from molecule.cluster.state.cluster_state import RULES_VERSION
+from molecule.cluster.views import core_views
+from molecule.model.encoding import trace_context
+from molecule.model.encoding.trace_context import Sampling, TraceContext
 from tests.unit.cluster.builders import Replica
-from tests.unit.cluster.test_parts import begin
-from tests.unit.cluster.test_steering import restored
+from tests.unit.cluster.rules.test_child_executions import begin
+from tests.unit.cluster.state.test_operator_controls import restored
 
 CAME = TraceContext(b"t" * 16, b"s" * 8, Sampling.YES)
 
@@ -19,14 +20,14 @@ def test_it_is_kept_shown_and_handed_to_parts() -> None:
     begin(replica, "e1", token, "k")
     kept = [execution.trace for execution in restored(replica).executions.values()]
     assert kept == [CAME.packed] * 2
-    shown = views.execution(replica.state, replica.execution("e1"))
+    shown = core_views.execution_view(replica.state, replica.execution("e1"))
     assert shown["traceparent"] == CAME.header
-    part = trace_context.of_execution("e1~1", replica.execution("e1~1").trace)
+    part = trace_context.execution_context("e1~1", replica.execution("e1~1").trace)
     assert part.trace == CAME.trace
 
 
 @pytest.mark.parametrize(
-    ("rules", "trace"), [(since.FIRST_RELEASE, CAME.packed), (RULES_VERSION, b"odd")]
+    ("rules", "trace"), [(feature_gates.FIRST_RELEASE, CAME.packed), (RULES_VERSION, b"odd")]
 )
 def test_members_with_older_rules_and_nonsense_keep_nothing(rules: int, trace: bytes) -> None:
     replica = Replica(rules=rules)

@@ -3,9 +3,9 @@
 import pytest
 
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.outcome import Applied, Outcome
-from molecule.model.execution import ExecutionState
-from molecule.model.ids import ExecutionId, SignalId
+from molecule.cluster.state.outcome import Applied, Outcome
+from molecule.model.naming.ids import ExecutionId, SignalId
+from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import NOW_MS, Replica, reason, stored
 

@@ -1,8 +1,10 @@
 """What a deployment remembers of the versions that were active before."""
 
-from molecule.cluster import apply_deployments, restoring, rows, views
-from molecule.cluster.outcome import Applied, Rejected
-from molecule.cluster.state import Deployment
+from molecule.cluster.handlers import deployment_commands
+from molecule.cluster.snapshot import state_decoder, state_encoder
+from molecule.cluster.state.cluster_state import Deployment
+from molecule.cluster.state.outcome import Applied, Rejected
+from molecule.cluster.views import core_views
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import ENVIRONMENT, NOW_MS, Replica
 
@@ -35,7 +37,7 @@ def test_each_new_version_leads_back_to_those_before() -> None:
     for version in ("v2", "v3"):
         activate(replica, version)
     assert (orders(replica).replaced, way_back(replica)) == ("v2", ["v2", "v1"])
-    (view,) = views.deployments(replica.state)
+    (view,) = core_views.list_deployments(replica.state)
     assert view["former"][0] == {
         "version": "v2",
         "activated_at_ms": NOW_MS,
@@ -61,10 +63,12 @@ def test_a_trigger_that_is_switched_changes_nothing_of_it() -> None:
 
 def test_it_is_bounded_and_survives_a_snapshot() -> None:
     replica = Replica()
-    for number in range(2, apply_deployments.FORMER_MAX + 5):
+    for number in range(2, deployment_commands.FORMER_MAX + 5):
         activate(replica, f"v{number}")
-    assert len(way_back(replica)) == apply_deployments.FORMER_MAX
-    restored = restoring.state_from(rows.every(replica.state), index=replica.state.index)
+    assert len(way_back(replica)) == deployment_commands.FORMER_MAX
+    restored = state_decoder.load_state(
+        state_encoder.all_rows(replica.state), index=replica.state.index
+    )
     assert restored.deployments == replica.state.deployments
 
 

@@ -6,7 +6,13 @@ import pytest
 
 from molecule.component.formats.layouts import read_layout
 from molecule.component.formats.reading import read
-from molecule.component.formats.records import CHARSETS, BadRecord, Declared, Record, Unreadable
+from molecule.component.formats.records import (
+    CHARSETS,
+    BadRecord,
+    ReadOptions,
+    Record,
+    UnreadableInput,
+)
 from molecule.component.formats.writing import write
 
 HEADERS = {
@@ -27,7 +33,7 @@ FORMATS: dict[str, tuple[Any, Any]] = {
 def read_back(content: bytes, format_: str, charset: str, size: int) -> list[Any]:
     pieces = (content[at : at + size] for at in range(0, len(content), size))
     layout = read_layout(format_, FORMATS[format_][0])
-    found = list(read(pieces, Declared(format_, charset, layout=layout)))
+    found = list(read(pieces, ReadOptions(format_, charset, layout=layout)))
     assert all(isinstance(one, Record) for one in found), found
     return [one.value for one in found if isinstance(one, Record)]
 
@@ -47,7 +53,7 @@ def test_what_is_written_in_a_charset_is_read_back_in_it(format_: str, charset: 
 
 def test_half_a_pair_of_utf_16_spoils_its_record_alone() -> None:
     content = "a\n1\n".encode("utf-16") + b"\x00\xd8" + "2\n3\n".encode("utf-16-le")
-    good, bad, last = read([content], Declared("csv", "utf-16"))
+    good, bad, last = read([content], ReadOptions("csv", "utf-16"))
     assert isinstance(good, Record)
     assert isinstance(last, Record)
     assert (good.value, last.value) == ({"a": "1"}, {"a": "3"})
@@ -56,8 +62,8 @@ def test_half_a_pair_of_utf_16_spoils_its_record_alone() -> None:
 
 
 def test_half_a_character_at_the_end_makes_utf_16_unreadable() -> None:
-    with pytest.raises(Unreadable, match="not utf-16: truncated data"):
-        list(read(["a\n1\n".encode("utf-16")[:-1]], Declared("csv", "utf-16")))
+    with pytest.raises(UnreadableInput, match="not utf-16: truncated data"):
+        list(read(["a\n1\n".encode("utf-16")[:-1]], ReadOptions("csv", "utf-16")))
 
 
 @pytest.mark.parametrize("format_", ["csv", "fixed_width", "x12"])

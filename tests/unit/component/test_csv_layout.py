@@ -8,13 +8,13 @@ from hypothesis import strategies as st
 
 from molecule.component.formats.layouts import read_layout
 from molecule.component.formats.reading import read
-from molecule.component.formats.records import Declared, Record, Unreadable
+from molecule.component.formats.records import ReadOptions, Record, UnreadableInput
 from molecule.component.formats.writing import write
 from molecule.model.errors import InvalidConfig, StepError
 
 
 def found(content: bytes, layout: Any) -> list[Any]:
-    declared = Declared("csv", layout=read_layout("csv", layout))
+    declared = ReadOptions("csv", layout=read_layout("csv", layout))
     return [
         one.value if isinstance(one, Record) else one.reason for one in read([content], declared)
     ]
@@ -60,7 +60,7 @@ def test_columns_are_written_in_their_order_and_no_others() -> None:
 
 def test_a_header_with_other_columns_than_the_layout_makes_all_unreadable() -> None:
     assert found(b"a,b\n1,2\n", {"columns": ["b", "a"]}) == [{"a": "1", "b": "2"}]
-    with pytest.raises(Unreadable, match="not those of the layout: a, c"):
+    with pytest.raises(UnreadableInput, match="not those of the layout: a, c"):
         found(b"a,c\n1,2\n", {"columns": ["b", "a"]})
 
 

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 
 from molecule.component.formats.layouts import read_layout
 from molecule.component.formats.reading import read
-from molecule.component.formats.records import Declared, Read, Record, Unreadable
+from molecule.component.formats.records import ReadOptions, ReadResult, Record, UnreadableInput
 from molecule.component.formats.writing import write
 from molecule.model.errors import InvalidConfig, StepError
 
@@ -30,12 +30,14 @@ EDIFACT = (
 )
 
 
-def records(content: str | bytes, format_: str = "x12", size: int = 0, **more: Any) -> list[Read]:
+def records(
+    content: str | bytes, format_: str = "x12", size: int = 0, **more: Any
+) -> list[ReadResult]:
     whole = content.encode() if isinstance(content, str) else content
     size = size or len(whole) or 1
     layout = read_layout(format_, more.pop("layout", None))
     pieces = (whole[at : at + size] for at in range(0, len(whole), size))
-    return list(read(pieces, Declared(format_, layout=layout, **more)))
+    return list(read(pieces, ReadOptions(format_, layout=layout, **more)))
 
 
 def values(content: str, format_: str = "x12", **more: Any) -> list[Any]:
@@ -100,7 +102,7 @@ def test_what_is_read_is_written_back_and_wherever_pieces_end_it_is_the_same(
     for cut in range(len(content)):
         layout = read_layout(format_, None)
         pieces = [content[:cut].encode(), content[cut:].encode()]
-        assert list(read(pieces, Declared(format_, layout=layout))) == whole
+        assert list(read(pieces, ReadOptions(format_, layout=layout))) == whole
 
 
 def test_delimiters_are_those_that_the_interchange_declares() -> None:
@@ -179,12 +181,12 @@ def test_a_message_outside_of_a_group_is_bad() -> None:
 def test_an_interchange_that_is_cut_off_is_unreadable_wherever_it_is(format_: str) -> None:
     content = {"x12": X12, "edifact": EDIFACT}[format_]
     for length in range(1, len(content)):
-        with pytest.raises(Unreadable, match=r"cut off|no interchange begins here"):
+        with pytest.raises(UnreadableInput, match=r"cut off|no interchange begins here"):
             records(content[:length], format_)
     for nothing in ("", "\r\n ", "hello", content + "hello"):
-        with pytest.raises(Unreadable, match=r"there is no interchange|no interchange begins"):
+        with pytest.raises(UnreadableInput, match=r"there is no interchange|no interchange begins"):
             records(nothing, format_)
-    with pytest.raises(Unreadable, match="the one before has no end"):
+    with pytest.raises(UnreadableInput, match="the one before has no end"):
         records(content[: content.rindex("IEA" if format_ == "x12" else "UNZ")] + content, format_)
 
 
@@ -352,6 +354,6 @@ def test_any_noise_ends_in_records_or_a_reason(noise: bytes, at: int) -> None:
     for format_, content in (("x12", X12.encode()), ("edifact", EDIFACT.encode())):
         try:
             found = records(content[:at] + noise + content[at:], format_, size=16)
-        except Unreadable:
+        except UnreadableInput:
             continue
         assert [one.number for one in found] == list(range(len(found)))

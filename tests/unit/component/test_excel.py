@@ -13,10 +13,10 @@ import openpyxl
 import pytest
 import xlsxwriter
 
-from molecule.component.formats import excel_archive, unpacking
+from molecule.component.formats import decompression, excel_archive
 from molecule.component.formats.layouts import read_layout
 from molecule.component.formats.reading import read
-from molecule.component.formats.records import BadRecord, Declared, Record, Unreadable
+from molecule.component.formats.records import BadRecord, ReadOptions, Record, UnreadableInput
 from molecule.component.formats.writing import write
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
@@ -50,7 +50,7 @@ def saved(book: Any) -> bytes:
 
 
 def found(content: bytes, bytes_max: int = 10_000, **layout: Any) -> list[Any]:
-    declared = Declared("excel", record_bytes_max=bytes_max, layout=read_layout("excel", layout))
+    declared = ReadOptions("excel", record_bytes_max=bytes_max, layout=read_layout("excel", layout))
     return list(read([content[:100], content[100:]], declared))
 
 
@@ -166,7 +166,7 @@ def test_a_sheet_and_where_its_table_begins_can_be_named() -> None:
     assert values(content, sheet="March", header=False, columns=["who"], first_row=4) == [
         {"who": "Ann"}
     ]
-    with pytest.raises(Unreadable, match="no sheet April, there are Sheet, March"):
+    with pytest.raises(UnreadableInput, match="no sheet April, there are Sheet, March"):
         found(content, sheet="April")
 
 
@@ -210,24 +210,24 @@ def test_what_a_file_says_of_its_extent_does_not_cut_rows_off() -> None:
     ],
 )
 def test_a_header_that_names_no_columns_makes_the_file_unreadable(rows: Any, told: str) -> None:
-    with pytest.raises(Unreadable, match=told):
+    with pytest.raises(UnreadableInput, match=told):
         found(a_book(*rows))
 
 
 def test_a_header_must_be_that_of_the_layout() -> None:
     assert values(a_book(["b", "a"], [1, 2]), columns=["a", "b"]) == [{"b": 1, "a": 2}]
-    with pytest.raises(Unreadable, match="are not those of the layout: b, c"):
+    with pytest.raises(UnreadableInput, match="are not those of the layout: b, c"):
         found(a_book(["b", "c"]), columns=["a", "b"])
 
 
 def test_a_file_that_unpacks_to_too_much_is_not_read(monkeypatch: pytest.MonkeyPatch) -> None:
     book = a_book(["a"], ["x" * 30_000])
     monkeypatch.setattr(excel_archive, "_UNPACKED_BYTES_MAX", 20_000)
-    with pytest.raises(Unreadable, match="unpacks to more than 20000 bytes"):
+    with pytest.raises(UnreadableInput, match="unpacks to more than 20000 bytes"):
         found(book)
     monkeypatch.undo()
-    monkeypatch.setattr(unpacking, "_GATHERED_BYTES_MAX", 500)
-    with pytest.raises(Unreadable, match="larger than 500 bytes"):
+    monkeypatch.setattr(decompression, "_JOINED_BYTES_MAX", 500)
+    with pytest.raises(UnreadableInput, match="larger than 500 bytes"):
         found(book)
 
 
@@ -236,10 +236,10 @@ def test_elements_that_would_fill_the_memory_are_not_read(monkeypatch: pytest.Mo
     assert len(values(a_book(["a", "b"], *([[1, "x"]] * 1_500)))) == 1_500, "rows are let go"
     book = a_book(["a"], [1])
     for place in ("<sheetData>", "</row>"):
-        with pytest.raises(Unreadable, match=r"sheet1\.xml: more than 2000 elements"):
+        with pytest.raises(UnreadableInput, match=r"sheet1\.xml: more than 2000 elements"):
             found(changed(book, SHEET, place, f"{'<x/>' * 2_000}{place}"))
     monkeypatch.setattr(excel_archive, "_TAGLESS_BYTES_MAX", 300_000)
-    with pytest.raises(Unreadable, match="300000 bytes without a tag"):
+    with pytest.raises(UnreadableInput, match="300000 bytes without a tag"):
         found(changed(book, SHEET, "<sheetData>", f"{' ' * 1_000_000}<sheetData>"))
 
 
@@ -256,14 +256,14 @@ def test_an_archive_that_lies_about_a_size_is_not_believed() -> None:
         )
     with zipfile.ZipFile(io.BytesIO(content)) as archive:
         assert archive.read(SHEET) == whole[:10], "who believes it notices nothing"
-    with pytest.raises(Unreadable, match="another size than the archive says"):
+    with pytest.raises(UnreadableInput, match="another size than the archive says"):
         found(content)
 
 
 def test_rows_without_end_are_not_waited_for() -> None:
     book = changed(a_book(["a"], [1]), SHEET, '<row r="2">', '<row r="99999999999">')
     book = changed(book, SHEET, 'r="A2"', 'r="A99999999999"')
-    with pytest.raises(Unreadable, match="more than 1048576 rows"):
+    with pytest.raises(UnreadableInput, match="more than 1048576 rows"):
         found(book)
 
 
@@ -276,7 +276,7 @@ def test_rows_without_end_are_not_waited_for() -> None:
     ],
 )
 def test_what_is_odd_is_refused(old: str, new: str, told: str) -> None:
-    with pytest.raises(Unreadable, match=told):
+    with pytest.raises(UnreadableInput, match=told):
         found(changed(a_book(["a"], [1]), SHEET, old, new))
 
 
@@ -294,14 +294,14 @@ def test_a_node_without_the_library_says_what_to_install(
 
 
 def test_another_kind_of_file_is_told() -> None:
-    with pytest.raises(Unreadable, match=r"save it as an open \.xlsx"):
+    with pytest.raises(UnreadableInput, match=r"save it as an open \.xlsx"):
         found(b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1 old")
-    with pytest.raises(Unreadable, match="not Excel"):
+    with pytest.raises(UnreadableInput, match="not Excel"):
         found(b"a;b\n")
     packed = io.BytesIO()
     with zipfile.ZipFile(packed, "w") as archive:
         archive.writestr("a.txt", "a")
-    with pytest.raises(Unreadable, match="not Excel"):
+    with pytest.raises(UnreadableInput, match="not Excel"):
         found(packed.getvalue())
 
 
@@ -312,7 +312,7 @@ def test_damage_anywhere_is_seen_or_harmless() -> None:
         damaged = book[:at] + bytes([book[at] ^ 0xFF]) + book[at + 1 :]
         try:
             assert values(damaged) == right
-        except Unreadable:
+        except UnreadableInput:
             continue
 
 

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from molecule.component.formats.layouts import read_layout
 from molecule.component.formats.reading import read
-from molecule.component.formats.records import BadRecord, Declared, Record
+from molecule.component.formats.records import BadRecord, ReadOptions, Record
 from molecule.component.formats.writing import write
 from molecule.model.errors import StepError
 
@@ -30,7 +30,7 @@ def found(
     content: bytes, layout: Any = PLAIN, charset: str = "utf-8", bound: int = 1_000
 ) -> list[Any]:
     """Values, and of bad records (number, place, reason)."""
-    declared = Declared(
+    declared = ReadOptions(
         "fixed_width", charset, layout=read_layout("fixed_width", layout), record_bytes_max=bound
     )
     return [
@@ -162,7 +162,7 @@ def test_what_is_written_is_read_back(rows: list[dict[str, str]]) -> None:
 @given(st.binary(max_size=120))
 def test_wherever_the_pieces_end_the_records_are_the_same(noise: bytes) -> None:
     content = LINE + noise + b"\n" + LINE
-    declared = Declared("fixed_width", layout=read_layout("fixed_width", PLAIN))
+    declared = ReadOptions("fixed_width", layout=read_layout("fixed_width", PLAIN))
     whole = list(read([content], declared))
     assert [one.number for one in whole] == list(range(len(whole)))
     assert isinstance(whole[0], Record)

@@ -10,13 +10,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from molecule.component.formats import csv_records, writing
+from molecule.component.formats import csv_reading, writing
+from molecule.component.formats.decompression import decompress_gzip
 from molecule.component.formats.layouts import CsvLayout
 from molecule.component.formats.reading import lines, read
-from molecule.component.formats.records import BadRecord, Declared, Record, Unreadable
-from molecule.component.formats.unpacking import unzipped
+from molecule.component.formats.records import BadRecord, ReadOptions, Record, UnreadableInput
 
-CSV = Declared("csv")
+CSV = ReadOptions("csv")
 CELL = st.text(alphabet=st.sampled_from('ab,"\n \r;'), max_size=6)
 
 
@@ -24,13 +24,13 @@ def pieces(content: bytes, size: int) -> Iterator[bytes]:
     return (content[at : at + size] for at in range(0, len(content), size))
 
 
-def good(content: bytes, declared: Declared = CSV, size: int = 7) -> list[Any]:
+def good(content: bytes, declared: ReadOptions = CSV, size: int = 7) -> list[Any]:
     found = list(read(pieces(content, size), declared))
     assert all(isinstance(record, Record) for record in found), found
     return [record.value for record in found if isinstance(record, Record)]
 
 
-def told(content: bytes, declared: Declared = CSV) -> list[tuple[int, int, str]]:
+def told(content: bytes, declared: ReadOptions = CSV) -> list[tuple[int, int, str]]:
     """(number, line, "" or reason) of every record."""
     return [
         (r.number, r.line, r.reason if isinstance(r, BadRecord) else "")
@@ -41,8 +41,10 @@ def told(content: bytes, declared: Declared = CSV) -> list[tuple[int, int, str]]
 def test_csv_rows_are_texts_by_the_names_of_the_header() -> None:
     assert good(b"a,b\r\n1,\r\n\r\n 2 ,x\n") == [{"a": "1", "b": ""}, {"a": " 2 ", "b": "x"}]
     assert good(b"\xef\xbb\xbfa\n1") == [{"a": "1"}]
-    assert good(b"a;b\n1;2\n", Declared("csv", layout=CsvLayout(";"))) == [{"a": "1", "b": "2"}]
-    assert good("a\nKöln\n".encode("iso-8859-1"), Declared("csv", "iso-8859-1")) == [{"a": "Köln"}]
+    assert good(b"a;b\n1;2\n", ReadOptions("csv", layout=CsvLayout(";"))) == [{"a": "1", "b": "2"}]
+    assert good("a\nKöln\n".encode("iso-8859-1"), ReadOptions("csv", "iso-8859-1")) == [
+        {"a": "Köln"}
+    ]
 
 
 def test_a_quoted_field_goes_over_line_ends_and_lines_are_still_counted() -> None:
@@ -55,14 +57,14 @@ def test_reading_a_long_quoted_field_costs_as_much_as_it_is_long(
 ) -> None:
     field = '""name"": ""x"",\n' * 12_000
     content = f'a,b\n1,"{field}"\n2,3\n'.encode()
-    is_open, looked_at = csv_records._Rows._is_open, 0
+    is_open, looked_at = csv_reading._Rows._ends_inside_quotes, 0
 
-    def counted(rows: csv_records._Rows, line: bytes, *, inside: bool = False) -> bool:
+    def counted(rows: csv_reading._Rows, line: bytes, *, inside: bool = False) -> bool:
         nonlocal looked_at
         looked_at += len(line)
         return is_open(rows, line, inside=inside)
 
-    monkeypatch.setattr(csv_records._Rows, "_is_open", counted)
+    monkeypatch.setattr(csv_reading._Rows, "_ends_inside_quotes", counted)
     assert [record["a"] for record in good(content, size=65536)] == ["1", "2"]
     assert 0 < looked_at <= len(content)
 
@@ -90,24 +92,24 @@ def test_of_a_record_over_the_bound_nothing_is_taken_for_another(format_: str) -
     row = {"csv": b"x,1\n", "json_lines": b"[1]\n"}[format_]
     content = row + b"y" * 50 + row + row
     header = b"a,b\n" if format_ == "csv" else b""
-    found = told(header + content, Declared(format_, record_bytes_max=20))
+    found = told(header + content, ReadOptions(format_, record_bytes_max=20))
     assert [reason for _, _, reason in found] == ["", "longer than 20 bytes", ""]
 
 
 @pytest.mark.parametrize("content", [b"", b"\n1\n", b"a,,b\n", b"a,a\n", b"\xff\n", b'"a\n'])
 def test_a_header_that_names_no_columns_makes_all_unreadable(content: bytes) -> None:
-    with pytest.raises(Unreadable):
+    with pytest.raises(UnreadableInput):
         list(read([content], CSV))
 
 
 def test_a_file_whose_lines_end_with_cr_alone_is_not_taken_for_an_empty_one() -> None:
-    with pytest.raises(Unreadable, match="CR alone"):
+    with pytest.raises(UnreadableInput, match="CR alone"):
         list(read([b"a,b\r1,2\r3,4\r"], CSV))
     assert good(b'a,"b\r(c)"\r\n1,2\r\n') == [{"a": "1", "b\r(c)": "2"}]
 
 
 def test_json_lines_keep_bad_lines_apart() -> None:
-    declared = Declared("json_lines")
+    declared = ReadOptions("json_lines")
     assert told(b'{"a":1}\n\n{oops\n2\n', declared) == [
         (0, 1, ""),
         (1, 3, "not JSON: unexpected character, expected a string key: line 1 column 2 (char 1)"),
@@ -116,43 +118,43 @@ def test_json_lines_keep_bad_lines_apart() -> None:
 
 
 def test_whole_numbers_beyond_2_to_53_arrive_as_texts() -> None:
-    assert good(b"[9007199254740993, 9007199254740991]", Declared("json")) == [
+    assert good(b"[9007199254740993, 9007199254740991]", ReadOptions("json")) == [
         ["9007199254740993", 9007199254740991]
     ]
     for digits in ("18446744073709551616", "-9223372036854775809", "7" * 300):
         content = b'{"n": %b, "f": 0.12345678901234567890}' % digits.encode()
-        assert good(content, Declared("json_lines")) == [{"n": digits, "f": 0.12345678901234568}]
+        assert good(content, ReadOptions("json_lines")) == [{"n": digits, "f": 0.12345678901234568}]
 
 
 def test_a_whole_over_the_bound_is_unreadable() -> None:
-    with pytest.raises(Unreadable, match="larger than 10 bytes"):
-        list(read([b"x" * 6, b"x" * 6], Declared("text", record_bytes_max=10)))
+    with pytest.raises(UnreadableInput, match="larger than 10 bytes"):
+        list(read([b"x" * 6, b"x" * 6], ReadOptions("text", record_bytes_max=10)))
 
 
 def test_a_packed_bomb_is_read_in_bounded_pieces() -> None:
     bomb = gzip.compress(b"\0" * 20_000_000)
-    assert max(len(piece) for piece in unzipped([bomb])) <= 256 * 1024
-    found = list(lines(unzipped([bomb]), 1_000_000))
+    assert max(len(piece) for piece in decompress_gzip([bomb])) <= 256 * 1024
+    found = list(lines(decompress_gzip([bomb]), 1_000_000))
     assert [len(piece) for piece in found] == [1_000_001]
 
 
 @pytest.mark.parametrize("cut", [1, 8, 20])
 def test_a_gzip_stream_that_ends_early_is_told(cut: int) -> None:
-    with pytest.raises(Unreadable, match="ends too early"):
-        list(unzipped([gzip.compress(b"hello" * 100)[:-cut]]))
+    with pytest.raises(UnreadableInput, match="ends too early"):
+        list(decompress_gzip([gzip.compress(b"hello" * 100)[:-cut]]))
 
 
 def test_nothing_is_no_gzip() -> None:
     for chunks in ([], [b""]):
-        with pytest.raises(Unreadable, match="not gzip"):
-            list(unzipped(chunks))
+        with pytest.raises(UnreadableInput, match="not gzip"):
+            list(decompress_gzip(chunks))
 
 
 @pytest.mark.parametrize("size", [1, 7, 29, 31, 1_000])
 def test_zeros_behind_a_member_are_padding_wherever_the_pieces_end(size: int) -> None:
     padded = gzip.compress(b"a") + b"\0" * 64
-    assert b"".join(unzipped(pieces(padded, size))) == b"a"
-    assert b"".join(unzipped(pieces(padded + gzip.compress(b"b"), size))) == b"ab"
+    assert b"".join(decompress_gzip(pieces(padded, size))) == b"a"
+    assert b"".join(decompress_gzip(pieces(padded + gzip.compress(b"b"), size))) == b"ab"
 
 
 @given(st.binary(max_size=400), st.binary(max_size=400), st.integers(1, 50))
@@ -160,7 +162,7 @@ def test_gzip_members_in_any_pieces_give_their_content(
     first: bytes, second: bytes, size: int
 ) -> None:
     packed = gzip.compress(first) + gzip.compress(second)
-    assert b"".join(unzipped(pieces(packed, size))) == first + second
+    assert b"".join(decompress_gzip(pieces(packed, size))) == first + second
 
 
 @given(st.lists(st.tuples(CELL, CELL), max_size=8), st.integers(1, 30))
@@ -177,7 +179,7 @@ def test_what_the_csv_module_writes_is_read_back(rows: list[tuple[str, str]], si
 def test_any_bytes_at_all_are_read_to_their_end(content: bytes, size: int) -> None:
     for format_ in ("csv", "json_lines", "json", "text"):
         header = b"a,b\n" if format_ == "csv" else b""
-        found = list(read(pieces(header + content, size), Declared(format_)))
+        found = list(read(pieces(header + content, size), ReadOptions(format_)))
         assert [record.number for record in found] == list(range(len(found)))
 
 
@@ -219,6 +221,6 @@ def test_wherever_the_pieces_end_the_records_are_the_same(
     format_: str, content: bytes, values: list[Any]
 ) -> None:
     for cut in range(len(content) + 1):
-        found = list(read([content[:cut], content[cut:]], Declared(format_)))
+        found = list(read([content[:cut], content[cut:]], ReadOptions(format_)))
         assert [record.value for record in found if isinstance(record, Record)] == values
         assert len(found) == len(values)

@@ -7,9 +7,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from molecule.component.formats.layouts import read_layout
-from molecule.component.formats.marked import Mark, MarkedRecords
 from molecule.component.formats.reading import read
-from molecule.component.formats.records import Declared, Read
+from molecule.component.formats.records import ReadOptions, ReadResult
+from molecule.component.formats.resumable_reading import Mark, ResumableRecords
 
 _ROWS = st.sampled_from(
     ["", "1,2,3", '1,"two\nlines",3', '1,"",3', '1,"open,3', "1,2", "longer than the bound" * 9]
@@ -23,50 +23,50 @@ _ROWS = st.sampled_from(
 )
 def test_from_every_mark_the_same_rows_come(rows: list[str], end: str, chunk: int) -> None:
     content = end.join(["a,b,c", *rows]).encode()
-    _check(content, Declared("csv", record_bytes_max=100), chunk)
+    _check(content, ReadOptions("csv", record_bytes_max=100), chunk)
 
 
 @pytest.mark.parametrize(
     ("content", "declared"),
     [
-        (b'{"n": 1}\n\n{"n": 2}\nwrong\n{"n": 3}\n' * 5, Declared("json_lines")),
-        (b"one\r\n\ntwo\n" * 9, Declared("lines")),
-        (b"\xef\xbb\xbfone\n\xef\xbb\xbftwo\n" * 9, Declared("lines")),
-        (b"\xef\xbb\xbf\xc3\xbc\n\xff\n" * 9, Declared("lines", "iso-8859-1")),
-        (b"\xc3\xbc\n\xef\xbb\xbf\xc3\xbc\n" * 9, Declared("lines", "iso-8859-1")),
-        (b'{"n": 1}\n\xef\xbb\xbf{"n": 2}\n' * 9, Declared("json_lines")),
-        (b"\xef\xbb\xbf1\n2\n" * 9, Declared("csv", layout=read_layout(
+        (b'{"n": 1}\n\n{"n": 2}\nwrong\n{"n": 3}\n' * 5, ReadOptions("json_lines")),
+        (b"one\r\n\ntwo\n" * 9, ReadOptions("lines")),
+        (b"\xef\xbb\xbfone\n\xef\xbb\xbftwo\n" * 9, ReadOptions("lines")),
+        (b"\xef\xbb\xbf\xc3\xbc\n\xff\n" * 9, ReadOptions("lines", "iso-8859-1")),
+        (b"\xc3\xbc\n\xef\xbb\xbf\xc3\xbc\n" * 9, ReadOptions("lines", "iso-8859-1")),
+        (b'{"n": 1}\n\xef\xbb\xbf{"n": 2}\n' * 9, ReadOptions("json_lines")),
+        (b"\xef\xbb\xbf1\n2\n" * 9, ReadOptions("csv", layout=read_layout(
             "csv", {"columns": ["n"], "header": False}
         ))),
-        ("a,b\nä,ö\n".encode("utf-16") * 1, Declared("csv", "utf-16")),
-        (b"1 a\n2 b\n" * 9, Declared("fixed_width", layout=read_layout(
+        ("a,b\nä,ö\n".encode("utf-16") * 1, ReadOptions("csv", "utf-16")),
+        (b"1 a\n2 b\n" * 9, ReadOptions("fixed_width", layout=read_layout(
             "fixed_width", {"columns": [{"name": "n", "width": 2}, {"name": "t", "width": 1}]}
         ))),
     ],
 )  # fmt: skip
-def test_so_it_is_for_other_formats(content: bytes, declared: Declared) -> None:
+def test_so_it_is_for_other_formats(content: bytes, declared: ReadOptions) -> None:
     _check(content, declared, 5)
 
 
 def test_a_long_file_of_lines_has_marks_on_its_way() -> None:
     content = b"a,b\n" + b"1,2\n" * 100
-    assert _check(content, Declared("csv"), 40) > 5
+    assert _check(content, ReadOptions("csv"), 40) > 5
 
 
-def _check(content: bytes, declared: Declared, chunk: int) -> int:
+def _check(content: bytes, declared: ReadOptions, chunk: int) -> int:
     """Compares reading from each mark with reading from the beginning; how many there were."""
 
     def chunks(at: int) -> Iterator[bytes]:
         return (content[start : start + chunk] for start in range(at, len(content), chunk))
 
     whole = list(read(chunks(0), declared))
-    records = MarkedRecords(chunks, declared, Mark())
-    found: list[Read] = []
+    records = ResumableRecords(chunks, declared, Mark())
+    found: list[ReadResult] = []
     marks: dict[Mark, None] = {}
     for record in records:
         found.append(record)
         marks[records.mark] = None
     assert found == whole
     for mark in marks:
-        assert list(MarkedRecords(chunks, declared, mark)) == whole[mark.records :], mark
+        assert list(ResumableRecords(chunks, declared, mark)) == whole[mark.records :], mark
     return len(marks)

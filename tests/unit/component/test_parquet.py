@@ -9,14 +9,16 @@ import pytest
 from molecule.component.formats import parquet
 from molecule.component.formats.layouts import read_layout
 from molecule.component.formats.reading import read
-from molecule.component.formats.records import BadRecord, Declared, Record, Unreadable
+from molecule.component.formats.records import BadRecord, ReadOptions, Record, UnreadableInput
 from molecule.component.formats.writing import write
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 
 
 def found(content: bytes, **more: Any) -> list[Any]:
-    return list(read([content], Declared("parquet", layout=read_layout("parquet", None), **more)))
+    return list(
+        read([content], ReadOptions("parquet", layout=read_layout("parquet", None), **more))
+    )
 
 
 def values(content: bytes) -> list[Any]:
@@ -32,7 +34,7 @@ def written(rows: Any, **columns: str) -> bytes:
 
 def of_query(query: str) -> bytes:
     """A file as another program may write it."""
-    with parquet._Memory() as memory:
+    with parquet._InMemoryDatabase() as memory:
         memory.ask(f"COPY ({query}) TO 'memory://file.parquet' (FORMAT parquet)")
         return memory.content()
 
@@ -50,7 +52,7 @@ def test_what_is_written_is_read_again() -> None:
 def test_types_of_columns_are_those_of_the_layout() -> None:
     types = {"amount": "DECIMAL(12,2)", "day": "DATE", "at": "TIMESTAMP", "id": "DECIMAL(38,0)"}
     row = {"amount": "12.50", "day": "2026-03-01", "at": "2026-03-01T10:00:00", "id": "1" * 38}
-    with parquet._Memory(written([row, {}], **types)) as memory:
+    with parquet._InMemoryDatabase(written([row, {}], **types)) as memory:
         told = memory.ask("DESCRIBE FROM 'memory://file.parquet'").fetchall()
     assert [kind for _, kind, *_ in told] == ["DECIMAL(12,2)", "DATE", "TIMESTAMP", "DECIMAL(38,0)"]
     assert values(written([row], **types)) == [row]
@@ -96,7 +98,7 @@ def test_a_cell_that_no_document_can_hold_spoils_its_row_alone() -> None:
 def test_many_rows_in_few_bytes_come_one_by_one() -> None:
     content = of_query("SELECT 'much of it' AS x FROM range(3_000_000)")
     assert len(content) < 100_000
-    records = read([content], Declared("parquet", layout=read_layout("parquet", None)))
+    records = read([content], ReadOptions("parquet", layout=read_layout("parquet", None)))
     assert next(records).number == 0
     assert next(records).number == 1
 
@@ -104,10 +106,10 @@ def test_many_rows_in_few_bytes_come_one_by_one() -> None:
 def test_damage_is_told() -> None:
     content = written([{"a": 1}])
     for wrong in (b"", b"a;b\n", content[:-9], content[:20] + content[30:]):
-        with pytest.raises(Unreadable, match="not Parquet: ") as raised:
+        with pytest.raises(UnreadableInput, match="not Parquet: ") as raised:
             found(wrong)
         assert "SELECT" not in str(raised.value)
-    with pytest.raises(Unreadable, match="no document can hold x of type INTERVAL"):
+    with pytest.raises(UnreadableInput, match="no document can hold x of type INTERVAL"):
         found(of_query("SELECT INTERVAL 1 MONTH AS x"))
 
 
@@ -119,7 +121,7 @@ def test_a_node_without_the_library_says_what_to_install(monkeypatch: pytest.Mon
 
 
 def test_it_reaches_no_other_file() -> None:
-    with parquet._Memory() as memory:
+    with parquet._InMemoryDatabase() as memory:
         for path in ("/etc/hostname", "memory:///../etc/hostname", "https://x.invalid/a"):
             with pytest.raises(duckdb.Error):
                 memory.ask(f"SELECT * FROM read_text('{path}')").fetchall()

@@ -9,8 +9,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from molecule.component.formats.records import Unreadable
-from molecule.component.formats.unpacking import unpacked
+from molecule.component.formats.decompression import decompress
+from molecule.component.formats.records import UnreadableInput
 
 
 class Stream(io.BytesIO):
@@ -40,7 +40,7 @@ def large_zipped(content: bytes) -> bytes:
 
 def plain(packed: bytes, compression: str, size: int = 7) -> bytes:
     pieces: Iterator[bytes] = (packed[at : at + size] for at in range(0, len(packed), size))
-    return b"".join(unpacked(pieces, compression))
+    return b"".join(decompress(pieces, compression))
 
 
 @settings(deadline=None)
@@ -71,7 +71,7 @@ def test_what_ends_too_early_is_unreadable(streamed: bool) -> None:
     ):
         end = packed.index(b"PK\1\2") + 4 if compression == "zip" else len(packed)
         for length in range(end):
-            with pytest.raises(Unreadable, match=r"too early|there is nothing in it"):
+            with pytest.raises(UnreadableInput, match=r"too early|there is nothing in it"):
                 plain(packed[:length], compression)
 
 
@@ -93,17 +93,17 @@ def changed(packed: bytes, at: int, to: int) -> bytes:
     ],
 )
 def test_another_archive_than_one_packed_file_is_told(packed: bytes, reason: str) -> None:
-    with pytest.raises(Unreadable, match=reason):
+    with pytest.raises(UnreadableInput, match=reason):
         plain(packed, "zip")
 
 
 def test_a_packed_bomb_is_read_in_bounded_pieces() -> None:
     content = b"\0" * 20_000_000
     for packed, compression in ((zipped(content), "zip"), (bz2.compress(content), "bzip2")):
-        sizes = [len(piece) for piece in unpacked([packed], compression)]
+        sizes = [len(piece) for piece in decompress([packed], compression)]
         assert (sum(sizes), max(sizes) <= 256 * 1024) == (len(content), True)
 
 
 def test_what_is_not_bzip2_is_told() -> None:
-    with pytest.raises(Unreadable, match="not bzip2"):
+    with pytest.raises(UnreadableInput, match="not bzip2"):
         plain(b"hello", "bzip2")

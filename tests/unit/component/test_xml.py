@@ -12,7 +12,7 @@ from lxml import etree  # type: ignore[import-untyped]  # it has none
 
 from molecule.component.formats.layouts import read_layout
 from molecule.component.formats.reading import read
-from molecule.component.formats.records import Declared, Read, Record, Unreadable
+from molecule.component.formats.records import ReadOptions, ReadResult, Record, UnreadableInput
 from molecule.component.formats.writing import write
 from molecule.model.errors import InvalidConfig, StepError
 
@@ -25,8 +25,8 @@ ORDERS = b"""<?xml version="1.0"?>
 PLAIN = {"record": "orders/order", "lists": ["line"]}
 
 
-def records(chunks: Iterable[bytes], layout: Any = PLAIN, **more: Any) -> Iterator[Read]:
-    return read(chunks, Declared("xml", layout=read_layout("xml", layout), **more))
+def records(chunks: Iterable[bytes], layout: Any = PLAIN, **more: Any) -> Iterator[ReadResult]:
+    return read(chunks, ReadOptions("xml", layout=read_layout("xml", layout), **more))
 
 
 def values(content: bytes, layout: Any = PLAIN, **more: Any) -> list[Any]:
@@ -64,7 +64,7 @@ def test_a_record_is_named_by_its_path_or_wherever_it_stands() -> None:
     assert values(ORDERS, {"record": "orders/order/who"}) == [{"_": "Ann"}, {}]
     assert values(ORDERS, {"record": "orders/who"}) == []
     assert values(b"<a><a/></a>", {"record": "a"}) == [{"a": {}}]
-    with pytest.raises(Unreadable, match="its root is orders, the layout says all"):
+    with pytest.raises(UnreadableInput, match="its root is orders, the layout says all"):
         values(ORDERS, {"record": "all/order"})
 
 
@@ -106,8 +106,8 @@ def test_behind_a_fault_nothing_is_read_and_what_is_whole_before_it_is(fault: by
     whole = list(records([ORDERS]))
     end = ORDERS.index(b"<!--") if fault else len(ORDERS) - 2
     for at in range(end):
-        found: list[Read] = []
-        with pytest.raises(Unreadable, match=r"not XML|its root is"):
+        found: list[ReadResult] = []
+        with pytest.raises(UnreadableInput, match=r"not XML|its root is"):
             found.extend(one for one in records([ORDERS[:at], fault + ORDERS[at:] * bool(fault)]))
         assert found == whole[: ORDERS[:at].count(b"</order>")]
 
@@ -141,7 +141,7 @@ def bomb(inner: bytes) -> bytes:
     ],
 )  # fmt: skip
 def test_what_could_harm_or_lose_something_is_unreadable(content: bytes, reason: str) -> None:
-    with pytest.raises(Unreadable, match=reason):
+    with pytest.raises(UnreadableInput, match=reason):
         told(content, {"record": "a"})
 
 
@@ -179,7 +179,7 @@ def test_a_piece_without_a_tag_is_given_up_before_it_fills_the_memory(
             yield piece
         yield after
 
-    with pytest.raises(Unreadable):
+    with pytest.raises(UnreadableInput):
         list(records(chunks(), {"record": "a"}))
     assert taken < 13_000_000
 
@@ -296,6 +296,6 @@ def test_what_is_written_is_read_back(rows: list[Any], charset: str) -> None:
 def test_any_noise_ends_in_records_or_a_reason(noise: bytes, at: int) -> None:
     try:
         found = list(records([ORDERS[:at] + noise + ORDERS[at:]]))
-    except Unreadable:
+    except UnreadableInput:
         return
     assert [one.number for one in found] == list(range(len(found)))

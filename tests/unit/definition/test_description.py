@@ -3,7 +3,7 @@
 from molecule.config import Limits
 from molecule.definition import description, package
 from molecule.definition.description import Description, EffectStep, Fit, Target
-from molecule.model.ids import ProcessName
+from molecule.model.naming.ids import ProcessName
 from tests.unit.definition.builders import REGISTRY
 from tests.unit.definition.late_flights import FILES
 

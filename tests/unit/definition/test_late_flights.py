@@ -1,11 +1,11 @@
 """The process of the demo, exactly as a designer writes it, from text to what a worker runs."""
 
-from molecule.definition.definition import OnError, OutputMode, RetryPolicy
 from molecule.definition.package import build, open_package
+from molecule.definition.process.model import OnError, OutputMode, RetryPolicy
 from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.effect import Effect
-from molecule.model.ids import DocumentId
+from molecule.model.naming.ids import DocumentId
 from tests.unit.definition.builders import REGISTRY
 from tests.unit.definition.late_flights import FILES, ROW
 

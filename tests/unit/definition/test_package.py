@@ -5,17 +5,17 @@ import hashlib
 import pytest
 
 from molecule.config import Limits
-from molecule.definition.built import Built
 from molecule.definition.package import build, open_package
+from molecule.definition.resources.build_results import BuildResult
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import DamagedData, InvalidProcess, StepError
-from molecule.model.ids import DocumentId
+from molecule.model.naming.ids import DocumentId
 from tests.unit.definition.builders import REGISTRY, told
 from tests.unit.definition.late_flights import FILES
 
 
-def with_files(**changed: bytes | None) -> Built:
+def with_files(**changed: bytes | None) -> BuildResult:
     """The late-flights repository with some files changed; `a__b` is `a/b`, None takes one away."""
     files: dict[str, bytes] = dict(FILES)
     for name, content in changed.items():

@@ -4,7 +4,7 @@
 import pytest
 
 from molecule.config import Limits
-from molecule.model.deadline import Deadline
+from molecule.model.alerting.deadline import Deadline
 from tests.unit.definition.builders import parse, sound, told, with_steps
 
 FULL_OF_FAULTS = """\

@@ -4,7 +4,7 @@ import pytest
 
 from molecule.component.registry import discover
 from molecule.config import Limits
-from molecule.definition.parse import parse_process
+from molecule.definition.process.parser import parse_process
 
 REGISTRY = discover(extensions=False)
 

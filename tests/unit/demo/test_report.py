@@ -6,11 +6,11 @@ from dataclasses import replace
 import pytest
 
 from molecule.demo import report
-from molecule.demo.counts import Counts
-from molecule.demo.faults import FaultKind, FaultRecord
-from molecule.demo.report import Ended, Report
+from molecule.demo.fault_plan import FaultKind, FaultRecord
+from molecule.demo.reconciliation import Counts
+from molecule.demo.report import ExecutionTotals, Report
 
-ENDED = Ended(executions=1000, completed=1000, failed=0, in_doubt=0)
+ENDED = ExecutionTotals(executions=1000, completed=1000, failed=0, in_doubt=0)
 COUNTS = Counts(
     rows_expected=200,
     rows_found=200,
@@ -35,13 +35,15 @@ FAULTS = tuple(
 
 
 def a_report(
-    ended: Ended = ENDED, counts: Counts = COUNTS, faults: tuple[FaultRecord, ...] = FAULTS
+    ended: ExecutionTotals = ENDED,
+    counts: Counts = COUNTS,
+    faults: tuple[FaultRecord, ...] = FAULTS,
 ) -> Report:
     return report.build(flights=1000, ended=ended, counts=counts, faults=faults)
 
 
 def objections(told: Report, unexpected: int = 0) -> list[str]:
-    return report.objections(told, flights=1000, unexpected=unexpected)
+    return report.failure_reasons(told, flights=1000, unexpected=unexpected)
 
 
 def test_a_clean_run_has_no_objections() -> None:
@@ -93,5 +95,5 @@ def test_an_execution_without_an_end_is_lost() -> None:
 
 
 def test_the_sentences_name_each_fault() -> None:
-    told = "\n".join(report.sentences(a_report(), seconds=60.0))
+    told = "\n".join(report.summary_lines(a_report(), seconds=60.0))
     assert all(kind.value in told for kind in FaultKind)

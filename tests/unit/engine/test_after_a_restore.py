@@ -2,9 +2,9 @@
 
 import pytest
 
-from molecule.engine.instructions import Instruction, PerformRequest
+from molecule.engine.protocol.instructions import Instruction, PerformRequest
 from molecule.model.effect import ErrorClass
-from molecule.model.execution import ExecutionState
+from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as c
 from tests.fakes.executions import Execution, a_process, documents
 from tests.fakes.keyed import KeyedExecution

@@ -1,7 +1,7 @@
 """`respond` in the engine: the answer goes with a word that is said at once."""
 
-from molecule.component.answer import Answer
-from molecule.engine.instructions import Commit, Instruction
+from molecule.component.http_answer import Answer
+from molecule.engine.protocol.instructions import Commit, Instruction
 from tests.fakes.executions import Execution, a_process, documents
 
 PROCESS = """

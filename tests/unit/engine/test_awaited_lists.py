@@ -2,9 +2,9 @@
 
 import pytest
 
-from molecule.definition.definition import MaxFailed
+from molecule.definition.process.model import MaxFailed
 from molecule.model.effect import ErrorClass
-from molecule.model.execution import ExecutionState
+from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.executions import Execution, a_process, documents
 from tests.fakes.target import Target
 

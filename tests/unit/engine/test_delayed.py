@@ -4,8 +4,8 @@ from typing import Any
 
 import pytest
 
-from molecule.engine.events import Event, RequestDelayed
-from molecule.engine.instructions import (
+from molecule.engine.protocol.events import Event, RequestDelayed
+from molecule.engine.protocol.instructions import (
     Commit,
     Instruction,
     PerformRequest,
@@ -13,7 +13,7 @@ from molecule.engine.instructions import (
     PrepareRequests,
     RunStep,
 )
-from molecule.model.execution import ExecutionState
+from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.executions import Crash, Execution, a_process, at_points, documents, never
 
 COMPLETED, IN_DOUBT = ExecutionState.COMPLETED, ExecutionState.IN_DOUBT

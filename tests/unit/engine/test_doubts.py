@@ -8,13 +8,13 @@ from molecule.component.config import Config
 from molecule.component.contract import Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Spec
-from molecule.definition.definition import MaxFailed
-from molecule.engine import words
-from molecule.engine.instructions import Commit, Instruction, PerformRequest
+from molecule.definition.process.model import MaxFailed
+from molecule.engine.checkpoints import commits
+from molecule.engine.protocol.instructions import Commit, Instruction, PerformRequest
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
-from molecule.model.execution import ExecutionState
-from molecule.model.ids import EffectKey
+from molecule.model.naming.ids import EffectKey
+from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes import target as fake_target
 from tests.fakes.executions import Crash, Execution, a_process, documents
 from tests.fakes.target import Target, Tell
@@ -261,7 +261,7 @@ steps:
     for seed in range(4):
         target = Target(failures={"each/which/tell": [(UNKNOWN, True)]})
         execution = Execution(process, documents(*({"n": n} for n in range(5))), target=target)
-        execution._chance.seed(seed)
+        execution._rng.seed(seed)
         assert execution.run().state is IN_DOUBT
         (key,) = execution.kept.intents
         execution.answer(key, "done")
@@ -296,7 +296,7 @@ def test_an_intent_whose_step_is_never_met_again_is_not_forgotten() -> None:
 
 
 def test_killed_before_the_completion_what_was_confirmed_is_asked_after() -> None:
-    from molecule.engine.instructions import Finish
+    from molecule.engine.protocol.instructions import Finish
 
     process = a_process("steps: [{id: tell, type: target.tell" + VERIFY + "}]")
     execution = Execution(process, documents({"n": 1}), crash=killed("before", Finish))
@@ -366,8 +366,8 @@ steps:
 def test_a_doubt_names_the_connection_and_where_it_went() -> None:
     node = a_process("steps: [{id: tell, type: target.tell}]").definition.steps[0]
     asked = Request(target="POST /told", body={})
-    assert words.target_of(node, asked) == "POST /told"
-    assert words.target_of(replace(node, connections=("desk",)), asked) == "desk: POST /told"
+    assert commits.target_of(node, asked) == "POST /told"
+    assert commits.target_of(replace(node, connections=("desk",)), asked) == "desk: POST /told"
 
 
 PARTS = "{id: s, type: split, path: parts}, {id: tell, type: target.tell}"

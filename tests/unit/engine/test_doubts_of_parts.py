@@ -4,9 +4,9 @@ from collections import Counter
 
 import pytest
 
-from molecule.engine.instructions import Finish
+from molecule.engine.protocol.instructions import Finish
 from molecule.model.effect import ErrorClass
-from molecule.model.execution import ExecutionState
+from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.executions import Execution, a_process, documents
 from tests.fakes.target import Target
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from molecule.engine.instructions import Commit, Instruction
-from molecule.model.execution import ExecutionState
+from molecule.engine.protocol.instructions import Commit, Instruction
+from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.executions import Execution, a_process, at_points, documents
 from tests.fakes.target import Target
 
@@ -230,4 +230,4 @@ steps:
 
     execution = Slow(process, documents(*({"n": n} for n in range(8))))
     execution.run()
-    assert execution.kept.words == 8
+    assert execution.kept.keywords == 8

@@ -5,11 +5,11 @@ from typing import Any
 
 import pytest
 
-from molecule.engine.events import Event, RequestFailed, RequestHeld
-from molecule.engine.failures import Failure
-from molecule.engine.instructions import Finish, Instruction, PerformRequest, StartTimer
+from molecule.engine.protocol.events import Event, RequestFailed, RequestHeld
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.instructions import Finish, Instruction, PerformRequest, StartTimer
 from molecule.model.effect import ErrorClass
-from molecule.model.execution import ExecutionState, WaitReason
+from molecule.model.runtime.execution_states import ExecutionState, WaitReason
 from tests.fakes.executions import ANSWER_MS, Execution, a_process, documents
 from tests.fakes.target import Target
 

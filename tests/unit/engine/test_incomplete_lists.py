@@ -5,12 +5,12 @@ from typing import Any
 
 import pytest
 
-from molecule.engine import beginning
-from molecule.engine.beginning import Asked
-from molecule.engine.instructions import Finish
+from molecule.engine.control import start_at_step
+from molecule.engine.control.start_at_step import RedriveRequest
+from molecule.engine.protocol.instructions import Finish
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import Conflict
-from molecule.model.execution import ExecutionState
+from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.dispatching import Keeping
 from tests.fakes.executions import a_process, at_points, documents
 from tests.fakes.keyed import KeyedExecution
@@ -99,8 +99,8 @@ def test_what_a_part_finds_out_in_time_is_not_missing(on_error: str) -> None:
 def test_a_letter_is_not_compared_with_the_whole_list_unasked() -> None:
     bad = "{id: bad, type: raise, code: X, on_error: dead_letter}"
     definition = a_process(f"steps: [{bad}, {DIFF}, {{id: put, type: target.put}}]").definition
-    asked = Asked("bad", "bad", "bad", "raised", "X", may_repeat=False)
+    asked = RedriveRequest("bad", "bad", "bad", "raised", "X", may_repeat=False)
     with pytest.raises(Conflict, match="changes"):
-        beginning.check(definition, asked)
-    beginning.check(definition, replace(asked, may_repeat=True))
-    beginning.check(definition, replace(asked, begins_at="put"))
+        start_at_step.check_redrive(definition, asked)
+    start_at_step.check_redrive(definition, replace(asked, may_repeat=True))
+    start_at_step.check_redrive(definition, replace(asked, begins_at="put"))

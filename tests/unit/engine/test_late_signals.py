@@ -1,7 +1,7 @@
 """Signals that are accepted while an attempt runs: it began without them, and they count."""
 
-from molecule.engine.instructions import Instruction, PerformRequest, StartTimer
-from molecule.model.execution import ExecutionState
+from molecule.engine.protocol.instructions import Instruction, PerformRequest, StartTimer
+from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.executions import Execution, a_process, documents
 
 AWAIT = "steps: [{id: answer, type: await, signal: go, timeout: %s, output: {into: answer}}]"

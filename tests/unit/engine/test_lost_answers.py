@@ -2,12 +2,12 @@
 
 from typing import Any
 
-from molecule.cluster.item import QueueName
-from molecule.engine.events import Event, RequestFailed
-from molecule.engine.failures import Failure
-from molecule.engine.instructions import Instruction, PerformRequest
+from molecule.cluster.state.queue_item import QueueName
+from molecule.engine.protocol.events import Event, RequestFailed
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.instructions import Instruction, PerformRequest
 from molecule.model.effect import ErrorClass
-from molecule.model.execution import ExecutionState
+from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.executions import Execution, a_process, documents
 from tests.fakes.keyed import KeyedExecution
 from tests.unit.cluster.builders import ENVIRONMENT, Replica

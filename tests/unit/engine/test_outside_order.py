@@ -4,12 +4,12 @@ from dataclasses import replace
 
 import pytest
 
-from molecule.engine.events import Event, StepRan
-from molecule.engine.failures import Failure
-from molecule.engine.instructions import Instruction, PerformRequest, RunStep
-from molecule.model import payload
+from molecule.engine.protocol.events import Event, StepRan
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.instructions import Instruction, PerformRequest, RunStep
 from molecule.model.effect import ErrorClass
-from molecule.model.execution import ExecutionState
+from molecule.model.encoding import payload
+from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.executions import Crash, Execution, a_process, documents
 from tests.fakes.target import Target
 

@@ -4,10 +4,10 @@ from collections import Counter
 
 import pytest
 
-from molecule.engine import positions
-from molecule.model import payload
+from molecule.engine.checkpoints import positions
 from molecule.model.effect import ErrorClass
-from molecule.model.execution import ExecutionState
+from molecule.model.encoding import payload
+from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.executions import Execution, a_process, at_points, documents
 from tests.fakes.target import Target
 

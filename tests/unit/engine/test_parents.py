@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from molecule.model.execution import ExecutionState
+from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.executions import Execution, a_process, at_points, documents
 
 ORDER = {"xs": [{"n": 1}, {"n": 2}]}

@@ -1,6 +1,6 @@
 """How documents go through `route`, `validate`, `split`, `combine` and `assert`."""
 
-from molecule.model.execution import ExecutionState
+from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.executions import Execution, a_process, at_points, documents
 
 

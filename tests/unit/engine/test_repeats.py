@@ -2,9 +2,9 @@
 
 import pytest
 
-from molecule.engine.instructions import Instruction, PerformRequest
+from molecule.engine.protocol.instructions import Instruction, PerformRequest
 from molecule.model.effect import ErrorClass
-from molecule.model.execution import ExecutionState
+from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.executions import Crash, Execution, a_process, documents, never
 
 DEFINITE, UNKNOWN = ErrorClass.TRANSIENT_DEFINITE, ErrorClass.TRANSIENT_UNKNOWN

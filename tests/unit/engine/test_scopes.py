@@ -5,10 +5,10 @@ from typing import Any
 import orjson
 import pytest
 
-from molecule.engine import positions
-from molecule.engine.instructions import Instruction, PerformRequest
+from molecule.engine.checkpoints import positions
+from molecule.engine.protocol.instructions import Instruction, PerformRequest
 from molecule.model.effect import ErrorClass
-from molecule.model.execution import ExecutionState
+from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.executions import Execution, a_process, at_points, documents
 from tests.fakes.target import Target
 

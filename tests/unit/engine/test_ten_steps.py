@@ -2,8 +2,8 @@
 
 import pytest
 
-from molecule.engine.instructions import Commit, Instruction, PerformRequest
-from molecule.model.execution import ExecutionState
+from molecule.engine.protocol.instructions import Commit, Instruction, PerformRequest
+from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.executions import Crash, Execution, a_process, at_points, documents
 from tests.fakes.target import Target
 

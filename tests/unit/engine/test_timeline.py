@@ -5,9 +5,9 @@ from typing import Any, Final
 import pytest
 
 from molecule.component.registry import discover
-from molecule.engine.instructions import StepNote
+from molecule.engine.protocol.instructions import StepNote
 from molecule.model.effect import ErrorClass
-from molecule.model.execution import ExecutionState
+from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.executions import NOW_MS, Execution, a_process, at_points, documents
 from tests.fakes.target import Target
 

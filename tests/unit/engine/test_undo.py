@@ -4,9 +4,9 @@ from typing import Any
 
 import pytest
 
-from molecule.engine.instructions import Instruction
+from molecule.engine.protocol.instructions import Instruction
 from molecule.model.effect import ErrorClass
-from molecule.model.execution import ExecutionState
+from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.executions import (
     LIMITS,
     Crash,

@@ -2,8 +2,8 @@
 
 import pytest
 
-from molecule.engine.instructions import Instruction, PerformRequest
-from molecule.model.execution import ExecutionState
+from molecule.engine.protocol.instructions import Instruction, PerformRequest
+from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.executions import Crashed
 from tests.fakes.target import Target
 from tests.unit.engine.test_undo import PERMANENT, an_execution, done, tell

@@ -4,11 +4,11 @@ from typing import Any
 
 import pytest
 
-from molecule.engine.instructions import Instruction
+from molecule.engine.protocol.instructions import Instruction
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
-from molecule.model.execution import ExecutionState
-from molecule.model.ids import DocumentId
+from molecule.model.naming.ids import DocumentId
+from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.executions import Execution, a_process, documents
 from tests.fakes.target import Target
 from tests.unit.definition.builders import with_steps

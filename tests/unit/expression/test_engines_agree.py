@@ -7,15 +7,15 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from molecule.config import Limits
-from molecule.expression.engines import make
+from molecule.expression.custom_function import Function
+from molecule.expression.engine_factory import create_engine
 from molecule.expression.expression import compile_one
-from molecule.expression.function import Function
 from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.errors import StepError
-from molecule.model.ids import DocumentId
+from molecule.model.naming.ids import DocumentId
 
-FAST, SLOW = make("jlens", Limits()), make("jsonata-python", Limits())
+FAST, SLOW = create_engine("jlens", Limits()), create_engine("jsonata-python", Limits())
 ORDER: dict[str, Any] = {
     "order": "A-7",
     "qty": 3,
@@ -111,7 +111,7 @@ def test_functions_that_stand_before_an_expression_change_nothing_of_it(
     name: str, value: Any
 ) -> None:
     seven = Function("seven", 0, 0, source="function() { 7 }")
-    engine = make(name, Limits()).also([seven])
+    engine = create_engine(name, Limits()).with_functions([seven])
     for source in CASES:
         found = []
         for text in (source, f"$seven() = 7 ? ({source}\n)"):

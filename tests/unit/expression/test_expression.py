@@ -10,9 +10,9 @@ import jlens
 import pytest
 
 from molecule.config import Limits
-from molecule.definition.built import Environment
-from molecule.expression.engine import Engine, Fault
-from molecule.expression.engines import make
+from molecule.definition.resources.build_results import Environment
+from molecule.expression.engine import Engine, ExpressionError
+from molecule.expression.engine_factory import create_engine
 from molecule.expression.expression import (
     NOTHING,
     Expression,
@@ -24,16 +24,16 @@ from molecule.expression.expression import (
 from molecule.expression.names import BOUND, Names
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
+from molecule.model.encoding.payload import decode_value, encode_value
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.model.ids import DocumentId
-from molecule.model.payload import decode_value, encode_value
+from molecule.model.naming.ids import DocumentId
 
 ENGINES = ("jlens", "jsonata-python")
 
 
 @pytest.fixture(params=ENGINES)
 def engine(request: pytest.FixtureRequest) -> Engine:
-    return make(request.param, Limits())
+    return create_engine(request.param, Limits())
 
 
 def a_document(value: Any, **properties: Any) -> Document:
@@ -89,12 +89,12 @@ def test_na_where_a_number_is_needed_names_field_expression_and_value(engine: En
 
 def test_eval_is_refused_when_the_process_is_made(engine: Engine) -> None:
     for source in ('$eval("1")', "$map([1], $eval)", "a.($e := $eval; $e(b))", "$ ~> $eval"):
-        with pytest.raises(Fault, match="eval is refused"):
+        with pytest.raises(ExpressionError, match="eval is refused"):
             engine.compile(source)
 
 
 def test_a_name_that_nobody_binds_is_refused_with_its_place(engine: Engine) -> None:
-    with pytest.raises(Fault, match=r"nothing is called \$trigegr") as raised:
+    with pytest.raises(ExpressionError, match=r"nothing is called \$trigegr") as raised:
         compile_one("1 + $trigegr.file", engine)
     assert raised.value.position == 4
     assert "$trigger" in raised.value.hint
@@ -138,7 +138,7 @@ def test_an_expression_that_does_not_end_is_stopped(engine: Engine, source: str)
 
 
 def test_an_expression_that_eats_memory_is_stopped_before_it_has_it() -> None:
-    engine = make("jlens", Limits(expression_result_bytes_max=1_000_000))
+    engine = create_engine("jlens", Limits(expression_result_bytes_max=1_000_000))
     before = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
     doubling = "$reduce([1..40], function($a, $b){$a & $a}, 'xxxxxxxxxxxxxxxx')"
     with pytest.raises(StepError) as raised:
@@ -149,7 +149,7 @@ def test_an_expression_that_eats_memory_is_stopped_before_it_has_it() -> None:
 
 def test_text_over_the_length_bound_and_nesting_over_the_depth_are_refused(engine: Engine) -> None:
     for source in ("1" * 40_000, "(" * 5_000 + "1" + ")" * 5_000):
-        with pytest.raises(Fault) as raised:
+        with pytest.raises(ExpressionError) as raised:
             engine.compile(source)
         assert raised.value.limit
 
@@ -193,7 +193,7 @@ def test_a_number_that_keeps_its_digits_is_one(engine: Engine, text: str) -> Non
 
 
 def test_a_whole_number_that_cannot_be_held_is_refused_in_the_text(engine: Engine) -> None:
-    with pytest.raises(Fault, match=r"9007199254740993 is beyond 2\^53") as raised:
+    with pytest.raises(ExpressionError, match=r"9007199254740993 is beyond 2\^53") as raised:
         engine.compile("id = 9007199254740993")
     assert raised.value.position == 5
     assert evaluate(engine, "'9007199254740993'", {}) == "9007199254740993"
@@ -225,7 +225,7 @@ def test_a_document_nested_beyond_the_engine_is_a_data_error_not_a_crash() -> No
     for _ in range(200):
         deep = [deep]
     with pytest.raises(StepError) as raised:
-        evaluate(make("jlens", Limits()), "deep", {"deep": deep})
+        evaluate(create_engine("jlens", Limits()), "deep", {"deep": deep})
     assert raised.value.error_class is ErrorClass.DATA
 
 
@@ -266,7 +266,7 @@ def test_a_key_is_a_text_or_whole_number(engine: Engine, value: Any) -> None:
 
 def test_an_engine_that_does_not_exist_is_refused() -> None:
     with pytest.raises(InvalidConfig, match="no expression engine called perl"):
-        make("perl", Limits())
+        create_engine("perl", Limits())
 
 
 @pytest.mark.parametrize(
@@ -277,7 +277,7 @@ def test_an_engine_that_does_not_exist_is_refused() -> None:
 def test_an_expression_that_was_held_up_did_not_take_too_long(worked_s: float, tries: int) -> None:
     """As when its process is frozen, or its machine is, while it evaluates."""
     clock = itertools.count()
-    program = make("jlens", Limits(), worked_s=lambda: next(clock) * worked_s).compile("a")
+    program = create_engine("jlens", Limits(), worked_s=lambda: next(clock) * worked_s).compile("a")
     evaluate_json, asked = program._evaluate, []  # type: ignore[attr-defined]
     late = jlens.Expression("$sum([1..400000].($ * 2))")
 

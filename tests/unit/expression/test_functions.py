@@ -11,17 +11,17 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from molecule.config import Limits
-from molecule.expression.engine import Engine, Fault
-from molecule.expression.engines import make
+from molecule.expression.custom_function import Function
+from molecule.expression.engine import Engine, ExpressionError
+from molecule.expression.engine_factory import create_engine
 from molecule.expression.expression import NOTHING, compile_one
-from molecule.expression.function import Function
 from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
-from molecule.model.ids import DocumentId
+from molecule.model.naming.ids import DocumentId
 
-FAST, SLOW = make("jlens", Limits()), make("jsonata-python", Limits())
+FAST, SLOW = create_engine("jlens", Limits()), create_engine("jsonata-python", Limits())
 PAGE = Path(__file__).parents[3] / "docs" / "reference" / "expressions.md"
 ROW = re.compile(r"^\| `([^`]+)` \| `([^`]+)` \|$", re.MULTILINE)
 EXAMPLES = ROW.findall(PAGE.read_text(encoding="utf-8"))
@@ -98,7 +98,7 @@ def test_what_a_function_refuses_is_an_error_of_the_document_that_names_it(
 )
 def test_no_letter_is_garbled_by_base64_without_a_word(source: str) -> None:
     own = Function("own", 1, 1, source="function($name) { $base64encode($name) }")
-    engine = FAST.also((own,))
+    engine = FAST.with_functions((own,))
     assert value_of(engine, source, {"name": "Gr\u00fc\u00dfe"}) in ("R3L832U=", {"of": "R3L832U="})
     with pytest.raises(StepError, match=r"\$base64encode: ISO-8859-1 has no '\u0141'"):
         value_of(engine, source, {"name": "\u0141\u00f3d\u017a"})
@@ -138,13 +138,13 @@ def test_a_function_stops_at_its_bounds(engine: Engine, source: str) -> None:
 def test_a_wrong_call_is_refused_when_it_is_compiled_with_its_place(
     engine: Engine, source: str, told: str
 ) -> None:
-    with pytest.raises(Fault, match=told) as raised:
+    with pytest.raises(ExpressionError, match=told) as raised:
         engine.compile(source)
     assert raised.value.position == 4
 
 
 def test_an_unknown_name_is_told_with_the_nearest_one() -> None:
-    with pytest.raises(Fault) as raised:
+    with pytest.raises(ExpressionError) as raised:
         FAST.compile("$roundhalfup(a, 2)")
     assert raised.value.hint == "did you mean $round_half_up?"
 

@@ -7,16 +7,16 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from molecule.config import Limits
-from molecule.expression.engine import Fault
-from molecule.expression.engines import make
+from molecule.expression.engine import ExpressionError
+from molecule.expression.engine_factory import create_engine
 from molecule.expression.names import Names
 from molecule.expression.template import compile_template
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
-from molecule.model.ids import DocumentId
+from molecule.model.naming.ids import DocumentId
 
-ENGINE = make("jlens", Limits())
+ENGINE = create_engine("jlens", Limits())
 
 
 def filled(literal: Any, value: Any) -> Any:
@@ -57,7 +57,7 @@ def test_nested_shapes_are_filled_and_plain_ones_are_fixed() -> None:
 @pytest.mark.parametrize("name", ["jlens", "jsonata-python"])
 @pytest.mark.parametrize("literal", ["${gone}", "a ${gone}", {"x": ["${gone}"]}])
 def test_nothing_is_an_error_of_the_document(literal: Any, name: str) -> None:
-    template = compile_template(literal, make(name, Limits()), field="path")
+    template = compile_template(literal, create_engine(name, Limits()), field="path")
     with pytest.raises(StepError, match=r"\$\{gone\} yields nothing") as raised:
         template.value(Document(DocumentId("0"), {}), Names())
     assert raised.value.error_class is ErrorClass.DATA
@@ -76,20 +76,20 @@ def test_only_what_is_replaced_is_escaped() -> None:
 
 
 def test_a_brace_that_is_never_closed_is_refused_with_its_place() -> None:
-    with pytest.raises(Fault, match="never closed") as raised:
+    with pytest.raises(ExpressionError, match="never closed") as raised:
         compile_template("abc ${x", ENGINE)
     assert raised.value.position == 4
 
 
 def test_a_bad_expression_is_refused_with_its_place_in_the_text() -> None:
-    with pytest.raises(Fault) as raised:
+    with pytest.raises(ExpressionError) as raised:
         compile_template("abc ${1 +} d", ENGINE)
     assert raised.value.position is not None
     assert raised.value.position >= 6
 
 
 def test_a_text_full_of_braces_costs_bounded_work() -> None:
-    with pytest.raises(Fault):
+    with pytest.raises(ExpressionError):
         compile_template("${(" + "}" * 20_000, ENGINE)
 
 

@@ -5,20 +5,25 @@ from collections import Counter
 import pytest
 
 from molecule.model.errors import InvalidInput
-from molecule.node.bulk_finding import Found, View, effects, find
+from molecule.node.actions.bulk_selection import (
+    Selection,
+    View,
+    describe_consequences,
+    select_items,
+)
 
 
 def test_a_plan_to_resolve_names_the_processes_whose_targets_can_be_asked() -> None:
-    found = Found(doubts=7, askable=Counter(refunds=4))
+    found = Selection(in_doubt=7, verifiable=Counter(refunds=4))
 
-    answers, asking = effects("resolve", found, {"answer": "ask"})
+    answers, asking = describe_consequences("resolve", found, {"answer": "ask"})
 
     assert answers == "7 effects in doubt get the answer ask"
     assert asking.startswith("4 of them have a `verify` (refunds 4): the answer `ask` is safe")
 
 
 def test_a_plan_to_resolve_says_when_no_target_can_be_asked() -> None:
-    told = effects("resolve", Found(doubts=3), {"answer": "ask"})
+    told = describe_consequences("resolve", Selection(in_doubt=3), {"answer": "ask"})
 
     assert told[1] == "none of them has a `verify`: look into their targets yourself"
 
@@ -29,4 +34,4 @@ async def test_empty_filter_is_refused_and_finds_nothing() -> None:
 
     filters = {"environment": "prod", "process": ""}
     with pytest.raises(InvalidInput, match="the filter process is empty"):
-        await find(read, "cancel", filters, items_max=10, page_size=10)
+        await select_items(read, "cancel", filters, items_max=10, page_size=10)

@@ -2,7 +2,7 @@
 
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
-from tests.unit.node.test_agent_rounds import a_run, an_agent
+from tests.unit.node.agent.test_core import a_run, an_agent
 
 
 def test_what_is_stopped_at_once_is_told_so_once() -> None:

@@ -9,9 +9,9 @@ import pytest
 from molecule.access.policy import ADMIN, ANONYMOUS
 from molecule.config import Limits
 from molecule.model.errors import Conflict, Unauthenticated
-from molecule.node.backups import Backups
-from molecule.node.forwarder import Forwarder
-from molecule.node.generation_actions import GenerationActions
+from molecule.node.actions.backup_restore import BackupRestoreActions
+from molecule.node.backup.runner import BackupRunner
+from molecule.node.replication.forwarder import Forwarder
 from molecule.wire.v1 import commands_pb2 as c
 from tests.unit.cluster.builders import ENVIRONMENT, NOW_MS, Replica
 
@@ -24,12 +24,12 @@ class Said:
     def __init__(self, replica: Replica) -> None:
         self._replica = replica
 
-    async def insist(self, commands: Sequence[c.Command], *, within_s: float) -> Any:
+    async def propose_with_retry(self, commands: Sequence[c.Command], *, within_s: float) -> Any:
         del within_s
         return SimpleNamespace(outcomes=self._replica.commit(*commands).outcomes)
 
 
-def restored(schedule: str) -> tuple[Replica, GenerationActions]:
+def restored(schedule: str) -> tuple[Replica, BackupRestoreActions]:
     """Three hours are forgotten; `orders` has an execution and a schedule."""
     replica = Replica()
     replica.deploy("hourly", trigger_on=True, has_trigger=True)
@@ -56,8 +56,8 @@ def restored(schedule: str) -> tuple[Replica, GenerationActions]:
     replica.say(
         begin_generation=c.BeginGeneration(generation=NOW_MS + 3 * HOUR_MS, cause="restore")
     )
-    actions = GenerationActions(
-        backups=cast("Backups", SimpleNamespace(is_making=False)),
+    actions = BackupRestoreActions(
+        backups=cast("BackupRunner", SimpleNamespace(is_running=False)),
         forwarder=cast("Forwarder", Said(replica)),
         state=lambda: replica.state,
         limits=Limits(),

@@ -1,12 +1,12 @@
 """An agent whose lease is over, for nobody leads or it was frozen: what begins, and when."""
 
-from molecule.node.agent_rounds import AgentRounds
+from molecule.node.agent.decisions import AgentCore
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
-from tests.unit.node.test_agent_rounds import LEASE_US, a_reply, a_run, an_agent, beat, names
+from tests.unit.node.agent.test_core import LEASE_US, a_reply, a_run, an_agent, beat, names
 
 
-def after_a_lapse(agent: AgentRounds) -> int:
+def after_a_lapse(agent: AgentCore) -> int:
     """The first lease is over and nobody leads; a moment behind that."""
     agent.heard_leader(a_reply(beat(agent, 0)), now_us=1)
     return LEASE_US + 1

@@ -7,7 +7,7 @@ async def test_a_wall_clock_that_is_hours_ahead_repeats_nothing_each_second() ->
     """As that of machines that were paused: cluster time follows slowly."""
     site = Site(repeat_ms=3_600_000)
     site.wall_ms += 6 * 3_600_000
-    await site.notifying.tell(a_notice())
+    await site.notifier.tell(a_notice())
     assert [await site.round() for _ in range(3)] == [[["a"]], [], []]
     site.now_s += 3_600
     assert await site.round() == [["a"]]
@@ -19,8 +19,8 @@ async def test_two_clusters_with_one_receiver_have_incidents_of_their_own() -> N
     for cluster in ("east", "west"):
         site = Site(by="pagerduty")
         site.cluster = cluster
-        site.notifying = site.leader()
-        await site.notifying.tell(a_notice())
+        site.notifier = site.leader()
+        await site.notifier.tell(a_notice())
         await site.round()
         parts.add(site.sent[0].delivery.part)
     assert len(parts) == 2

@@ -3,16 +3,16 @@
 import pytest
 
 from molecule.config import Limits
-from molecule.node.agent_rounds import AgentRounds
+from molecule.node.agent.decisions import AgentCore
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
-from tests.unit.node.test_agent_rounds import LEASE_US, a_reply, a_run, an_agent, beat, names
+from tests.unit.node.agent.test_core import LEASE_US, a_reply, a_run, an_agent, beat, names
 
 LIMITS = Limits(own_workers_max=2, worker_memory_bytes_max=900, own_worker_memory_bytes_max=500)
 
 
-def own_agent() -> AgentRounds:
+def own_agent() -> AgentCore:
     return an_agent(limits=LIMITS)
 
 
@@ -47,8 +47,8 @@ def test_nothing_else_is_given_to_a_worker_of_its_own() -> None:
     agent.heard_leader(alone("e1"), now_us=1)
     agent.worker_ready("w1", now_us=2)
     assert names(agent.heard_leader(a_run("e2", 2), now_us=3)) == ["w2"]
-    assert not agent.seats.has_shared("w1")
-    assert agent.seats.has_shared("w2")
+    assert not agent.pool.is_shared_worker("w1")
+    assert agent.pool.is_shared_worker("w2")
 
 
 def test_own_workers_are_bounded_and_the_others_wait_their_turn() -> None:
@@ -116,7 +116,7 @@ def test_cancel_kills_a_worker_of_its_own_and_charges_nobody() -> None:
     agent.worker_ready("w1", now_us=2)
     stop = p.ToAgent(stop=w.StopExecution(execution="e1", token=1))
     assert agent.heard_leader(stop, now_us=3).kill_workers == ["w1"]
-    assert not agent.is_to_blame("w1", by_lease=False, is_starved=True, now_us=4)
+    assert not agent.is_at_fault("w1", by_lease=False, is_starved=True, now_us=4)
     assert agent.worker_died("w1", evidence="SIGKILL", charges=False, now_us=4).groups == []
 
 
@@ -157,11 +157,11 @@ def test_a_worker_whose_timer_fires_in_the_middle_of_the_nodes_lease_was_stuck()
     agent = an_agent()
     agent.heard_leader(a_run("e1"), now_us=1)
     agent.heard_leader(a_reply(beat(agent, 1_000)), now_us=2_000)
-    assert agent.is_to_blame("w1", by_lease=True, is_starved=False, now_us=1_000 + LEASE_US - 1)
-    assert not agent.is_to_blame("w1", by_lease=True, is_starved=False, now_us=1_000 + LEASE_US)
+    assert agent.is_at_fault("w1", by_lease=True, is_starved=False, now_us=1_000 + LEASE_US - 1)
+    assert not agent.is_at_fault("w1", by_lease=True, is_starved=False, now_us=1_000 + LEASE_US)
     early_us = 1_000 + LEASE_US - 1
-    assert not agent.is_to_blame("w1", by_lease=True, is_starved=True, now_us=early_us)
-    assert agent.is_to_blame("w1", by_lease=False, is_starved=True, now_us=early_us)
+    assert not agent.is_at_fault("w1", by_lease=True, is_starved=True, now_us=early_us)
+    assert agent.is_at_fault("w1", by_lease=False, is_starved=True, now_us=early_us)
 
 
 def test_what_a_worker_runs_and_nobody_holds_is_stopped() -> None:

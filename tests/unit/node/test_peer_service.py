@@ -4,13 +4,18 @@ from typing import Any
 
 import pytest
 
-from molecule.cluster.outcome import Rejected
+from molecule.cluster.state.outcome import Rejected
 from molecule.config import Limits
 from molecule.model.errors import Draining, Forbidden, Overloaded
-from molecule.node.desk import WORDS
-from molecule.node.peers import Answers, PeerService, RunVolatile, SayMore
-from molecule.node.proposer import GroupResult
-from molecule.node.speaking import check_speaker, is_asked_by_people
+from molecule.node.replication.command_permissions import check_sender, is_operator_command
+from molecule.node.replication.proposer import GroupResult
+from molecule.node.services.peer_service import (
+    OnVolatileReply,
+    PeerHandlers,
+    PeerService,
+    RunVolatile,
+)
+from molecule.node.workers.request_handler import WORKER_COMMANDS
 from molecule.rpc import identity
 from molecule.rpc.identity import Identity
 from molecule.wire.v1 import commands_pb2 as c
@@ -41,7 +46,7 @@ async def _gate(_asked: w.GateAsk) -> p.GateReply:
     return p.GateReply()
 
 
-async def _volatile(_asked: p.VolatileRequest, _more: SayMore) -> w.VolatileSaid:
+async def _volatile(_asked: p.VolatileRequest, _more: OnVolatileReply) -> w.VolatileSaid:
     return w.VolatileSaid()
 
 
@@ -60,7 +65,7 @@ def service(parts: Any, *, gone: bool) -> PeerService:
         membership=parts,
         is_gone=lambda _node: gone,
         barrier=_barrier,
-        answers=Answers(
+        answers=PeerHandlers(
             members=p.MembersReply,
             package=_package,
             group=_group,
@@ -98,7 +103,7 @@ async def test_a_node_that_left_is_refused_whatever_it_asks(method: str, request
 class Leading(Parts):
     """A leader that n4 is no member of any more."""
 
-    def check_door(self, node: str) -> None:
+    def check_api_sender(self, node: str) -> None:
         raise Draining(f"{node} is no member of this cluster any more: ask another node")
 
     async def propose_all(self, groups: list[list[c.Command]]) -> list[GroupResult]:
@@ -172,7 +177,7 @@ def test_every_command_that_carries_an_epoch_is_a_leaders_or_asked_for_by_people
         command = c.Command()
         getattr(command, kind).SetInParent()
         try:
-            check_speaker("n4", command)
+            check_sender("n4", command)
         except Forbidden:
             refused.add(kind)
     assert carrying - refused == {"purge_ended"}
@@ -181,7 +186,7 @@ def test_every_command_that_carries_an_epoch_is_a_leaders_or_asked_for_by_people
 class OfVoters(Parts):
     """A group that n4 is no member of."""
 
-    def check_door(self, node: str) -> None:
+    def check_api_sender(self, node: str) -> None:
         raise Forbidden(f"{node} is a worker node")
 
 
@@ -223,14 +228,14 @@ async def test_a_worker_node_does_not_speak_for_people(command: c.Command) -> No
 
 def test_what_worker_nodes_say_is_not_taken_for_the_word_of_people() -> None:
     own = [
-        *(c.Command(**{kind: {}}) for kind in sorted(WORDS)),  # type: ignore[arg-type]
+        *(c.Command(**{kind: {}}) for kind in sorted(WORKER_COMMANDS)),  # type: ignore[arg-type]
         *(c.Command(**{kind: {}}) for kind in ("register_node", "report_worker_death")),  # type: ignore[arg-type]
         *(c.Command(**{kind: {}}) for kind in ("record_group", "record_calls")),  # type: ignore[arg-type]
         c.Command(drain_node=c.DrainNode(node="n4", life="1")),
         c.Command(forget_node=c.ForgetNode(node="n4")),
         c.Command(submit_execution=c.SubmitExecution(actor=c.Actor(kind="trigger", name="a/b"))),
     ]
-    assert [command for command in own if is_asked_by_people("n4", command)] == []
+    assert [command for command in own if is_operator_command("n4", command)] == []
 
 
 class Stream:
@@ -245,7 +250,7 @@ class Stream:
 
 def running(run: RunVolatile) -> PeerService:
     unused: Any = None
-    answers = Answers(
+    answers = PeerHandlers(
         members=p.MembersReply,
         package=_package,
         group=_group,
@@ -265,7 +270,7 @@ def running(run: RunVolatile) -> PeerService:
 
 
 async def test_what_is_told_of_a_volatile_execution_before_its_end_is_sent_first() -> None:
-    async def run(asked: p.VolatileRequest, more: SayMore) -> w.VolatileSaid:
+    async def run(asked: p.VolatileRequest, more: OnVolatileReply) -> w.VolatileSaid:
         assert asked.at_once
         more(w.VolatileSaid(answer=c.HttpAnswer(status=202)))
         return w.VolatileSaid(state="COMPLETED")
@@ -277,7 +282,7 @@ async def test_what_is_told_of_a_volatile_execution_before_its_end_is_sent_first
 
 
 async def test_a_volatile_execution_that_did_not_begin_is_refused_as_it_was() -> None:
-    async def run(_asked: p.VolatileRequest, _more: SayMore) -> w.VolatileSaid:
+    async def run(_asked: p.VolatileRequest, _more: OnVolatileReply) -> w.VolatileSaid:
         raise Overloaded("volatile_executions_max")
 
     with pytest.raises(Overloaded, match="volatile_executions_max"):

@@ -2,13 +2,13 @@
 
 import pytest
 
-from molecule.cluster import restoring, rows
-from molecule.cluster.outcome import Applied
-from molecule.node import deliveries
+from molecule.cluster.snapshot import state_decoder, state_encoder
+from molecule.cluster.state.outcome import Applied
+from molecule.node.leader import assignment_messages
 from molecule.wire.v1 import commands_pb2 as c
 from tests.fakes.dispatching import Keeping
-from tests.unit.cluster import test_generations as generations
-from tests.unit.cluster.test_parts import begin, held
+from tests.unit.cluster.node_handlers import test_restore_commands as generations
+from tests.unit.cluster.rules.test_child_executions import begin, held
 
 
 def may_repeat(replica: Keeping, name: str = "e1") -> bool:
@@ -22,8 +22,12 @@ def may_repeat(replica: Keeping, name: str = "e1") -> bool:
         assert isinstance(replica.say(release_execution=said), Applied)
     held(replica, name)
     # As a voter tells it that has started anew.
-    state = restoring.state_from(rows.every(replica.state), index=replica.state.index)
-    return deliveries.run_message(state, replica.rows, state.executions[execution.id]).may_repeat
+    state = state_decoder.load_state(
+        state_encoder.all_rows(replica.state), index=replica.state.index
+    )
+    return assignment_messages.run_message(
+        state, replica.rows, state.executions[execution.id]
+    ).may_repeat
 
 
 def cancel(replica: Keeping) -> None:

@@ -2,8 +2,8 @@
 
 from molecule.wire.v1 import commands_pb2 as c
 from tests.unit.cluster.builders import Replica
-from tests.unit.node.test_agent_rounds import a_reply, an_agent, beat
-from tests.unit.node.test_leader_rounds import a_leader, hear
+from tests.unit.node.agent.test_core import a_reply, an_agent, beat
+from tests.unit.node.leader.test_core import a_leader, hear
 
 
 def test_each_node_hears_of_which_connections_calls_have_to_ask() -> None:

@@ -38,5 +38,5 @@ async def test_a_voter_asks_the_leader_first_for_what_is_damaged_here() -> None:
         _leader_id=lambda: "n3",
         _clients=SimpleNamespace(package_of_any=package_of_any),
     )
-    assert await Runtime._package_elsewhere(node, "version/orders/1", "package") == b"package"
+    assert await Runtime._fetch_remote_package(node, "version/orders/1", "package") == b"package"
     assert asked == ["n3", "n1"]

@@ -7,13 +7,13 @@ from typing import Any
 import orjson
 from prometheus_client import CollectorRegistry
 
-from molecule.cluster.outcome import Outcome
+from molecule.cluster.state.outcome import Outcome
+from molecule.model.alerting.notifications import Notification
 from molecule.model.errors import NoLeader, OutcomeUnknown
-from molecule.model.notices import Notice
-from molecule.node.notifying import Notifying
-from molecule.node.proposer import GroupResult
-from molecule.node.routes import Routes
-from molecule.telemetry.notice_metrics import NoticeMetrics
+from molecule.node.notifications.notifier import Notifier
+from molecule.node.notifications.routes import NotificationRoutes
+from molecule.node.replication.proposer import GroupResult
+from molecule.telemetry.notification_metrics import NotificationMetrics
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
@@ -29,10 +29,10 @@ ROUTE: dict[str, Any] = {
 }
 
 
-def a_notice(id_: str = "a", **fields: Any) -> Notice:
+def a_notice(id_: str = "a", **fields: Any) -> Notification:
     defaults = {"kind": "alert", "severity": "page", "state": "firing", "environment": ""}
     words = {"name": "NoLeader", "title": "No leader", "text": "", "runbook": "", "labels": {}}
-    return Notice(id=id_, at_ms=NOW_MS, **{**defaults, **words, **fields})
+    return Notification(id=id_, at_ms=NOW_MS, **{**defaults, **words, **fields})
 
 
 class Site:
@@ -51,17 +51,17 @@ class Site:
         self.route = {**ROUTE, **route}
         self.notifying = self.leader()
 
-    def leader(self) -> Notifying:
-        return Notifying(
+    def leader(self) -> Notifier:
+        return Notifier(
             cluster=self.cluster,
             epoch=lambda: self.replica.state.epoch,
             state=lambda: self.replica.state,
-            routes=Routes(state=lambda: self.replica.state, settings=self._settings),
+            routes=NotificationRoutes(state=lambda: self.replica.state, settings=self._settings),
             propose=self._propose,
             send=self._send,
             confirm=self._confirm,
             now_ms=lambda: self.wall_ms,
-            metrics=NoticeMetrics(CollectorRegistry()),
+            metrics=NotificationMetrics(CollectorRegistry()),
             now_s=lambda: self.now_s,
         )
 
@@ -87,9 +87,9 @@ class Site:
     async def round(self) -> list[list[str]]:
         """Ids of the notices in each message that went out."""
         before = len(self.sent)
-        await asyncio.gather(*await self.notifying.round())
+        await asyncio.gather(*await self.notifier.round())
         return [[one.id for one in order.delivery.notices] for order in self.sent[before:]]
 
     @property
     def kept(self) -> list[str]:
-        return list(self.replica.state.steering.notices)
+        return list(self.replica.state.controls.notices)

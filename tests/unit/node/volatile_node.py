@@ -7,13 +7,13 @@ from typing import Any
 from molecule.access.policy import Actor, ActorKind
 from molecule.config import Limits
 from molecule.model.errors import MoleculeError
-from molecule.model.ids import NodeId
-from molecule.node.clock import boottime_us
-from molecule.node.peers import SayMore
-from molecule.node.submit import SubmitDoor
-from molecule.node.volatile import VolatileHost
-from molecule.node.volatile_door import VolatileDoor
-from molecule.node.volatile_records import VolatileRecords
+from molecule.model.naming.ids import NodeId
+from molecule.node.clocks.cluster_clock import boottime_us
+from molecule.node.services.peer_service import OnVolatileReply
+from molecule.node.submission.submitter import Submitter
+from molecule.node.volatile.dispatcher import VolatileDispatcher
+from molecule.node.volatile.history_recorder import VolatileRecorder
+from molecule.node.volatile.host import VolatileHost
 from molecule.telemetry.node_metrics import NodeMetrics
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
@@ -35,7 +35,9 @@ class Worker:
         self.go_on.set()
         self.begun = asyncio.Event()
 
-    async def ask(self, request: w.WorkerRequest, on_more: Callable[..., None]) -> w.WorkerReply:
+    async def request(
+        self, request: w.WorkerRequest, on_partial: Callable[..., None]
+    ) -> w.WorkerReply:
         self.ran.append(request.volatile)
         self.begun.set()
         await self.go_on.wait()
@@ -46,7 +48,7 @@ class Worker:
             reply = w.WorkerReply(volatile=said)
             if not said.HasField("answer"):
                 return reply
-            on_more(reply)
+            on_partial(reply)
 
 
 class Links:
@@ -59,7 +61,7 @@ class Links:
     def ready(self) -> Worker | None:
         return self.worker
 
-    async def opened(self) -> Worker:
+    async def wait_for_worker(self) -> Worker:
         while self.worker is None:
             await self.came.wait()
         return self.worker
@@ -75,7 +77,7 @@ class Others:
         self.reached = asyncio.Event()
 
     async def volatile(
-        self, node: str, request: p.VolatileRequest, say_more: SayMore, *, within_s: float
+        self, node: str, request: p.VolatileRequest, on_reply: OnVolatileReply, *, within_s: float
     ) -> w.VolatileSaid:
         assert within_s > 0
         self.asked.append((node, request.at_once))
@@ -138,14 +140,14 @@ class Node:
             want_worker=self._want,
             limits=self.limits,
         )
-        self.records = VolatileRecords(
+        self.records = VolatileRecorder(
             node="n1",
             forwarder=self.forwarder,  # type: ignore[arg-type]
             metrics=self.metrics.volatile,
             limits=self.limits,
         )
         unused: Any = None
-        submits = SubmitDoor(
+        submits = Submitter(
             node="n1",
             state=lambda: self.replica.state,
             forwarder=unused,
@@ -153,14 +155,14 @@ class Node:
             ask_worker=unused,
             limits=self.limits,
         )
-        self.door = VolatileDoor(
+        self.door = VolatileDispatcher(
             node="n1",
             state=lambda: self.replica.state,
             cluster_time_ms=lambda: self.replica.state.time_ms,
-            submits=submits,
+            submitter=submits,
             identifier=Identifier(),  # type: ignore[arg-type]
             host=self.host,
-            others=self.others,
+            peers=self.others,
             voters=lambda: ("n1", "n2", "n3"),
             records=self.records,
             metrics=self.metrics.volatile,
@@ -211,6 +213,6 @@ class Node:
         ]
         return {line.split(" ")[0]: float(line.split(" ")[1]) for line in lines if "_total" in line}
 
-    async def recorded(self) -> list[c.VolatileRecord]:
+    async def read_trace(self) -> list[c.VolatileRecord]:
         await self.records.report()
         return [one for said in self.forwarder.said for one in said.record_volatile.records]

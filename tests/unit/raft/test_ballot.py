@@ -1,6 +1,6 @@
 """Votes: each voter once, and those of a node that lost its tail only if all agree."""
 
-from molecule.raft.elections import Ballot
+from molecule.raft.protocol.elections import Ballot
 
 
 def a_ballot(voters: str = "abc", *, in_doubt: bool = False) -> Ballot:

@@ -1,12 +1,12 @@
 """A member is a node with one data folder: another one under the same name counts for nothing."""
 
-from molecule.raft.configuration import Configuration, Member
-from molecule.raft.formation import Formation
-from molecule.raft.journal import Journal
-from molecule.raft.outbox import SnapshotMark
-from molecule.raft.parts import Parts, assemble
-from molecule.raft.replica import Replica
-from molecule.raft.settings import Guards, Timing
+from molecule.raft.core.replica_context import ReplicaContext, create_context
+from molecule.raft.model.configuration import Configuration, Member
+from molecule.raft.model.outbox import SnapshotMark
+from molecule.raft.model.settings import Guards, Timing
+from molecule.raft.persistence.journal import Journal
+from molecule.raft.protocol.cluster_formation import Formation
+from molecule.raft.protocol.replica import Replica
 from tests.unit.raft.disk import MemoryFiles
 from tests.unit.raft.voters import SMALL
 
@@ -18,10 +18,10 @@ def a_journal(configuration: Configuration) -> Journal:
     return Journal.create(MemoryFiles(), base=base, term=2, bounds=SMALL)
 
 
-def parts_of(configuration: Configuration, *, me: str = "a", birth: str = "a1") -> Parts:
-    return assemble(
+def parts_of(configuration: Configuration, *, me: str = "a", birth: str = "a1") -> ReplicaContext:
+    return create_context(
         me=me,
-        formed=Configuration(),
+        initial_configuration=Configuration(),
         journal=a_journal(configuration),
         timing=Timing(),
         guards=Guards(),
@@ -39,7 +39,7 @@ def test_a_newcomer_is_not_the_voter_of_its_name_that_it_replaced() -> None:
     mark = SnapshotMark(9, 2)
     replica = Replica(
         me="d",
-        formed=Configuration(),
+        initial_configuration=Configuration(),
         timing=Timing(),
         journal=a_journal(old),
         snapshot=mark,
@@ -66,22 +66,22 @@ def test_an_answer_of_another_folder_does_not_count_for_the_member() -> None:
     parts.links.up("b", 1)
     assert not parts.is_member("b"), "it has not said yet who it is"
 
-    parts.links.introduced("b", "b2", is_part=True)
+    parts.links.record_identity("b", "b2", is_part=True)
     assert not parts.is_member("b")
 
-    parts.links.introduced("b", "b1", is_part=False)
+    parts.links.record_identity("b", "b1", is_part=False)
     assert not parts.is_member("b"), "it does not take part yet"
 
-    parts.links.introduced("b", "b1", is_part=True)
+    parts.links.record_identity("b", "b1", is_part=True)
     assert parts.is_member("b")
 
 
 def test_a_removed_member_is_not_heard_once_its_removal_is_committed() -> None:
     parts = parts_of(Configuration((A, B, D), index=7).without("d", removed_kept=3))
     parts.links.up("d", 1)
-    parts.links.introduced("d", "d1", is_part=True)
+    parts.links.record_identity("d", "d1", is_part=True)
     assert parts.is_removed("d")
 
     parts.links.up("d", 2)
-    parts.links.introduced("d", "d2", is_part=False)
+    parts.links.record_identity("d", "d2", is_part=False)
     assert not parts.is_removed("d"), "the same name with another folder is somebody else"

@@ -2,12 +2,12 @@
 
 import copy
 
-from molecule.raft.configuration import Configuration
-from molecule.raft.formation import Formation
-from molecule.raft.journal import Journal
-from molecule.raft.outbox import SnapshotMark
-from molecule.raft.replica import Replica
-from molecule.raft.settings import Timing
+from molecule.raft.model.configuration import Configuration
+from molecule.raft.model.outbox import SnapshotMark
+from molecule.raft.model.settings import Timing
+from molecule.raft.persistence.journal import Journal
+from molecule.raft.protocol.cluster_formation import Formation
+from molecule.raft.protocol.replica import Replica
 from tests.unit.raft.voters import Voters
 
 HEARD_STEPS = 2
@@ -21,7 +21,7 @@ class Formed(Voters):
         births = {each: f"{each}1" for each in self.names}
         return Replica(
             me=name,
-            formed=Configuration.formed_of(self.names, births=births),
+            initial_configuration=Configuration.initial(self.names, births=births),
             timing=Timing(),
             journal=journal,
             snapshot=snapshot,

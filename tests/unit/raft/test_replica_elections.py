@@ -3,9 +3,9 @@
 import pytest
 
 from molecule.model.errors import NoLeader
-from molecule.raft.journal import Journal
-from molecule.raft.replica import Replica
-from molecule.raft.settings import Timing
+from molecule.raft.model.settings import Timing
+from molecule.raft.persistence.journal import Journal
+from molecule.raft.protocol.replica import Replica
 from molecule.wire.v1.raft_pb2 import RaftFrame
 from tests.unit.raft.voters import STEP, Voters
 
@@ -161,7 +161,7 @@ def test_a_leader_stays_while_full_disks_refuse_its_entries(
     voters = Voters()
     leader = voters.leader()
     roomy = voters[leader].replica.journal
-    monkeypatch.setattr(Journal, "has_room", lambda journal, _size, _entries: journal is roomy)
+    monkeypatch.setattr(Journal, "has_space", lambda journal, _size, _entries: journal is roomy)
     voters[leader].replica.propose(b"x", 1, voters.now)
     voters.run(9)
     assert voters[leader].replica.is_leader

@@ -6,7 +6,7 @@ from contextlib import suppress
 import pytest
 
 from molecule.model.errors import BrokenInvariant, NoLeader, StorageFull
-from molecule.raft.outbox import Settled
+from molecule.raft.model.outbox import ProposalResult
 from molecule.wire.v1.raft_pb2 import Append, RaftFrame
 from tests.unit.raft.voters import STEP, Voters
 
@@ -103,7 +103,7 @@ def test_nothing_is_committed_before_the_leaders_own_disk_has_it() -> None:
     voters[leader].disk_hangs = False
     voters.run(0.02)
 
-    assert voters[leader].settled == [Settled(1, voters[leader].replica.commit_index)]
+    assert voters[leader].settled == [ProposalResult(1, voters[leader].replica.commit_index)]
 
 
 def test_a_follower_acknowledges_only_what_its_disk_has() -> None:
@@ -149,7 +149,7 @@ def test_the_outcome_is_unknown_to_a_leader_that_was_cut_off() -> None:
 
     voters.run(1.0)
 
-    assert voters[leader].settled == [Settled(7, None, "indefinite")]
+    assert voters[leader].settled == [ProposalResult(7, None, "indefinite")]
     assert not voters[leader].replica.is_leader
 
 

@@ -3,7 +3,7 @@
 import pytest
 
 from molecule.model.errors import NoLeader
-from molecule.raft.outbox import BarrierAnswer
+from molecule.raft.model.outbox import BarrierResult
 from tests.unit.raft.voters import STEP, Voters
 
 
@@ -133,7 +133,7 @@ def test_a_leader_that_was_cut_off_answers_no_barrier() -> None:
 
     voters.run(0.7)
 
-    assert voters[leader].barriers == [BarrierAnswer(5, None)]
+    assert voters[leader].barriers == [BarrierResult(5, None)]
 
 
 def test_a_round_that_began_before_a_barrier_does_not_answer_it() -> None:

@@ -5,9 +5,9 @@ from dataclasses import replace
 import pytest
 
 from molecule.model.errors import DamagedData
-from molecule.raft.outbox import SnapshotMark
-from molecule.raft.recovery import open_journal
-from molecule.raft.settings import Bounds
+from molecule.raft.model.outbox import SnapshotMark
+from molecule.raft.model.settings import RaftLimits
+from molecule.raft.persistence.recovery import open_journal
 from tests.unit.raft.disk import MemoryFiles
 from tests.unit.raft.voters import SMALL, Voter, Voters
 
@@ -24,7 +24,7 @@ def save(voters: Voters, name: str) -> SnapshotMark:
 
 
 def a_cluster_with_one_far_behind(
-    bounds: Bounds = SMALL,
+    bounds: RaftLimits = SMALL,
 ) -> tuple[Voters, str, str, SnapshotMark]:
     voters = Voters(bounds=bounds)
     leader = voters.leader()

@@ -1,10 +1,10 @@
 """Majority rounds: who answered what, and since when."""
 
-from molecule.raft.keepalive import Rounds
+from molecule.raft.protocol.keepalive import KeepAliveRounds
 
 
-def a_leader(*others: str, now: float = 0.0) -> Rounds:
-    rounds = Rounds(others)
+def a_leader(*others: str, now: float = 0.0) -> KeepAliveRounds:
+    rounds = KeepAliveRounds(others)
     rounds.lead(now)
     return rounds
 
@@ -12,22 +12,22 @@ def a_leader(*others: str, now: float = 0.0) -> Rounds:
 def test_a_round_is_a_majoritys_when_one_of_two_followers_answered() -> None:
     rounds = a_leader("b", "c")
     number = rounds.begin(1.0)
-    assert rounds.majority_number() < number
+    assert rounds.majority_round() < number
 
     rounds.answered("c", number)
 
-    assert rounds.majority_number() == number
+    assert rounds.majority_round() == number
 
 
 def test_two_of_four_followers_are_needed_among_five() -> None:
     rounds = a_leader("b", "c", "d", "e")
     number = rounds.begin(1.0)
     rounds.answered("b", number)
-    assert rounds.majority_number() < number
+    assert rounds.majority_round() < number
 
     rounds.answered("d", number)
 
-    assert rounds.majority_number() == number
+    assert rounds.majority_round() == number
 
 
 def test_a_leader_alone_is_its_own_majority() -> None:
@@ -35,8 +35,8 @@ def test_a_leader_alone_is_its_own_majority() -> None:
 
     number = rounds.begin(5.0)
 
-    assert rounds.majority_number() == number
-    assert rounds.majority_from(7.0) == 7.0
+    assert rounds.majority_round() == number
+    assert rounds.majority_contact_time(7.0) == 7.0
 
 
 def test_an_answer_proves_the_moment_of_the_question_not_of_its_arrival() -> None:
@@ -46,7 +46,7 @@ def test_an_answer_proves_the_moment_of_the_question_not_of_its_arrival() -> Non
 
     rounds.answered("b", number)
 
-    assert rounds.majority_from(9.0) == 1.0
+    assert rounds.majority_contact_time(9.0) == 1.0
 
 
 def test_an_answer_to_an_earlier_leadership_proves_nothing() -> None:
@@ -56,8 +56,8 @@ def test_an_answer_to_an_earlier_leadership_proves_nothing() -> None:
 
     rounds.answered("b", old)
 
-    assert rounds.majority_from(9.0) == 5.0
-    assert rounds.majority_number() <= old
+    assert rounds.majority_contact_time(9.0) == 5.0
+    assert rounds.majority_round() <= old
 
 
 def test_rounds_nobody_answers_are_forgotten() -> None:
@@ -67,4 +67,4 @@ def test_rounds_nobody_answers_are_forgotten() -> None:
 
     rounds.answered("b", number)
 
-    assert rounds.majority_from(9.0) == 0.0
+    assert rounds.majority_contact_time(9.0) == 0.0

@@ -3,17 +3,23 @@
 from collections import deque
 from dataclasses import dataclass, field
 
-from molecule.raft.changes import AddLearner, Change, Promote
-from molecule.raft.configuration import Configuration, Member
-from molecule.raft.journal import Journal
-from molecule.raft.outbox import BarrierAnswer, Committed, Outbox, Settled, SnapshotMark
-from molecule.raft.recovery import open_journal
-from molecule.raft.replica import Replica
-from molecule.raft.settings import Bounds, Guards, Timing
+from molecule.raft.model.configuration import Configuration, Member
+from molecule.raft.model.membership_changes import AddLearner, Change, Promote
+from molecule.raft.model.outbox import (
+    BarrierResult,
+    Committed,
+    Outbox,
+    ProposalResult,
+    SnapshotMark,
+)
+from molecule.raft.model.settings import Guards, RaftLimits, Timing
+from molecule.raft.persistence.journal import Journal
+from molecule.raft.persistence.recovery import open_journal
+from molecule.raft.protocol.replica import Replica
 from molecule.wire.v1.raft_pb2 import RaftFrame
 from tests.unit.raft.disk import MemoryFiles
 
-SMALL = Bounds(
+SMALL = RaftLimits(
     entry_bytes_max=4096,
     append_bytes_max=8192,
     append_entries_max=64,
@@ -32,8 +38,8 @@ class Voter:
     replica: Replica
     wake_at: float = 0.0
     committed: list[Committed] = field(default_factory=list)
-    settled: list[Settled] = field(default_factory=list)
-    barriers: list[BarrierAnswer] = field(default_factory=list)
+    settled: list[ProposalResult] = field(default_factory=list)
+    barriers: list[BarrierResult] = field(default_factory=list)
     snapshots_wanted: list[str] = field(default_factory=list)
     sent: list[tuple[str, RaftFrame]] = field(default_factory=list)
     fatal: str | None = None
@@ -50,7 +56,7 @@ class Voters:
         names: str = "abc",
         *,
         guards: Guards | None = None,
-        bounds: Bounds = SMALL,
+        bounds: RaftLimits = SMALL,
         seed: int = 1,
     ) -> None:
         self.now = 10.0
@@ -72,7 +78,7 @@ class Voters:
     def _replica(self, name: str, journal: Journal, snapshot: SnapshotMark | None) -> Replica:
         return Replica(
             me=name,
-            formed=Configuration.formed_of(self.names if name in self.names else ()),
+            initial_configuration=Configuration.initial(self.names if name in self.names else ()),
             timing=Timing(),
             journal=journal,
             snapshot=snapshot,
@@ -206,7 +212,7 @@ class Voters:
                         return name
         raise AssertionError("no leader")
 
-    def commit(self, data: bytes, *, at: str, ticket: int = 1) -> Settled:
+    def commit(self, data: bytes, *, at: str, ticket: int = 1) -> ProposalResult:
         """Propose and run until it is settled."""
         self[at].replica.propose(data, ticket, self.now)
         before = len(self[at].settled)

@@ -10,8 +10,8 @@ import pytest
 import yaml
 
 from molecule.config import Limits
-from molecule.definition import later
-from molecule.definition.lint import Linted, lint
+from molecule.definition.authoring.lint import LintResult, lint
+from molecule.definition.syntax import unsupported_features
 from molecule.rehearsal import suite
 from tests.patterns.__main__ import RUNNABLE_PATTERNS
 from tests.tidy.source import ROOT, tracked
@@ -50,7 +50,7 @@ LANGUAGE = (ROOT / "docs/reference/language.md").read_text(encoding="utf-8")
 LATER = {
     word
     for names in ("STEPS", "TRIGGERS", "STEP_FIELDS", "OPTIONS", "ENVIRONMENT_FIELDS")
-    for word in vars(later).get(names, ())
+    for word in vars(unsupported_features).get(names, ())
 }
 """What this release refuses by name."""
 
@@ -99,7 +99,7 @@ def test_every_example_holds_with_a_crash_at_every_step(name: str) -> None:
 
 @pytest.mark.parametrize("files", REPOSITORIES.values(), ids=REPOSITORIES)
 def test_nobody_has_to_doubt_an_example(files: dict[str, bytes]) -> None:
-    assert lint(files, REGISTRY, Limits()) == Linted((), ())
+    assert lint(files, REGISTRY, Limits()) == LintResult((), ())
 
 
 def test_the_tables_are_full_and_every_row_has_its_example() -> None:

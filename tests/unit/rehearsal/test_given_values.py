@@ -6,7 +6,7 @@ import orjson
 import pytest
 
 from molecule.config import Limits
-from molecule.rehearsal.cases import read_run
+from molecule.rehearsal.case_files import read_run
 from tests.unit.definition.builders import REGISTRY, sound, with_steps
 from tests.unit.rehearsal.trying import problems
 

@@ -5,10 +5,10 @@ import re
 
 from molecule.component.json_schema import Schema
 from molecule.config import Limits
-from molecule.definition import case_schema
-from molecule.definition.findings import Findings
-from molecule.definition.yaml_guard import load
-from molecule.rehearsal import cases, suite
+from molecule.definition.authoring import case_file_schema
+from molecule.definition.syntax.findings import Findings
+from molecule.definition.syntax.safe_yaml import load
+from molecule.rehearsal import case_files, suite
 from tests.tidy.source import ROOT, tracked
 from tests.unit.rehearsal.trying import REGISTRY
 
@@ -32,9 +32,9 @@ def test_the_case_of_each_page_holds_for_the_process_of_the_first_page() -> None
 
 
 def test_the_schema_of_cases_knows_every_field_and_takes_all_that_there_are() -> None:
-    assert tuple(sorted(case_schema.CASE)) == tuple(sorted(cases.CASE_FIELDS))
-    assert tuple(sorted(case_schema.EXPECT)) == tuple(sorted(cases.EXPECT_FIELDS))
-    schema = Schema(case_schema.schema())
+    assert tuple(sorted(case_file_schema.CASE)) == tuple(sorted(case_files.CASE_FIELDS))
+    assert tuple(sorted(case_file_schema.EXPECT)) == tuple(sorted(case_files.EXPECT_FIELDS))
+    schema = Schema(case_file_schema.schema())
     texts = [
         (ROOT / path).read_text(encoding="utf-8")
         for path in tracked()
@@ -43,13 +43,13 @@ def test_the_schema_of_cases_knows_every_field_and_takes_all_that_there_are() ->
     texts += [block for block in blocks("docs/reference/testing.md") if "cases:" in block]
     assert len(texts) >= 3
     for text in texts:
-        root = load(text.encode(), Findings("x", bound=1), Limits())
+        root = load(text.encode(), Findings("x", limit=1), Limits())
         assert root is not None
         assert schema.faults(root.plain()) == []
 
 
 def test_the_schema_of_cases_finds_faults() -> None:
-    schema = Schema(case_schema.schema())
+    schema = Schema(case_file_schema.schema())
     for case in (
         {"name": "a"},
         {"name": "a", "expect": {"stat": "FAILED"}},

@@ -4,10 +4,10 @@ All that is committed costs each node process some time. One that is behind by m
 loses it, and with it all that it held, and its worker, which takes long to start again.
 """
 
-from molecule.cluster.changes import EntryResult
+from molecule.cluster.state.changes import EntryResult
 from molecule.config import Limits, Timing
 from molecule.scheduler.liveness import Liveness
-from molecule.scheduler.plan import Moment, plan
+from molecule.scheduler.planner import Moment, plan
 from molecule.scheduler.slow_start import SlowStart
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import Replica

@@ -1,8 +1,8 @@
 """The leader's memory of heartbeats: grace, lives, verdicts."""
 
 from molecule.config import Timing
-from molecule.model.ids import Incarnation, NodeId
-from molecule.scheduler.liveness import Liveness, Lost, lost
+from molecule.model.naming.ids import Incarnation, NodeId
+from molecule.scheduler.liveness import Liveness, LostNode, find_lost_nodes
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import Replica
 
@@ -10,15 +10,15 @@ TIMING = Timing(lease_ms=2_500, lease_margin_ms=250)
 N1 = NodeId("n1")
 
 
-def verdicts(replica: Replica, liveness: Liveness, now_ms: int) -> list[Lost]:
-    return lost(replica.state, liveness, now_ms=now_ms, timing=TIMING)
+def verdicts(replica: Replica, liveness: Liveness, now_ms: int) -> list[LostNode]:
+    return find_lost_nodes(replica.state, liveness, now_ms=now_ms, timing=TIMING)
 
 
 def test_new_leader_gives_everybody_one_lease_and_margin() -> None:
     replica, liveness = Replica(nodes=1), Liveness()
     liveness.notice(replica.state, now_ms=10_000)
     assert verdicts(replica, liveness, 12_749) == []
-    assert verdicts(replica, liveness, 12_750) == [Lost(N1, Incarnation(1), 2_750)]
+    assert verdicts(replica, liveness, 12_750) == [LostNode(N1, Incarnation(1), 2_750)]
 
 
 def test_longer_leases_of_the_leader_before_are_waited_for() -> None:
@@ -26,7 +26,7 @@ def test_longer_leases_of_the_leader_before_are_waited_for() -> None:
     replica.state.lease_hold_ms = 10_250
     liveness.notice(replica.state, now_ms=0)
     assert verdicts(replica, liveness, 10_249) == []
-    assert verdicts(replica, liveness, 10_250) == [Lost(N1, Incarnation(1), 10_250)]
+    assert verdicts(replica, liveness, 10_250) == [LostNode(N1, Incarnation(1), 10_250)]
 
 
 def test_node_that_was_never_noticed_is_not_judged() -> None:
@@ -47,7 +47,7 @@ def test_heartbeat_of_an_earlier_life_says_nothing() -> None:
     replica.register("n1", life="2", slots=1)
     liveness.notice(replica.state, now_ms=0)
     liveness.hear(N1, Incarnation(1), now_ms=2_000)
-    assert verdicts(replica, liveness, 2_750) == [Lost(N1, Incarnation(2), 2_750)]
+    assert verdicts(replica, liveness, 2_750) == [LostNode(N1, Incarnation(2), 2_750)]
 
 
 def test_heartbeat_heard_before_the_registration_is_known_counts() -> None:

@@ -4,13 +4,13 @@ from typing import Any
 
 import pytest
 
-from molecule.cluster import views
-from molecule.cluster.state import Node
+from molecule.cluster.state.cluster_state import Node
+from molecule.cluster.views import core_views
 from molecule.config import Limits, Timing
-from molecule.model.ids import ExecutionId, NodeId
-from molecule.scheduler import why
+from molecule.model.naming.ids import ExecutionId, NodeId
+from molecule.scheduler import execution_explanation
 from molecule.scheduler.liveness import Liveness
-from molecule.scheduler.plan import Moment, plan
+from molecule.scheduler.planner import Moment, plan
 from molecule.scheduler.slow_start import QUIET_MS, SlowStart
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import Replica
@@ -168,8 +168,10 @@ def test_why_tells_what_is_waited_for() -> None:
         cluster.lose_lease()
     state = cluster.replica.state
     waiting = next(name for name, one in state.executions.items() if one.state == "PENDING")
-    view = views.execution(state, state.executions[ExecutionId(waiting)])
-    told = why.explain(view, [], state, blockers={}, leader="n1", slow_start=cluster.slow_start)
+    view = core_views.execution_view(state, state.executions[ExecutionId(waiting)])
+    told = execution_explanation.explain(
+        view, [], state, blockers={}, leader="n1", slow_start=cluster.slow_start
+    )
     (answer,) = [one for one in told["answers"] if one["question"] == "pending"]
     assert answer["facts"]["not_chosen"] == [{"node": "n1", "reason": "slow_start"}]
     assert "lost its lease several times in a row" in answer["text"]

@@ -3,8 +3,8 @@
 from collections.abc import Mapping
 
 from molecule.config import Limits
-from molecule.model.ids import NodeId
-from molecule.scheduler.watchdog import Empty, HandOver, Voters, Watchdog
+from molecule.model.naming.ids import NodeId
+from molecule.scheduler.watchdog import DrainStalledNode, TransferLeadership, VoterStatus, Watchdog
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import Replica
 
@@ -31,14 +31,14 @@ class Watched:
 
     def look(
         self, sync_us: Mapping[NodeId, int] | None = None, following: frozenset[NodeId] = ALL
-    ) -> HandOver | Empty | None:
+    ) -> TransferLeadership | DrainStalledNode | None:
         return self.dog.look(
-            self.replica.state, Voters(following, sync_us or {}), now_ms=self.now_ms
+            self.replica.state, VoterStatus(following, sync_us or {}), now_ms=self.now_ms
         )
 
     def after(
         self, seconds: int, sync_us: Mapping[NodeId, int] | None = None, busy: str = ""
-    ) -> HandOver | Empty | None:
+    ) -> TransferLeadership | DrainStalledNode | None:
         """The first measure of so many looks; on the node `busy` work comes and goes meanwhile."""
         for _ in range(seconds):
             if busy:
@@ -57,7 +57,7 @@ def test_a_leader_with_slow_syncs_hands_over_to_the_fastest_voter() -> None:
     slow = syncs(n1=250, n2=9, n3=4)
     assert watched.after(10, slow) is None, "it has to last"
     measure = watched.after(2, slow)
-    assert measure == HandOver(
+    assert measure == TransferLeadership(
         NodeId("n3"), "its syncs took 250 ms on average for 10 s, those of n3 4.0 ms"
     )
 
@@ -88,7 +88,7 @@ def test_a_node_where_all_stands_still_while_others_go_on_is_emptied() -> None:
     watched = Watched()
     watched.start("n2", "a", "b", "c")
     measure = watched.after(90, busy="n3")
-    assert isinstance(measure, Empty)
+    assert isinstance(measure, DrainStalledNode)
     assert (measure.node, watched.now_ms) == ("n2", 60_000)
     assert "3 executions stood still there for 60 s" in measure.evidence
 
@@ -111,7 +111,7 @@ def test_a_step_that_went_on_is_a_sign_of_life() -> None:
     assert watched.after(50, busy="n3") is None
     watched.replica.end("d", watched.tokens["d"])
     assert watched.after(50, busy="n3") is None
-    assert isinstance(watched.after(20, busy="n3"), Empty)
+    assert isinstance(watched.after(20, busy="n3"), DrainStalledNode)
 
 
 def test_never_two_at_once_nor_while_another_is_down() -> None:

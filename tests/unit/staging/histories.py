@@ -6,7 +6,7 @@ from typing import Any
 from molecule.chaos import records as r
 from molecule.chaos.history import History
 from molecule.chaos.records import Outcome, Phase, Record
-from molecule.model.execution import ExecutionState
+from molecule.model.runtime.execution_states import ExecutionState
 
 URLS = ("https://a", "https://b")
 _STEP_US = 100_000

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from molecule.chaos.history import FILE, BrokenHistory, History, line_of
+from molecule.chaos.history import FILE, BrokenHistory, History, to_line
 from tests.unit.staging.histories import Story, good
 
 
@@ -17,7 +17,7 @@ def written(tmp_path: Path, text: str) -> Path:
 def whole() -> str:
     story = Story()
     story.records = good()
-    return "".join(line_of(record) for record in story.close().records)
+    return "".join(to_line(record) for record in story.close().records)
 
 
 def test_what_was_written_is_read(tmp_path: Path) -> None:

@@ -8,11 +8,11 @@ from typing import Any
 import httpx2
 import pytest
 
-from molecule.chaos import foreign, hooks
-from molecule.chaos.asking import Site
+from molecule.chaos import hook_faults, hooks
+from molecule.chaos.cluster_client import ClusterClient
 from molecule.chaos.faults import NotConfirmed, NotHealed
-from molecule.chaos.foreign import Hooked
-from molecule.chaos.hooks import Hook, HookFailed, Hooks, WrongHooks
+from molecule.chaos.hook_faults import HookFault
+from molecule.chaos.hooks import Hook, HookFailed, Hooks, InvalidHooks
 
 NOTHING = ("true", "{node}")
 
@@ -22,11 +22,11 @@ def python(code: str) -> tuple[str, ...]:
 
 
 def test_a_context_without_chaos_has_no_hooks() -> None:
-    assert hooks.read(None) == Hooks()
+    assert hooks.parse(None) == Hooks()
 
 
 def test_hooks_are_read_as_they_are_written() -> None:
-    found = hooks.read(
+    found = hooks.parse(
         {
             "hooks": {"kill": {"begin": ["a", "{node}"], "end": ["b", "x-{node}"]}},
             "seen_within": "5s",
@@ -54,8 +54,8 @@ def test_hooks_are_read_as_they_are_written() -> None:
     ],
 )
 def test_wrong_hooks_are_refused(told: Any, why: str) -> None:
-    with pytest.raises(WrongHooks) as refused:
-        hooks.read(told)
+    with pytest.raises(InvalidHooks) as refused:
+        hooks.parse(told)
 
     assert why in str(refused.value)
 
@@ -116,7 +116,7 @@ def _lives(pid: int) -> bool:
 # --- what confirms ---------------------------------------------------------
 
 
-def cluster(*answers: dict[str, Any] | bytes) -> Site:
+def cluster(*answers: dict[str, Any] | bytes) -> ClusterClient:
     """Each answer once, the last one for ever."""
     left = list(answers)
 
@@ -127,7 +127,7 @@ def cluster(*answers: dict[str, Any] | bytes) -> Site:
         return httpx2.Response(200, json=said)
 
     http = httpx2.AsyncClient(transport=httpx2.MockTransport(answer))
-    return Site(("https://a",), http)
+    return ClusterClient(("https://a",), http)
 
 
 def status(*, up: bool = True, incarnation: int = 1, leader: str = "n2") -> dict[str, Any]:
@@ -135,9 +135,9 @@ def status(*, up: bool = True, incarnation: int = 1, leader: str = "n2") -> dict
     return {"leader": leader, "nodes": [row]}
 
 
-def hooked(site: Site, *, takes_majority: bool = False) -> Hooked:
+def hooked(site: ClusterClient, *, takes_majority: bool = False) -> HookFault:
     given = Hooks({"kill": Hook(NOTHING, NOTHING)}, seen_within_s=0.02)
-    return Hooked(site, given, Hook(NOTHING, NOTHING), ("n1",), takes_majority=takes_majority)
+    return HookFault(site, given, Hook(NOTHING, NOTHING), ("n1",), takes_majority=takes_majority)
 
 
 async def test_a_node_that_the_cluster_takes_for_down_confirms() -> None:
@@ -209,14 +209,14 @@ async def test_a_begin_that_fails_is_not_confirmed() -> None:
 async def test_every_end_is_run_also_when_one_fails(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(foreign, "_BETWEEN_TRIES_S", 0)
+    monkeypatch.setattr(hook_faults, "_BETWEEN_TRIES_S", 0)
     code = (
         "import sys, pathlib; node = sys.argv[1]; "
         f"pathlib.Path({str(tmp_path)!r}, node).touch(); sys.exit(node == 'n1')"
     )
 
     with pytest.raises(NotHealed) as failed:
-        await foreign.run_ends(python(code), ("n1", "n2"), timeout_s=30)
+        await hook_faults.run_end_hooks(python(code), ("n1", "n2"), timeout_s=30)
 
     assert {path.name for path in tmp_path.iterdir()} == {"n1", "n2"}
     assert "exit code 1" in str(failed.value)

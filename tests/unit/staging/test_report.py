@@ -4,15 +4,15 @@ import json
 import re
 
 from molecule.chaos import records as r
-from molecule.chaos.figures import figures, spread
 from molecule.chaos.history import History
-from molecule.chaos.page import page
+from molecule.chaos.html_report import render_page
 from molecule.chaos.records import Outcome
+from molecule.chaos.report_data import build_report_data, distribution
 from tests.unit.staging.histories import Story, also, begin, changed, finish, strike
 
 
 def test_the_figures_tell_what_happened() -> None:
-    told = figures(changed(lambda record: record))
+    told = build_report_data(changed(lambda record: record))
 
     assert told["verdict"] == "kept"
     assert told["acknowledged"] == 11
@@ -39,8 +39,8 @@ def test_the_figures_tell_what_happened() -> None:
 
 
 def test_a_bin_begins_with_its_number_and_the_last_has_no_end() -> None:
-    assert spread([None]) is None
-    assert spread([100, 99, None, 199, 60_000]) == {
+    assert distribution([None]) is None
+    assert distribution([100, 99, None, 199, 60_000]) == {
         "median": 150,
         "largest": 60_000,
         "all": [99, 100, 199, 60_000],
@@ -49,15 +49,15 @@ def test_a_bin_begins_with_its_number_and_the_last_has_no_end() -> None:
 
 
 def test_recovery_is_told_and_drawn_by_kind_and_victim() -> None:
-    told = figures(changed(lambda record: record))
+    told = build_report_data(changed(lambda record: record))
 
-    assert told["recovery"] == [{"kind": "kill", "aim": "leader", "outage_ms": spread([800])}]
-    assert "<figcaption>kill: leader" in page(told)
-    assert 'aria-label="1 from 500 ms"' in page(told)
+    assert told["recovery"] == [{"kind": "kill", "aim": "leader", "outage_ms": distribution([800])}]
+    assert "<figcaption>kill: leader" in render_page(told)
+    assert 'aria-label="1 from 500 ms"' in render_page(told)
 
 
 def test_the_page_names_verdict_seed_version_and_faults() -> None:
-    drawn = page(figures(changed(lambda record: record)))
+    drawn = render_page(build_report_data(changed(lambda record: record)))
 
     for text in (">kept<", "seed 7", "Molecule 0.1", "cluster staging", "<td>kill</td>", "800 ms"):
         assert text in drawn
@@ -65,7 +65,7 @@ def test_the_page_names_verdict_seed_version_and_faults() -> None:
 
 
 def test_the_page_needs_nothing_from_elsewhere() -> None:
-    drawn = page(figures(changed(lambda record: record)))
+    drawn = render_page(build_report_data(changed(lambda record: record)))
 
     assert not re.search(r"https?://|<script|<link|<img|url\(|@import", drawn)
 
@@ -73,9 +73,9 @@ def test_the_page_needs_nothing_from_elsewhere() -> None:
 def test_what_is_broken_and_what_lacks_stands_on_the_page() -> None:
     history = also(
         (r.FaultUnconfirmed, {"fault": 1, "why": "<b>awake</b>"}),
-        (r.Books, {"url": "<i>", **dict.fromkeys(r.SIDES, 0), "accepted": 1}),
+        (r.Books, {"url": "<i>", **dict.fromkeys(r.CONSERVATION_TERMS, 0), "accepted": 1}),
     )
-    drawn = page(figures(history))
+    drawn = render_page(build_report_data(history))
 
     assert "not confirmed: &lt;b&gt;awake&lt;/b&gt;" in drawn
     assert "&lt;i&gt; accepted 1" in drawn
@@ -88,12 +88,12 @@ def test_a_history_of_a_killed_run_is_drawn() -> None:
     begin(story)
     story.add(r.FaultBegan, fault=1, fault_kind="kill", aim="x", nodes=("n1",), means="hook")
     story.add(r.Invoked, operation=99, client="c", url="u", idempotency_key="late")
-    told = figures(History(story.records))
+    told = build_report_data(History(story.records))
 
     assert told["verdict"] == "proves nothing"
     assert told["faults"][0]["ended_ms"] is None
     assert told["answers"]["unknown"] == 1
-    assert "proves nothing" in page(told)
+    assert "proves nothing" in render_page(told)
 
 
 def test_unknown_answers_are_drawn_where_they_came() -> None:
@@ -103,4 +103,4 @@ def test_unknown_answers_are_drawn_where_they_came() -> None:
     story.submit("k99", Outcome.UNKNOWN)
     finish(story)
 
-    assert sum(figures(story.close())["unknown_per_s"]) == 2
+    assert sum(build_report_data(story.close())["unknown_per_s"]) == 2

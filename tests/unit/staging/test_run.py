@@ -9,14 +9,13 @@ from typing import Any
 import httpx2
 import pytest
 
-from molecule.chaos import final, healing, run
-from molecule.chaos.asking import Site, Work
+from molecule.chaos import final_reads, run, unhealed_faults
+from molecule.chaos.cluster_client import ClusterClient, Submission
+from molecule.chaos.fault_selection import InjectionMethods
 from molecule.chaos.faults import Kind, NotConfirmed, NotHealed
-from molecule.chaos.foreign import Hooked
-from molecule.chaos.healing import Sheet
-from molecule.chaos.history import Recording
+from molecule.chaos.history import HistoryRecorder
+from molecule.chaos.hook_faults import HookFault
 from molecule.chaos.hooks import Hook, Hooks
-from molecule.chaos.means import Means
 from molecule.chaos.records import (
     FaultConfirmed,
     FaultEnded,
@@ -26,7 +25,8 @@ from molecule.chaos.records import (
     Record,
     Trouble,
 )
-from molecule.chaos.run import Order, Run
+from molecule.chaos.run import Run, RunOptions
+from molecule.chaos.unhealed_faults import FaultFile
 
 NAMES = ("n1", "n2", "n3")
 NODES = [{"id": name, "up": True, "incarnation": 1} for name in NAMES]
@@ -67,8 +67,8 @@ class Stage:
     def __init__(
         self, folder: Path, *, accepts: bool = True, urls: tuple[str, ...] = ("https://a",)
     ) -> None:
-        self.path = healing.place(str(folder / "context.json"))
-        self.recording = Recording(io.StringIO())
+        self.path = unhealed_faults.fault_file_path(str(folder / "context.json"))
+        self.recording = HistoryRecorder(io.StringIO())
         self.recording.add(
             Header,
             seed=1,
@@ -82,23 +82,23 @@ class Stage:
             faults=("kill",),
         )
         http = httpx2.AsyncClient(transport=httpx2.MockTransport(answering(accepts=accepts)))
-        self._site = Site(urls, http)
+        self._site = ClusterClient(urls, http)
 
-    async def play(self) -> None:
-        with Sheet(self.path) as sheet:
+    async def execute(self) -> None:
+        with FaultFile(self.path) as sheet:
             played = Run(
-                Order(1, 0.000_1, (Kind.KILL,), Work("p", "e"), ended_within_s=1),
-                site=self._site,
+                RunOptions(1, 0.000_1, (Kind.KILL,), Submission("p", "e"), ended_within_s=1),
+                cluster=self._cluster,
                 local=None,
-                means=Means(frozenset(), Hooks({"kill": HOOK})),
-                recording=self.recording,
+                means=InjectionMethods(frozenset(), Hooks({"kill": HOOK})),
+                recorder=self.recorder,
                 sheet=sheet,
-                say=lambda _: None,
+                report=lambda _: None,
             )
-            await played.play(NAMES)
+            await played.execute(NAMES)
 
     def told(self, kind: type[Record]) -> list[Record]:
-        return [record for record in self.recording.records if isinstance(record, kind)]
+        return [record for record in self.recorder.records if isinstance(record, kind)]
 
 
 class Ends:
@@ -112,9 +112,9 @@ class Ends:
         self.waits = False
         self.error: Exception | None = None
         self.doubt: Exception | None = None
-        monkeypatch.setattr(Hooked, "begin", self._begin)
-        monkeypatch.setattr(Hooked, "confirm", self._confirm)
-        monkeypatch.setattr(Hooked, "end", self._end)
+        monkeypatch.setattr(HookFault, "begin", self._begin)
+        monkeypatch.setattr(HookFault, "confirm", self._confirm)
+        monkeypatch.setattr(HookFault, "end", self._end)
 
     async def _begin(self) -> None:
         self.begun.set()
@@ -122,13 +122,13 @@ class Ends:
     async def _confirm(self) -> dict[str, Any]:
         if self.waits:
             await asyncio.Event().wait()
-        if self.doubt is not None:
-            raise self.doubt
+        if self.mark_needs_repair is not None:
+            raise self.mark_needs_repair
         return {"n1": "down"}
 
     async def _end(self) -> None:
         self.count += 1
-        self.ending.set()
+        self.execution_status.set()
         if self.count <= self.slow_times:
             await asyncio.Event().wait()
         if self.error is not None:
@@ -137,9 +137,9 @@ class Ends:
 
 @pytest.fixture(autouse=True)
 def hurried(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(run, "_BASE_S", 0.02)
+    monkeypatch.setattr(run, "_WARM_UP_S", 0.02)
     monkeypatch.setattr(run, "_CALM_S", 0)
-    monkeypatch.setattr(run, "_LOOK_S", 0.01)
+    monkeypatch.setattr(run, "_POLL_S", 0.01)
     monkeypatch.setattr(run, "_READY_S", 0)
     monkeypatch.setattr(run, "_BETWEEN_S", (0, 0))
 
@@ -147,7 +147,7 @@ def hurried(monkeypatch: pytest.MonkeyPatch) -> None:
 async def stopped(stage: Stage, at: asyncio.Event) -> None:
     """Play until then, and stop the run as a signal does."""
     async with asyncio.timeout(30):
-        playing = asyncio.ensure_future(stage.play())
+        playing = asyncio.ensure_future(stage.execute())
         await at.wait()
         playing.cancel()
         with pytest.raises(asyncio.CancelledError):
@@ -159,7 +159,7 @@ async def test_each_fault_is_confirmed_and_ended(
 ) -> None:
     stage, ends = Stage(tmp_path), Ends(monkeypatch)
 
-    await stage.play()
+    await stage.execute()
 
     assert (len(stage.told(FaultConfirmed)), ends.count) == (1, 1)
     assert not stage.path.exists()
@@ -169,9 +169,9 @@ async def test_a_fault_without_effect_is_told_and_ended(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     stage, ends = Stage(tmp_path), Ends(monkeypatch)
-    ends.doubt = NotConfirmed("nobody noticed")
+    ends.mark_needs_repair = NotConfirmed("nobody noticed")
 
-    await stage.play()
+    await stage.execute()
 
     assert (len(stage.told(FaultUnconfirmed)), ends.count) == (1, 1)
 
@@ -197,10 +197,10 @@ async def test_a_run_that_is_stopped_while_it_heals_heals_to_the_end(
     ends.slow_times = times
 
     async with asyncio.timeout(30):
-        playing = asyncio.ensure_future(stage.play())
+        playing = asyncio.ensure_future(stage.execute())
         for _ in range(times):
-            await ends.ending.wait()
-            ends.ending.clear()
+            await ends.execution_status.wait()
+            ends.execution_status.clear()
             playing.cancel()
         with pytest.raises(asyncio.CancelledError):
             await playing
@@ -216,7 +216,7 @@ async def test_what_is_not_healed_is_told_and_stays_on_the_sheet(
     stage, ends = Stage(tmp_path), Ends(monkeypatch)
     ends.error = NotHealed("exit code 1")
 
-    await stage.play()
+    await stage.execute()
 
     assert [record.model_dump()["healed"] for record in stage.told(FaultEnded)] == [False]
     assert stage.path.exists()
@@ -225,11 +225,11 @@ async def test_what_is_not_healed_is_told_and_stays_on_the_sheet(
 async def test_who_was_down_before_the_run_is_not_judged(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(final, "_PROBE_WITHIN_S", 0)
+    monkeypatch.setattr(final_reads, "_PROBE_WITHIN_S", 0)
     stage = Stage(tmp_path, urls=("https://a", "https://down"))
     Ends(monkeypatch)
 
-    await stage.play()
+    await stage.execute()
 
     assert [record.model_dump()["url"] for record in stage.told(Probed)] == ["https://a"]
 
@@ -237,10 +237,10 @@ async def test_who_was_down_before_the_run_is_not_judged(
 async def test_work_that_is_slow_to_begin_is_waited_for(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(run, "_BASE_S", 0)
+    monkeypatch.setattr(run, "_WARM_UP_S", 0)
     stage, ends = Stage(tmp_path), Ends(monkeypatch)
 
-    await stage.play()
+    await stage.execute()
 
     assert (len(stage.told(FaultConfirmed)), ends.count) == (1, 1)
 
@@ -248,10 +248,10 @@ async def test_work_that_is_slow_to_begin_is_waited_for(
 async def test_nothing_is_broken_where_nothing_is_accepted(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(run, "_AT_WORK_WITHIN_S", 1)
+    monkeypatch.setattr(run, "_FIRST_ACCEPTED_WITHIN_S", 1)
     stage, ends = Stage(tmp_path, accepts=False), Ends(monkeypatch)
 
-    await stage.play()
+    await stage.execute()
 
     assert ends.count == 0
     assert "not_found" in stage.told(Trouble)[0].model_dump()["what"]

@@ -1,6 +1,6 @@
 """How long the supervisor waits before it starts a child again."""
 
-from molecule.children import Backoff
+from molecule.supervisor.child_programs import Backoff
 
 
 def test_pause_doubles_while_a_child_dies_young_and_is_bounded() -> None:

@@ -11,9 +11,9 @@ from typing import Any
 import pytest
 import structlog
 
-from molecule import serve
+from molecule.supervisor import node_supervisor
 from molecule.telemetry import logs
-from molecule.telemetry.logs import Repeats
+from molecule.telemetry.logs import RepeatLimiter
 
 
 @pytest.fixture
@@ -23,7 +23,7 @@ def written(
     """What was logged; what the test sets up for the whole program is taken back."""
     before, handlers = structlog.get_config(), logging.root.handlers[:]
     was_configured = structlog.is_configured()
-    monkeypatch.setattr(logs, "_WRITER", logs._Writer())
+    monkeypatch.setattr(logs, "_STATE", logs._LogState())
     yield lambda: capsys.readouterr().err
     logging.root.handlers[:] = handlers
     structlog.reset_defaults()
@@ -39,7 +39,9 @@ def test_a_line_names_its_module_and_what_its_task_is_about(written: Callable[[]
     logs.configure(node="n1", role="worker", level="info")
 
     def work() -> None:
-        logs.about(environment="dev", process="orders", execution="e1", attempt=2, trace_id="")
+        logs.set_context(
+            environment="dev", process="orders", execution="e1", attempt=2, trace_id=""
+        )
         structlog.get_logger().info("step_failed", step="tell", code="NO_STOCK", tries=3)
 
     copy_context().run(work)
@@ -60,17 +62,17 @@ def test_a_person_sees_more_of_one_process_and_then_no_more(written: Callable[[]
         for process in ("orders", "parcels"):
             log.debug("step_ran", environment="dev", process=process)
 
-    logs.heed({"dev/orders": "debug"})
-    assert [logs.tells_debug("dev", name) for name in ("orders", "parcels")] == [True, False]
+    logs.set_process_levels({"dev/orders": "debug"})
+    assert [logs.is_debug_enabled("dev", name) for name in ("orders", "parcels")] == [True, False]
     tell()
-    logs.heed({})
+    logs.set_process_levels({})
     tell()
     assert [line["process"] for line in lines(written)] == ["orders"]
 
 
 def test_a_process_may_also_be_kept_quiet(written: Callable[[], str]) -> None:
     logs.configure(node="n1", role="worker", level="info")
-    logs.heed({"dev/orders": "error"})
+    logs.set_process_levels({"dev/orders": "error"})
     structlog.get_logger().warning("trigger_failed", environment="dev", process="orders")
     assert lines(written) == []
 
@@ -98,7 +100,7 @@ class _Time:
         self.now_s = 0.0
         self.calls: list[Callable[[], None]] = []
         self.told: list[Mapping[tuple[str, ...], int]] = []
-        self.repeats = Repeats(
+        self.repeats = RepeatLimiter(
             self.told.append,
             now_s=lambda: self.now_s,
             later=lambda _seconds, call: self.calls.append(call),
@@ -107,20 +109,20 @@ class _Time:
 
 def test_a_message_comes_ten_times_a_second_and_the_rest_is_a_number() -> None:
     time = _Time()
-    shown = [time.repeats.is_shown(("a", "failed")) for _ in range(25)]
+    shown = [time.repeats.allow(("a", "failed")) for _ in range(25)]
     assert shown == [True] * 10 + [False] * 15
-    assert time.repeats.is_shown(("a", "other"))
+    assert time.repeats.allow(("a", "other"))
     (call,) = time.calls
     call()
     assert time.told == [{("a", "failed"): 15}]
     time.now_s = 1.0
-    assert time.repeats.is_shown(("a", "failed"))
-    assert (time.repeats.take_hidden(), time.repeats.take_hidden()) == (15, 0)
+    assert time.repeats.allow(("a", "failed"))
+    assert (time.repeats.take_suppressed_count(), time.repeats.take_suppressed_count()) == (15, 0)
 
 
 def test_the_count_is_a_line(written: Callable[[], str]) -> None:
     logs.configure(node="n1", role="node", level="info")
-    logs._WRITER._tell_hidden({("molecule.node", "warning", "peer_lost", ""): 15})
+    logs._STATE._report_suppressed({("molecule.node", "warning", "peer_lost", ""): 15})
     (line,) = lines(written)
     assert (line["msg"], line["of"], line["count"]) == (
         *("lines_not_repeated", "molecule.node peer_lost"),
@@ -134,7 +136,7 @@ def test_each_of_many_floods_is_in_the_counts(written: Callable[[], str]) -> Non
     many: dict[tuple[str, ...], int] = {
         ("molecule.node", "warning", f"m{at}", ""): at for at in range(1, 41)
     }
-    logs._WRITER._tell_hidden(many)
+    logs._STATE._report_suppressed(many)
     told = lines(written)
     assert sum(line["count"] for line in told) == sum(many.values())
     assert (told[0]["of"], told[-1]["of"]) == ("molecule.node m40", "others")
@@ -163,8 +165,8 @@ def test_a_log_that_cannot_be_written_ends_no_work(
     logs.configure(node="n1", role="node", level="info")
     structlog.get_logger().error("disk_full")
     logging.getLogger("urllib3").warning("no answer")
-    serve._say("node_process_ended", exit="SIGKILL")
-    assert logs.take_hidden() == 2
+    node_supervisor._log("node_process_ended", exit="SIGKILL")
+    assert logs.take_suppressed_count() == 2
     assert written() == ""
 
 
@@ -172,6 +174,6 @@ def test_repeats_are_counted_though_no_thread_can_be_started_to_tell_it() -> Non
     def refused(_seconds: float, _call: Callable[[], None]) -> None:
         raise RuntimeError("can't start new thread")
 
-    repeats = Repeats(lambda _: None, now_s=lambda: 0.0, later=refused)
-    assert [repeats.is_shown(("a", "failed")) for _ in range(12)] == [True] * 10 + [False] * 2
-    assert repeats.take_hidden() == 2
+    repeats = RepeatLimiter(lambda _: None, now_s=lambda: 0.0, later=refused)
+    assert [repeats.allow(("a", "failed")) for _ in range(12)] == [True] * 10 + [False] * 2
+    assert repeats.take_suppressed_count() == 2

@@ -6,11 +6,11 @@ import signal
 import pytest
 
 from molecule.config import Limits
-from molecule.telemetry.cluster_metrics import Standing
-from molecule.telemetry.exposition import Form
+from molecule.telemetry.cluster_metrics import ClusterGauges
+from molecule.telemetry.exposition import MetricsFormat
 from molecule.telemetry.node_metrics import NodeMetrics
 from molecule.telemetry.os_metrics import RESTARTS
-from molecule.telemetry.trigger_metrics import TriggerSeen
+from molecule.telemetry.trigger_metrics import TriggerSample
 from tests.fakes.figures import figure
 
 
@@ -30,7 +30,7 @@ def test_processes_beyond_the_limit_share_one_label() -> None:
 def test_a_gauge_shows_the_sum_or_the_worst_of_those_that_share_a_label() -> None:
     metrics = a_node(1)
     metrics.cluster.show(
-        Standing(
+        ClusterGauges(
             quarantined={("orders",): 1, ("late",): 2, ("wishes",): 3},
             pending_oldest_s={("orders",): 1, ("late",): 2, ("wishes",): 3},
             queue_depth={("prod", "in"): 4, ("prod", "out"): 5, ("test", "in"): 6},
@@ -40,7 +40,7 @@ def test_a_gauge_shows_the_sum_or_the_worst_of_those_that_share_a_label() -> Non
     assert figure(metrics.registry, "pending_oldest_seconds", process="other") == 3
     assert figure(metrics.registry, "queue_depth", environment="prod", queue="in") == 4
     assert figure(metrics.registry, "queue_depth", environment="other", queue="other") == 11
-    metrics.cluster.show(Standing())
+    metrics.cluster.show(ClusterGauges())
     assert figure(metrics.registry, "quarantined", process="orders") is None
 
 
@@ -48,8 +48,8 @@ def test_triggers_are_told_by_process_and_the_worst_environment_counts() -> None
     metrics = a_node()
     metrics.triggers.show(
         [
-            TriggerSeen("files", "running", lag=3, lags_for_s=1.5, succeeded_s=100),
-            TriggerSeen("files", "failing", failures=4, succeeded_s=50),
+            TriggerSample("files", "running", lag=3, lags_for_s=1.5, succeeded_s=100),
+            TriggerSample("files", "failing", failures=4, succeeded_s=50),
         ]
     )
     registry = metrics.registry
@@ -59,7 +59,7 @@ def test_triggers_are_told_by_process_and_the_worst_environment_counts() -> None
     assert figure(registry, "trigger_lag_messages", process="files") == 3
     assert figure(registry, "trigger_lag_seconds", process="files") == 1.5
     assert figure(registry, "trigger_last_success_timestamp_seconds", process="files") == 50
-    metrics.triggers.show([TriggerSeen("files", "off")])
+    metrics.triggers.show([TriggerSample("files", "off")])
     assert figure(registry, "trigger_failures", process="files") == 0
     assert figure(registry, "trigger_lag_messages", process="files") is None
 
@@ -132,15 +132,15 @@ def test_memory_descriptors_and_restarts_are_those_of_the_operating_system(
 def test_a_trace_is_named_only_when_one_is_known_and_only_in_openmetrics() -> None:
     metrics = a_node()
     metrics.cluster.ended("orders", 0.3)
-    assert b"trace_id" not in metrics.render(Form.OPEN)
+    assert b"trace_id" not in metrics.render(MetricsFormat.OPEN)
     metrics.cluster.ended("orders", 0.3, trace="4bf92f")
-    assert b'# {trace_id="4bf92f"} 0.3' in metrics.render(Form.OPEN)
+    assert b'# {trace_id="4bf92f"} 0.3' in metrics.render(MetricsFormat.OPEN)
     assert b"trace_id" not in metrics.render()
-    assert b"_created" not in metrics.render() + metrics.render(Form.OPEN)
+    assert b"_created" not in metrics.render() + metrics.render(MetricsFormat.OPEN)
 
 
 def test_a_queue_that_is_empty_leaves_its_label_to_others() -> None:
     metrics = NodeMetrics(software="1", limits=Limits(metric_process_labels_max=1))
     for name in ("ann", "bob"):
-        metrics.cluster.show(Standing(queue_depth={("prod", name): 3}))
+        metrics.cluster.show(ClusterGauges(queue_depth={("prod", name): 3}))
         assert figure(metrics.registry, "queue_depth", environment="prod", queue=name) == 3

@@ -3,17 +3,17 @@
 import pytest
 
 from molecule.config import Limits
-from molecule.node.measured_relay import MeasuredRelay
-from molecule.telemetry import families
-from molecule.telemetry.exposition import Form
+from molecule.node.workers.metrics_relay import MetricsRelay
+from molecule.telemetry import metric_families
+from molecule.telemetry.exposition import MetricsFormat
+from molecule.telemetry.metric_buffer import MetricBuffer
 from molecule.telemetry.node_metrics import NodeMetrics
-from molecule.telemetry.tally import Tally
 from molecule.wire.v1 import worker_pb2 as w
-from molecule.worker.counting import Counting
+from molecule.worker.monitoring.metrics import WorkerMetrics
 from tests.fakes.figures import figure
 
 
-def taken(tally: Tally) -> w.Measured:
+def taken(tally: MetricBuffer) -> w.Measured:
     """As it travels."""
     told = tally.take()
     assert told is not None
@@ -27,10 +27,10 @@ def metrics() -> NodeMetrics:
 
 def test_counts_and_histograms_of_workers_add_up_and_are_told_once(metrics: NodeMetrics) -> None:
     for worker in ("w1", "w2"):
-        tally = Tally()
-        tally.count(families.DOCUMENTS, "orders", "completed", by=3)
+        tally = MetricBuffer()
+        tally.count(metric_families.DOCUMENTS, "orders", "completed", by=3)
         for seconds in (0.005, 0.006, 500.0):
-            tally.observe(families.STEP_DURATION, "orders", "map", value=seconds)
+            tally.observe(metric_families.STEP_DURATION, "orders", "map", value=seconds)
         metrics.workers.add(worker, taken(tally))
         assert tally.take() is None
     registry = metrics.registry
@@ -45,9 +45,9 @@ def test_counts_and_histograms_of_workers_add_up_and_are_told_once(metrics: Node
 
 def test_gauges_are_folded_over_workers_and_go_with_them(metrics: NodeMetrics) -> None:
     for worker, used, reached in (("w1", 2, 7.0), ("w2", 3, -8.0)):
-        tally = Tally()
-        tally.show(families.POOL, {("prod", "desk", "used"): used})
-        tally.show(families.REACHABLE, {("prod", "desk", "n1"): reached})
+        tally = MetricBuffer()
+        tally.show(metric_families.POOL, {("prod", "desk", "used"): used})
+        tally.show(metric_families.REACHABLE, {("prod", "desk", "n1"): reached})
         metrics.workers.add(worker, taken(tally))
     registry, desk = metrics.registry, {"environment": "prod", "connection": "desk"}
     assert figure(registry, "connection_pool", **desk, state="used") == 5
@@ -58,25 +58,25 @@ def test_gauges_are_folded_over_workers_and_go_with_them(metrics: NodeMetrics) -
 
 
 def test_a_gauge_without_values_is_told_too(metrics: NodeMetrics) -> None:
-    tally = Tally()
+    tally = MetricBuffer()
     desk = {"environment": "prod", "credential": "desk-token"}
-    tally.show(families.CREDENTIAL_EXPIRY, {("prod", "desk-token"): 9})
+    tally.show(metric_families.CREDENTIAL_EXPIRY, {("prod", "desk-token"): 9})
     metrics.workers.add("w1", taken(tally))
-    tally.count(families.SCHEDULE_MISSED, "orders")
+    tally.count(metric_families.SCHEDULE_MISSED, "orders")
     metrics.workers.add("w1", taken(tally))
     assert figure(metrics.registry, "credential_expiry_timestamp_seconds", **desk) == 9
-    tally.show(families.CREDENTIAL_EXPIRY, {})
+    tally.show(metric_families.CREDENTIAL_EXPIRY, {})
     metrics.workers.add("w1", taken(tally))
     assert figure(metrics.registry, "credential_expiry_timestamp_seconds", **desk) is None
 
 
 def test_names_are_bounded_and_what_nobody_knows_is_passed_over(metrics: NodeMetrics) -> None:
-    tally = Tally()
+    tally = MetricBuffer()
     for connection in ("desk", "files", "mails"):
-        tally.count(families.REQUESTS, "prod", connection, "done")
+        tally.count(metric_families.REQUESTS, "prod", connection, "done")
     told = taken(tally)
     told.series.add(metric="molecule_of_tomorrow_total", value=1)
-    told.series.add(metric=families.REQUESTS.name, labels=["of other software"], value=1)
+    told.series.add(metric=metric_families.REQUESTS.name, labels=["of other software"], value=1)
     metrics.workers.add("w1", told)
     kept = {"environment": "prod", "connection": "desk", "outcome": "done"}
     others = {"environment": "other", "connection": "other", "outcome": "done"}
@@ -86,20 +86,22 @@ def test_names_are_bounded_and_what_nobody_knows_is_passed_over(metrics: NodeMet
 
 
 def test_a_trace_stands_at_the_bucket_of_its_value(metrics: NodeMetrics) -> None:
-    tally = Tally()
-    tally.observe(families.STEP_DURATION, "orders", "map", value=0.02, trace="4bf92f")
+    tally = MetricBuffer()
+    tally.observe(metric_families.STEP_DURATION, "orders", "map", value=0.02, trace="4bf92f")
     metrics.workers.add("w1", taken(tally))
-    (line,) = [one for one in metrics.render(Form.OPEN).decode().splitlines() if "4bf92f" in one]
+    (line,) = [
+        one for one in metrics.render(MetricsFormat.OPEN).decode().splitlines() if "4bf92f" in one
+    ]
     assert 'le="0.025"' in line
     assert '{trace_id="4bf92f"} 0.02' in line
 
 
 def test_a_node_without_a_port_gathers_until_its_next_heartbeat(metrics: NodeMetrics) -> None:
-    relay = MeasuredRelay()
-    tally = Tally()
-    tally.show(families.POOL, {("prod", "desk", "used"): 1})
+    relay = MetricsRelay()
+    tally = MetricBuffer()
+    tally.show(metric_families.POOL, {("prod", "desk", "used"): 1})
     for _ in range(2):
-        tally.observe(families.STEP_DURATION, "orders", "map", value=1.0)
+        tally.observe(metric_families.STEP_DURATION, "orders", "map", value=1.0)
         relay.add("w1", taken(tally))
     told = relay.take()
     assert told is not None
@@ -108,14 +110,14 @@ def test_a_node_without_a_port_gathers_until_its_next_heartbeat(metrics: NodeMet
     relay.give_back(told)
     again = relay.take()
     assert again is not None
-    assert [one.metric for one in again.series] == [families.STEP_DURATION.name]
-    metrics.workers.add_of_node("n4", told)
+    assert [one.metric for one in again.series] == [metric_families.STEP_DURATION.name]
+    metrics.workers.add_from_node("n4", told)
     step = {"process": "orders", "step_type": "map"}
     assert figure(metrics.registry, "step_duration_seconds_count", **step) == 2
     desk = {"environment": "prod", "connection": "desk", "state": "used"}
-    metrics.workers.keep_nodes({"n4"})
+    metrics.workers.retain_nodes({"n4"})
     assert figure(metrics.registry, "connection_pool", **desk) == 1
-    metrics.workers.keep_nodes(())
+    metrics.workers.retain_nodes(())
     assert figure(metrics.registry, "connection_pool", **desk) is None
     relay.new_session()
     for_another_leader = relay.take()
@@ -126,14 +128,14 @@ def test_a_node_without_a_port_gathers_until_its_next_heartbeat(metrics: NodeMet
 def test_a_gauge_that_went_while_the_session_broke_is_not_shown_for_ever(
     metrics: NodeMetrics,
 ) -> None:
-    relay, tally = MeasuredRelay(), Tally()
-    tally.show(families.POOL, {("prod", "desk", "used"): 1})
+    relay, tally = MetricsRelay(), MetricBuffer()
+    tally.show(metric_families.POOL, {("prod", "desk", "used"): 1})
     relay.add("w1", taken(tally))
-    metrics.workers.add_of_node("n4", relay.take() or w.Measured())
+    metrics.workers.add_from_node("n4", relay.take() or w.Measured())
     relay.gone("w1")
     relay.give_back(relay.take() or w.Measured())
     relay.new_session()
-    metrics.workers.add_of_node("n4", relay.take() or w.Measured())
+    metrics.workers.add_from_node("n4", relay.take() or w.Measured())
     desk = {"environment": "prod", "connection": "desk", "state": "used"}
     assert figure(metrics.registry, "connection_pool", **desk) is None
 
@@ -144,7 +146,7 @@ def test_whether_a_target_is_reached_is_told_by_who_asked_it_last(metrics: NodeM
     now_s = 1_000.0
     told: dict[str, list[w.FromWorker]] = {"w1": [], "w2": []}
     workers = {
-        name: Counting(said.append, node="n1", now_s=lambda: now_s, wall_s=lambda: now_s)
+        name: WorkerMetrics(said.append, node="n1", now_s=lambda: now_s, wall_s=lambda: now_s)
         for name, said in told.items()
     }
 

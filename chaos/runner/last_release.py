@@ -1,0 +1,63 @@
+"""Start the nodes of a run on the last release, and list the workloads that it supports.
+
+The release's source is extracted from git history, as in the upgrade tests.
+
+Invariant: after any fault, a node restarts with the version that it was running.
+"""
+
+import tempfile
+from pathlib import Path
+from typing import Final
+
+import pytest
+
+from molecule import __version__
+from molecule.cli.local.cluster_folder import ClusterFolder
+from molecule.cluster.state.cluster_state import RULES_VERSION
+from tests.cluster.versions import Versions
+from tests.upgrade import releases
+
+NAME: Final = releases.with_rules_below(RULES_VERSION)[-1]
+"""The newest release with older rules, because a run ends by finalizing the upgrade."""
+LAST: Final[str] = releases.listed()[NAME]["reported_version"]
+RULES: Final[int] = releases.listed()[NAME]["rules"]
+OPTION: Final = "--begin-with-last-release"
+WORKLOADS: Final = (
+    "orders",
+    "lanes",
+    "turns",
+    "forks",
+    "journeys",
+    "callers",
+    "probes",
+    "registers",
+    "ticks",
+    "bookings",
+    "messages",
+    "deploys",
+)
+"""The workloads that are known to run on the last release. A new workload may need newer features,
+so test it before adding it.
+"""
+
+
+def create_cluster(place: ClusterFolder) -> Versions:
+    """Return a cluster whose nodes all run the last release until they are upgraded."""
+    versions = Versions(place, place.folder / "releases")
+    versions.runs = {node.id: NAME for node in place.nodes}
+    return versions
+
+
+def unavailable_reason() -> str:
+    """Return why a run cannot start on the last release, or an empty string if it can."""
+    if __version__ == LAST:
+        return (
+            f"the current source also has version {LAST}, so the two versions cannot be "
+            "distinguished"
+        )
+    with tempfile.TemporaryDirectory(prefix="molecule-chaos-") as folder:
+        try:
+            releases.unpacked(NAME, Path(folder))
+        except pytest.skip.Exception as missing:
+            return str(missing)
+    return ""

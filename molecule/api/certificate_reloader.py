@@ -1,0 +1,90 @@
+"""Reload the HTTPS certificate from its files while the server is running.
+
+Existing connections are unaffected.
+
+Invariant: the live TLS context never has a mismatched certificate and key, which would fail every
+handshake.
+"""
+
+import _ssl  # for its certificate parser; `cryptography` would add 10 MB to the gateway
+import asyncio
+import os
+import ssl
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Final
+
+import structlog
+
+from molecule.config import TlsFiles
+
+log = structlog.get_logger()
+
+_POLL_INTERVAL_S: Final = 2.0
+
+
+class CertificateReloader:
+    """Polls the gateway's certificate files. Tests inject a clock and call `reload` directly."""
+
+    def __init__(
+        self,
+        files: TlsFiles,
+        context: ssl.SSLContext,
+        *,
+        now_s: Callable[[], float] = time.time,
+    ) -> None:
+        """Start tracking `context`, which must already have the current certificate loaded."""
+        self._files, self._context, self._now_s = files, context, now_s
+        self._loaded = self._content()
+        self._expires_s = self._expiry()
+
+    async def run(self) -> None:
+        """Poll the files until cancelled."""
+        while True:
+            await asyncio.sleep(_POLL_INTERVAL_S)  # There is no change notification for the files.
+            self.reload()
+
+    def reload(self) -> bool:
+        """Load the certificate if its files changed and are valid. Return True if it was loaded."""
+        content = self._content()
+        if not all(content) or content == self._loaded:
+            return False
+        try:
+            # Try a scratch context first: the two files are replaced separately and may not match
+            # yet.
+            ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(*self._paths)
+            expires_s = self._expiry()
+            self._context.load_cert_chain(*self._paths)
+        except OSError:
+            return False
+        self._loaded, self._expires_s = content, expires_s
+        log.info("certificate_taken", expires_s=self._expires_s)
+        return True
+
+    def expiry_message(self) -> str:
+        """Return a message with the fix if the certificate has expired, otherwise ""."""
+        if self._now_s() < self._expires_s:
+            return ""
+        expired_at = time.strftime("%Y-%m-%d %H:%M:%SZ", time.gmtime(self._expires_s))
+        config = os.environ.get("MOLECULE_CONFIG_FILE", "CONFIG")
+        return (
+            f"certificates_expired: {self._files.certificate} expired at {expired_at}; on the "
+            "machine that has the CA key, run: molecule ca issue --offline --config "
+            f"{config} --ca-key ca.key"
+        )
+
+    @property
+    def _paths(self) -> tuple[str, str]:
+        return self._files.certificate, self._files.key
+
+    def _content(self) -> tuple[bytes, ...]:
+        try:
+            return tuple(Path(path).read_bytes() for path in self._paths)
+        except OSError:
+            return (b"",)
+
+    def _expiry(self) -> float:
+        # see the import
+        decoded = _ssl._test_decode_cert(self._files.certificate)  # type: ignore[attr-defined]  # noqa: SLF001
+        return float(ssl.cert_time_to_seconds(str(decoded["notAfter"])))

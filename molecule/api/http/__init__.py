@@ -1,0 +1,1 @@
+"""Request handling shared by all routes: parsing, errors, retries and the node client."""

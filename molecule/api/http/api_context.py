@@ -1,0 +1,188 @@
+"""Give routers shared access to the node client, limits, retry timing and caller.
+
+Each router is built by a function that takes an `ApiContext` and keeps no state of its own.
+"""
+
+from collections.abc import Awaitable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, TypeVar
+
+import orjson
+from pydantic import BaseModel
+from starlette.requests import Request
+from starlette.responses import Response
+
+from molecule.api.http import bodies, query_parameters, retry
+from molecule.api.http.node_client import Caller, NodeClient
+from molecule.api.http.problems import request_id
+from molecule.api.http.query_parameters import Parameter
+from molecule.api.http.retry import RetryTiming
+from molecule.api.http.tracing import request_trace_context
+from molecule.config import Limits
+from molecule.model.errors import (
+    DeadlineExceeded,
+    MoleculeError,
+    NotFound,
+    OutcomeUnknown,
+    Unavailable,
+)
+from molecule.wire.v1.door_pb2 import ActRequest, ReadReply, ReadRequest
+
+AGE_HEADER = "molecule-age-ms"
+
+Answer = TypeVar("Answer")
+Body = TypeVar("Body", bound=BaseModel)
+
+
+@dataclass(frozen=True, slots=True)
+class ApiContext:
+    """The dependencies and request helpers that are passed to every router."""
+
+    door: NodeClient
+    limits: Limits
+    retry_timing: RetryTiming
+
+    async def read(
+        self,
+        request: Request,
+        resource: str,
+        *,
+        name: str = "",
+        query: Sequence[Parameter] = (),
+        by_worker: bool = False,
+    ) -> Response:
+        """Read a resource from the node process and return its JSON unchanged.
+
+        `query` lists the allowed query parameters. `by_worker` has the same meaning as in `act`.
+        """
+        filters = query_parameters.validate(request, query, limits=self.limits)
+        fresh = filters.pop("fresh", "false") == "true"
+        read_request = ReadRequest(
+            credentials=request_caller(request).credentials(),
+            resource=resource,
+            id=name,
+            query=filters,
+            fresh=fresh,
+        )
+        pending = retry.call_with_retries(
+            lambda left_s: self.door.read(
+                read_request, timeout_s=left_s + self._worker_timeout_s(by_worker)
+            ),
+            retry_timing=self.retry_timing,
+            within_s=self.limits.door_wait_for_leader_ms / 1000,
+        )
+        # Reads have no side effects, so they are safe to retry.
+        reply = await with_definite_errors(pending)
+        return raw_json_response(reply.json, age_ms=reply.age_ms)
+
+    async def act(
+        self,
+        request: Request,
+        act_request: ActRequest,
+        *,
+        repeat_unknown: bool,
+        by_worker: bool = False,
+    ) -> Response:
+        """Send an action to the node process and return its JSON response.
+
+        Set `repeat_unknown` only for idempotent actions, because it retries after an unknown
+        outcome. Set `by_worker` if a worker must process files for the action, which extends the
+        timeout.
+        """
+        act_request.credentials.CopyFrom(request_caller(request).credentials())
+        was_unknown = False
+        # The node process waits equally long for a leader. Allow time for its error to arrive.
+        slack_s = self.limits.door_answer_ms / 1000 + self._worker_timeout_s(by_worker)
+
+        async def attempt(left_s: float) -> ReadReply:
+            nonlocal was_unknown
+            try:
+                return await self.door.act(act_request, timeout_s=left_s + slack_s)
+            except MoleculeError as error:
+                was_unknown = was_unknown or not error.definite
+                raise
+
+        try:
+            reply = await retry.call_with_retries(
+                attempt,
+                retry_timing=self.retry_timing,
+                within_s=self.limits.door_wait_for_leader_ms / 1000,
+                repeat_unknown=repeat_unknown,
+            )
+        except (Unavailable, NotFound) as error:
+            if not (was_unknown and error.definite):
+                raise
+            # The error is definite only for the last attempt. An earlier attempt may have
+            # succeeded, and may be the reason why the resource is no longer found.
+            message = (
+                "the request timed out with an unknown outcome; check whether it took effect "
+                f"before retrying ({error.message})"
+            )
+            raise OutcomeUnknown(message, last_code=error.code) from None
+        return raw_json_response(reply.json, age_ms=reply.age_ms)
+
+    async def run_action(
+        self,
+        request: Request,
+        action: str,
+        name: str = "",
+        *,
+        model: type[BaseModel] | None = None,
+        repeat_unknown: bool,
+        by_worker: bool = False,
+    ) -> Response:
+        """Build an action from the request's optional small JSON body, and send it with `act`."""
+        act_request = ActRequest(action=action, id=name)
+        if model is None:
+            query_parameters.validate(request, (), limits=self.limits)
+        else:
+            body = await self.small_body(request, model)
+            act_request.json = orjson.dumps(body.model_dump(exclude_none=True, by_alias=True))
+        return await self.act(
+            request, act_request, repeat_unknown=repeat_unknown, by_worker=by_worker
+        )
+
+    def _worker_timeout_s(self, by_worker: bool) -> float:  # noqa: FBT001 - passed on as it is
+        return self.limits.worker_reply_ms_max / 1000 if by_worker else 0.0
+
+    async def small_body(self, request: Request, model: type[Body]) -> Body:
+        """Read and validate an action's small JSON body. Rejects all query parameters."""
+        query_parameters.validate(request, (), limits=self.limits)
+        limit = "http_small_body_bytes_max"
+        return await bodies.read(request, model, limits=self.limits, limit=limit)
+
+
+async def with_definite_errors(reading: Awaitable[Answer]) -> Answer:
+    """Await a read and report timeouts as definite errors, since reads have no side effects."""
+    try:
+        return await reading
+    except (OutcomeUnknown, DeadlineExceeded) as error:
+        raise Unavailable(error.message, **error.facts) from None
+
+
+def request_caller(request: Request) -> Caller:
+    """Return the request's unverified bearer token, client address, id and trace context."""
+    scheme, _, token = request.headers.get("authorization", "").partition(" ")
+    client = request.client
+    return Caller(
+        bearer=token.strip() if scheme.lower() == "bearer" else "",
+        address=f"{client.host}:{client.port}" if client else "",
+        request=request_id(request),
+        trace=request_trace_context(request),
+    )
+
+
+def raw_json_response(payload: bytes, *, age_ms: int = 0) -> Response:
+    """Return a response for serialized JSON, with a header that gives the data's age."""
+    headers = {AGE_HEADER: str(age_ms)}
+    return Response(payload or b"{}", headers=headers, media_type="application/json")
+
+
+def json_response(value: Any, *, status: int = 200, headers: Mapping[str, str]) -> Response:
+    """Return a response with `value` serialized as JSON."""
+    return Response(
+        orjson.dumps(value),
+        status_code=status,
+        headers=dict(headers),
+        media_type="application/json",
+    )

@@ -1,0 +1,122 @@
+"""Read, parse and validate request bodies within size and time limits.
+
+The size is checked while reading, so a client cannot make the gateway buffer more than the limit.
+FastAPI's body handling is not used, because it reads everything first and hides why reading failed.
+"""
+
+import asyncio
+from collections.abc import Mapping
+from typing import Any, TypeVar
+
+import orjson
+from pydantic import BaseModel, ValidationError
+from starlette.requests import ClientDisconnect, Request
+
+from molecule.api.http.problems import BodyTooSlow, InvalidJson, UnsupportedMediaType
+from molecule.config import Limits
+from molecule.model.encoding import lossless_json
+from molecule.model.errors import InvalidInput, LimitExceeded
+
+_JSON = frozenset({"application/json", ""})
+
+Body = TypeVar("Body", bound=BaseModel)
+
+
+async def read(request: Request, model: type[Body], *, limits: Limits, limit: str) -> Body:
+    """Read a JSON body as `model`. `limit` names the field of `limits` that caps its size."""
+    declared = request.headers.get("content-type", "").partition(";")[0].strip().lower()
+    if declared not in _JSON:
+        message = f"send the body as application/json, not as {declared}"
+        raise UnsupportedMediaType(message)
+    allowed: int = getattr(limits, limit)
+    payload = await receive(request, limits=limits, limit=limit, allowed=allowed)
+    return validate(parse(payload), model)
+
+
+async def read_value(request: Request, *, limits: Limits, limit: str) -> Any:
+    """Read a body as any JSON value. Return None if the body is empty."""
+    declared = request.headers.get("content-type", "").partition(";")[0].strip().lower()
+    if declared not in _JSON:
+        message = f"send the body as application/json, not as {declared}"
+        raise UnsupportedMediaType(message)
+    allowed: int = getattr(limits, limit)
+    payload = await receive(request, limits=limits, limit=limit, allowed=allowed)
+    return parse(payload) if payload.strip() else None
+
+
+async def receive(request: Request, *, limits: Limits, limit: str, allowed: int) -> bytes:
+    """Read a body of at most `allowed` bytes. `limit` is the name reported if it is larger."""
+    declared = request.headers.get("content-length", "")
+    parts: list[bytes] = []
+    size = 0
+    try:
+        async with asyncio.timeout(limits.http_body_ms_max / 1000):
+            async for part in request.stream():
+                size += len(part)
+                if size <= allowed:
+                    parts.append(part)
+                    continue
+                # Most clients do not read the response while they are still sending. Discard up to
+                # twice the limit, so that they see the error instead of a broken connection.
+                parts.clear()
+                if size > 2 * allowed:
+                    break
+    except TimeoutError:
+        message = (
+            f"the body was not received within {limits.http_body_ms_max} ms (limit "
+            "http_body_ms_max)"
+        )
+        raise BodyTooSlow(
+            message, limit="http_body_ms_max", allowed=limits.http_body_ms_max, received_bytes=size
+        ) from None
+    except ClientDisconnect:
+        raise InvalidInput("the client disconnected before sending the complete body") from None
+    if size > allowed:
+        total_bytes = max(size, int(declared)) if declared.isdecimal() else size
+        raise LimitExceeded(limit=limit, allowed=allowed, asked=total_bytes)
+    return b"".join(parts)
+
+
+def parse(payload: bytes, expected: str = "a JSON object") -> Any:
+    """Parse a JSON body. Raises `InvalidJson` with the line and column of the error."""
+    if not payload.strip():
+        raise InvalidJson(f"the body is empty; send {expected}", line=1, column=1)
+    try:
+        return lossless_json.loads(payload, lossless_json.reject_big_integer)
+    except lossless_json.IntegerTooLarge as error:
+        before = payload[: payload.find(error.digits.encode())]
+        line, column = before.count(b"\n") + 1, len(before) - before.rfind(b"\n")
+        message = f"invalid number in the body at line {line}, column {column}: {error}"
+        raise InvalidJson(message, line=line, column=column) from None
+    except orjson.JSONDecodeError as error:
+        message = (
+            f"invalid JSON in the body at line {error.lineno}, column {error.colno}: {error.msg}"
+        )
+        raise InvalidJson(message, line=error.lineno, column=error.colno) from None
+
+
+def validate(value: Any, model: type[Body]) -> Body:
+    """Validate `value` as `model`. Raises `InvalidInput` listing all errors and unknown fields."""
+    try:
+        return model.model_validate(value)
+    except ValidationError as error:
+        problems = [_describe_error(problem) for problem in error.errors(include_url=False)]
+        unknown = sorted(problem["field"] for problem in problems if problem["unknown"])
+        message = "; ".join(
+            f"{problem['field'] or 'body'}: {problem['what']}" for problem in problems
+        )
+        listed = [{"field": problem["field"], "what": problem["what"]} for problem in problems]
+        facts: dict[str, object] = {"faults": listed}
+        if unknown:
+            facts["unknown_fields"] = unknown
+        raise InvalidInput(message, **facts) from None
+
+
+def _describe_error(error: Mapping[str, Any]) -> dict[str, Any]:
+    is_unknown = error["type"] == "extra_forbidden"
+    message = "unknown field" if is_unknown else str(error["msg"]).removeprefix("Value error, ")
+    return {
+        "field": ".".join(str(part) for part in error["loc"]),
+        "what": message[:1].lower() + message[1:],
+        "unknown": is_unknown,
+    }

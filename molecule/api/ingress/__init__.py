@@ -1,0 +1,1 @@
+"""HTTP listeners under `/in/`, which turn requests into executions."""

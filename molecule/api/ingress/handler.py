@@ -1,0 +1,196 @@
+"""Serve HTTP listeners at `/in/ENVIRONMENT/PATH` by submitting executions.
+
+The node process, not the gateway, authorizes the caller and chooses the version.
+
+Invariant: an execution's error message is never returned to a listener's caller.
+"""
+
+from typing import Any, Final
+
+import orjson
+from fastapi import APIRouter
+from starlette.requests import Request
+from starlette.responses import Response
+
+from molecule.api.http import bodies, retry, submissions
+from molecule.api.http.api_context import (
+    ApiContext,
+    json_response,
+    request_caller,
+    with_definite_errors,
+)
+from molecule.api.http.disconnect import cancel_on_disconnect
+from molecule.api.http.problems import Problem
+from molecule.api.http.submissions import SubmissionOutcome, SubmissionTarget
+from molecule.api.ingress import request_parser
+from molecule.api.ingress.rate_limit import ListenerRateLimiter
+from molecule.api.ingress.route_table import ListenerRoute, RouteTable
+from molecule.api.middleware.large_body_auth import LargeBodyAuthenticator
+from molecule.component.listener_protocols import CHECKED_AUTHS
+from molecule.model.errors import DeadlineExceeded, NotFound, Unavailable
+from molecule.model.runtime.execution_states import ACTIVE, ExecutionState
+from molecule.wire.v1.door_pb2 import ActRequest, Submission, SubmitResult
+
+PREFIX: Final = "/in/"
+_METHODS: Final = ["GET", "POST", "PUT", "PATCH", "DELETE"]
+_KEY_HEADER: Final = "idempotency-key"
+_EXECUTION_HEADER: Final = "molecule-execution"
+
+
+def router(api: ApiContext) -> APIRouter:
+    """Build the catch-all route for listeners. They are user-defined, so OpenAPI omits them."""
+    routes = APIRouter()
+    route_table = RouteTable(api.door, api.limits, api.retry_timing)
+    rate_limiter = ListenerRateLimiter(api.limits.callers_paced_max)
+    authenticator = LargeBodyAuthenticator(api.door, api.limits)
+
+    @routes.api_route(PREFIX + "{below:path}", methods=_METHODS, include_in_schema=False)
+    async def take(request: Request) -> Response:
+        parts = request_parser.path_segments(request, PREFIX)
+        route, parameters = await route_table.find(request.method, parts)
+        address = request.client.host if request.client else ""
+        rate_limiter.check(route, address, now_s=api.retry_timing.now_s())
+        if route.auth == "token":
+            await authenticator.check(request)
+        try:
+            return await _handle_request(request, api, route, parameters)
+        except NotFound:
+            # The process changed since the route table was loaded, so reload the table.
+            route_table.invalidate()
+            await route_table.find(request.method, parts)
+            raise Unavailable("the listener has just been changed; retry the request") from None
+
+    return routes
+
+
+async def _handle_request(
+    request: Request, api: ApiContext, route: ListenerRoute, parameters: dict[str, str]
+) -> Response:
+    limits = api.limits
+    key = submissions.request_key(request, limits=limits)
+    content_type = request_parser.parse_content_type(request)
+    allowed = min(route.body_bytes_max, limits.submission_body_bytes_max)
+    body = await bodies.receive(request, limits=limits, limit="max_body", allowed=allowed)
+    admitted = await _authenticate(request, api, route, body)
+    content, digest = request_parser.submission_input(
+        request, name=route.process, path=parameters, body=body, told=content_type
+    )
+    work = submissions.submit(
+        api.door,
+        SubmissionTarget(
+            route.process,
+            route.environment,
+            "",
+            listener=f"{route.method} {route.path}",
+            admitted=admitted,
+        ),
+        [Submission(idempotency_key=key, input=content, content=digest)],
+        caller=request_caller(request),
+        wait_ms=min(route.timeout_ms, limits.wait_ms_max) if route.reply == "result" else 0,
+        retry_timing=api.retry_timing,
+        limits=limits,
+        as_refused=True,
+    )
+    (answer,) = await cancel_on_disconnect(request, work)
+    return _build_response(answer, route, request)
+
+
+async def _authenticate(
+    request: Request, api: ApiContext, route: ListenerRoute, body: bytes
+) -> str:
+    """Verify the listener's own authentication against the raw body, and return its kind.
+
+    Returns "" if the listener has none, in which case the node process authenticates the caller.
+    Raises `Unauthenticated`.
+    """
+    if route.auth not in CHECKED_AUTHS:
+        return ""
+    fields = {
+        "environment": route.environment,
+        "listener": f"{route.method} {route.path}",
+        "headers": request_parser.signature_inputs(request),
+    }
+    act_request = ActRequest(
+        credentials=request_caller(request).credentials(),
+        action="admit",
+        id=route.process,
+        json=orjson.dumps(fields),
+        files={"body": body},
+    )
+    pending = retry.call_with_retries(
+        lambda left_s: api.door.act(act_request, timeout_s=left_s),
+        retry_timing=api.retry_timing,
+        within_s=api.limits.door_wait_for_leader_ms / 1000,
+    )
+    await with_definite_errors(pending)
+    return route.auth
+
+
+def _build_response(answer: SubmissionOutcome, route: ListenerRoute, request: Request) -> Response:
+    name = request_caller(request).request
+    if answer.problem is not None or answer.result is None:
+        problem = answer.problem
+        if problem is not None and problem.status == NotFound.http:
+            raise NotFound(problem.detail)
+        return _problem_response(problem, request=name)
+    result = answer.result
+    headers = {
+        _KEY_HEADER: result.idempotency_key or answer.idempotency_key,
+        _EXECUTION_HEADER: result.execution,
+    }
+    if route.reply == "accepted":
+        body = {"execution": result.execution, "idempotency_key": headers[_KEY_HEADER]}
+        return json_response(body, status=202, headers=headers)
+    if result.HasField("answer"):
+        return _explicit_response(result, headers)
+    if result.state == ExecutionState.COMPLETED and submissions.is_result_retained(result):
+        return json_response(_values(result), headers=headers)
+    response = _problem_response(_execution_problem(result), request=name)
+    response.headers.update(headers)
+    return response
+
+
+def _explicit_response(result: SubmitResult, headers: dict[str, str]) -> Response:
+    """Return the response set by a `respond` step, regardless of how the execution ended."""
+    answer = result.answer
+    response = Response(answer.body, status_code=answer.status)
+    for header in answer.headers:
+        response.headers[header.name] = header.value
+    response.headers.update(headers)
+    return response
+
+
+def _problem_response(problem: Problem | None, *, request: str) -> Response:
+    if problem is None:
+        problem = Problem(
+            "internal", 500, "the gateway received no result for the submission", False, False
+        )
+    return problem.response(request=request)
+
+
+def _values(result: SubmitResult) -> list[Any]:
+    return [document["value"] for document in orjson.loads(result.result or b"[]")]
+
+
+def _execution_problem(result: SubmitResult) -> Problem:
+    """Return the problem for an execution without a result, omitting its error message."""
+    facts: dict[str, object] = {"execution": result.execution}
+    if result.error_code:
+        facts["error_code"] = result.error_code
+    if result.state in ACTIVE:
+        message = "the execution was accepted but did not finish in time; it is still running"
+        return Problem("not_ended_in_time", 504, message, True, False, facts)
+    if result.volatile and result.error_code == DeadlineExceeded.code:
+        message = "the volatile execution did not finish in time and was stopped"
+        return Problem("not_ended_in_time", 504, message, True, False, facts)
+    if result.state == ExecutionState.COMPLETED:
+        message = "the execution completed, but its result has been purged"
+        return Problem("purged", 410, message, False, False, facts)
+    if result.state == ExecutionState.FAILED:
+        message = "the execution failed"
+        return Problem("execution_failed", 502, message, False, True, facts)
+    if result.state == ExecutionState.CANCELLED:
+        message = "the execution was cancelled"
+        return Problem("execution_cancelled", 502, message, False, True, facts)
+    message = "the execution is parked and needs an operator's attention"
+    return Problem("execution_parked", 502, message, False, False, facts)

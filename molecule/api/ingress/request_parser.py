@@ -1,0 +1,193 @@
+"""Convert a request to a listener into a document with its `$trigger` metadata.
+
+The content type is never guessed. A body is rejected if it is compressed or multipart, or if its
+content type is missing or repeated.
+
+Invariant: the content digest of a request depends on no header other than the content type.
+"""
+
+import hashlib
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, Final
+from urllib.parse import parse_qsl, unquote_to_bytes
+
+import orjson
+from starlette.requests import Request
+
+from molecule.api.http.bodies import parse
+from molecule.api.http.problems import UnsupportedMediaType
+from molecule.component.hmac_signatures import METHOD, PATH
+from molecule.component.triggering import TRIGGER_PROPERTY
+from molecule.model.document import Document
+from molecule.model.encoding import payload
+from molecule.model.errors import InvalidInput
+from molecule.model.naming.ids import DocumentId
+
+_SENSITIVE_HEADERS: Final = frozenset(
+    {"authorization", "proxy-authorization", "cookie", "set-cookie"}
+)
+_FORM: Final = "application/x-www-form-urlencoded"
+_FORM_FIELDS_MAX: Final = 1_000
+_CHARSETS: Final = {"utf-8": "utf-8", "utf8": "utf-8", "us-ascii": "ascii", "iso-8859-1": "latin-1"}
+_TOKEN_CHARACTERS: Final = frozenset("!#$%&'*+-.^_`|~0123456789abcdefghijklmnopqrstuvwxyz")
+
+
+@dataclass(frozen=True, slots=True)
+class ContentType:
+    """The declared type of a body. If `media_type` is empty, the body must be empty too."""
+
+    media_type: str
+    charset: str
+
+
+def path_segments(request: Request, prefix: str) -> list[str]:
+    """Return the decoded path segments after `prefix`, rejecting path traversal."""
+    raw: bytes = request.scope.get("raw_path") or request.scope["path"].encode()
+    below = raw.partition(b"?")[0].removeprefix(prefix.encode())
+    segments = []
+    for part in below.split(b"/"):
+        try:
+            text = unquote_to_bytes(part).decode()
+        except UnicodeDecodeError:
+            raise InvalidInput("the path is not valid UTF-8") from None
+        if text in {".", ".."} or any(
+            character in "/\\" or not character.isprintable() for character in text
+        ):
+            raise InvalidInput(
+                "a path segment must not be . or .. or contain /, \\ or unprintable characters"
+            )
+        segments.append(text)
+    return segments
+
+
+def parse_content_type(request: Request) -> ContentType:
+    """Parse the request's content type. Raises `UnsupportedMediaType`."""
+    encodings = request.headers.getlist("content-encoding")
+    if any(text.strip().lower() not in {"", "identity"} for text in encodings):
+        raise UnsupportedMediaType("content-encoding is not supported; send the body uncompressed")
+    headers = request.headers.getlist("content-type")
+    if len(headers) > 1:
+        raise UnsupportedMediaType("the request has more than one content-type header")
+    if not headers:
+        return ContentType("", "utf-8")
+    head, *parameters = (part.strip().lower() for part in headers[0].split(";"))
+    kind, slash, subtype = head.partition("/")
+    if not (slash and kind and subtype and {*kind, *subtype} <= _TOKEN_CHARACTERS):
+        raise UnsupportedMediaType(
+            "the content-type is not a valid media type such as application/json"
+        )
+    if kind == "multipart":
+        raise UnsupportedMediaType(
+            "multipart bodies are not supported; send the content as a single plain body"
+        )
+    names = [value.strip('"') for name, _, value in _pairs(parameters) if name == "charset"]
+    charset = _CHARSETS.get(names[0] if names else "utf-8")
+    if len(names) > 1 or charset is None or (charset != "utf-8" and is_json(head)):
+        raise UnsupportedMediaType("the charset is not supported; send UTF-8")
+    return ContentType(head, charset)
+
+
+def _pairs(parameters: Sequence[str]) -> list[tuple[str, str, str]]:
+    return [parameter.partition("=") for parameter in parameters]
+
+
+def is_json(media_type: str) -> bool:
+    """Return True for `application/json` and for types that end in `+json`."""
+    return media_type == "application/json" or media_type.endswith("+json")
+
+
+def decode_body(body: bytes, content_type: ContentType) -> Any:
+    """Decode a body as JSON, form fields, text or bytes. Return None if it has no type."""
+    if not content_type.media_type:
+        if body:
+            raise UnsupportedMediaType("a request with a body must have a content-type header")
+        return None
+    if is_json(content_type.media_type):
+        return parse(body, "JSON")
+    if content_type.media_type == _FORM:
+        return _parse_fields(_decode_text(body, content_type.charset))
+    if content_type.media_type.startswith("text/"):
+        return _decode_text(body, content_type.charset)
+    return body
+
+
+def parse_query(request: Request) -> dict[str, Any]:
+    """Return the query parameters. A repeated parameter has a list of values."""
+    return _parse_fields(request.scope.get("query_string", b"").decode("latin-1"))
+
+
+def submission_input(
+    request: Request, *, name: str, path: Mapping[str, str], body: bytes, told: ContentType
+) -> tuple[bytes, str]:
+    """Return the encoded document and the digest that identifies a repeat of this request."""
+    query = parse_query(request)
+    client = request.client
+    facts = {
+        "name": name,
+        "method": request.method,
+        "path": dict(path),
+        "query": query,
+        "headers": _headers(request),
+        "caller": {"address": client.host if client else ""},
+    }
+    document = Document(
+        DocumentId("0"),
+        decode_body(body, told),
+        media_type=told.media_type or "application/json",
+        properties={TRIGGER_PROPERTY: facts},
+    )
+    identity = [request.method, dict(path), query, told.media_type]
+    head = orjson.dumps(identity, option=orjson.OPT_SORT_KEYS)
+    digest = hashlib.sha256(head + b"\0" + body).hexdigest()
+    return payload.encode_documents([document]), digest
+
+
+def _decode_text(body: bytes, charset: str) -> str:
+    try:
+        return body.decode(charset)
+    except UnicodeDecodeError:
+        raise InvalidInput(f"the body is not valid {charset}") from None
+
+
+def _parse_fields(text: str) -> dict[str, Any]:
+    try:
+        pairs = parse_qsl(
+            text, keep_blank_values=True, errors="strict", max_num_fields=_FORM_FIELDS_MAX
+        )
+    except ValueError:
+        message = (
+            f"form and query fields must be valid UTF-8, and at most {_FORM_FIELDS_MAX} are allowed"
+        )
+        raise InvalidInput(message) from None
+    fields: dict[str, Any] = {}
+    for name, text_value in pairs:
+        if name not in fields:
+            fields[name] = text_value
+        elif isinstance(fields[name], list):
+            fields[name].append(text_value)
+        else:
+            fields[name] = [fields[name], text_value]
+    return fields
+
+
+def _headers(request: Request) -> dict[str, str]:
+    return {
+        name: text for name, text in all_headers(request).items() if name not in _SENSITIVE_HEADERS
+    }
+
+
+def all_headers(request: Request) -> dict[str, str]:
+    """Return all headers by lower-case name, including those excluded from documents."""
+    headers: dict[str, str] = {}
+    for name, text in request.headers.items():
+        headers[name] = f"{headers[name]}, {text}" if name in headers else text
+    return headers
+
+
+def signature_inputs(request: Request) -> dict[str, str]:
+    """Return the inputs for signature verification: all headers, the method and the path."""
+    path: bytes = request.scope.get("raw_path") or request.scope["path"].encode()
+    query: bytes = request.scope.get("query_string", b"")
+    target = path.partition(b"?")[0] + (b"?" + query if query else b"")
+    return {**all_headers(request), METHOD: request.method, PATH: target.decode("latin-1")}

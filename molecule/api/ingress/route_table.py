@@ -1,0 +1,134 @@
+"""Match requests to listeners, using a short-lived cache of the node process's routes.
+
+Invariant: a listener that was applied before a request arrived is always found, because a cache
+miss triggers a read of everything committed by then.
+"""
+
+import asyncio
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+import orjson
+
+from molecule.api.http import retry
+from molecule.api.http.api_context import with_definite_errors
+from molecule.api.http.node_client import NodeClient
+from molecule.api.http.problems import MethodNotAllowed
+from molecule.api.http.retry import RetryTiming
+from molecule.config import Limits
+from molecule.model.errors import NotFound
+from molecule.model.naming import http_path
+from molecule.wire.v1.door_pb2 import ReadRequest
+
+
+@dataclass(frozen=True, slots=True)
+class ListenerRoute:
+    """The routing information of one listener, as returned by the node process."""
+
+    environment: str
+    process: str
+    method: str
+    path: str
+    reply: str
+    auth: str
+    timeout_ms: int
+    body_bytes_max: int
+    checked: bool
+    rate_per_ms: int = 0
+    rate_limit: int = 0
+    rate_each: int = 0
+
+
+class RouteTable:
+    """A gateway's cache of listener routes."""
+
+    def __init__(self, node_client: NodeClient, limits: Limits, retry_timing: RetryTiming) -> None:
+        self._node_client = node_client
+        self._limits = limits
+        self._retry_timing = retry_timing
+        self._routes: list[ListenerRoute] = []
+        self._requested_s: float | None = None
+        """The time when the cached routes were requested."""
+        self._fresh_s: float | None = None
+        """The start of the last fresh read. The cache contains everything applied before
+        that time.
+        """
+        self._one = asyncio.Lock()
+        self._refresh_lock = asyncio.Lock()
+
+    async def find(self, method: str, parts: Sequence[str]) -> tuple[ListenerRoute, dict[str, str]]:
+        """Return the listener that matches the method and path segments, and the path parameters.
+
+        Raises `NotFound` if no listener has the path, and `MethodNotAllowed` if only the method
+        differs.
+        """
+        arrived_s = self._retry_timing.now_s()
+        kept_s = self._limits.listeners_kept_ms / 1000
+        if self._requested_s is None:
+            await self._load_fresh(arrived_s)
+        elif arrived_s - self._requested_s > kept_s:
+            await self._refresh(arrived_s)
+        match = self._match(method, parts)
+        if match is None:
+            await self._load_fresh(arrived_s)
+            match = self._match(method, parts)
+        if match is not None:
+            return match
+        allowed = sorted({route.method for route, _ in self._matching_paths(parts)})
+        if allowed:
+            message = f"{method} is not allowed at this path; use {', '.join(allowed)}"
+            raise MethodNotAllowed(message, allowed=", ".join(allowed))
+        raise NotFound("no listener is deployed at this path")
+
+    def invalidate(self) -> None:
+        """Invalidate the cache, so that the next request reloads it."""
+        self._requested_s = None
+
+    def _match(
+        self, method: str, parts: Sequence[str]
+    ) -> tuple[ListenerRoute, dict[str, str]] | None:
+        candidates = [match for match in self._matching_paths(parts) if match[0].method == method]
+        return min(candidates, key=lambda match: http_path.precedence(match[0].path), default=None)
+
+    def _matching_paths(self, parts: Sequence[str]) -> list[tuple[ListenerRoute, dict[str, str]]]:
+        if not parts:
+            return []
+        environment, *rest = parts
+        matched = (
+            (route, http_path.match(route.path, rest))
+            for route in self._routes
+            if route.environment == environment
+        )
+        return [(route, match) for route, match in matched if match is not None]
+
+    async def _load_fresh(self, arrived_s: float) -> None:
+        """Load all routes applied before `arrived_s`. This may wait for a leader."""
+        # One read serves all waiters: a read that started after a request arrived is fresh enough.
+        async with self._one:
+            if self._fresh_s is not None and self._fresh_s > arrived_s:
+                return
+            requested_s = self._retry_timing.now_s()
+            self._routes = await self._read(arrived_s, fresh=True)
+            self._requested_s = self._fresh_s = requested_s
+
+    async def _refresh(self, arrived_s: float) -> None:
+        """Refresh the routes from this node's replica, without waiting behind `_load_fresh`."""
+        async with self._refresh_lock:
+            if self._requested_s is not None and self._requested_s > arrived_s:
+                return
+            requested_s, fresh_s = self._retry_timing.now_s(), self._fresh_s
+            routes = await self._read(arrived_s, fresh=False)
+            if self._fresh_s == fresh_s:  # Otherwise, a fresh read finished meanwhile.
+                self._routes, self._requested_s = routes, requested_s
+
+    async def _read(self, arrived_s: float, *, fresh: bool) -> list[ListenerRoute]:
+        read_request = ReadRequest(resource="listeners", fresh=fresh)
+        # Time spent waiting for the lock counts towards the deadline.
+        until_s = arrived_s + self._limits.door_wait_for_leader_ms / 1000
+        pending = retry.call_with_retries(
+            lambda left_s: self._node_client.read(read_request, timeout_s=left_s),
+            retry_timing=self._retry_timing,
+            within_s=max(0.0, until_s - self._retry_timing.now_s()),
+        )
+        reply = await with_definite_errors(pending)
+        return [ListenerRoute(**item) for item in orjson.loads(reply.json)["items"]]

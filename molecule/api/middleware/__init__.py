@@ -1,0 +1,1 @@
+"""ASGI middleware that wraps every request to the gateway."""

@@ -1,0 +1,1 @@
+"""Endpoints of the REST API, with one module per resource."""

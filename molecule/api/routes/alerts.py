@@ -1,0 +1,84 @@
+"""Serve `/alerts`: list, acknowledge, silence and test the alerts that the leader evaluates."""
+
+from typing import Annotated, Final
+
+from fastapi import APIRouter, Path, Request
+from starlette.responses import Response
+
+from molecule.api.http import query_parameters
+from molecule.api.http.api_context import ApiContext
+from molecule.api.http.openapi import request_body_docs, response_docs
+from molecule.api.http.query_parameters import FRESH, Parameter
+from molecule.api.schemas.alerts import (
+    AcknowledgeBody,
+    AlertPage,
+    AlertShape,
+    SilenceBody,
+    SilencedShape,
+    TakenShape,
+    TestBody,
+    TestedShape,
+)
+
+_SHOW: Final = (FRESH,)
+_LIST: Final = (Parameter("all", "If `true`, include resolved alerts.", "flag"), FRESH)
+Name = Annotated[str, Path(min_length=1, max_length=64, description="Id or name of the alert.")]
+SilenceId = Annotated[str, Path(min_length=1, max_length=64, description="Id of the silence.")]
+
+
+def router(api: ApiContext) -> APIRouter:
+    """Build the router for alerts."""
+    routes = APIRouter(tags=["alerts"])
+
+    @routes.get(
+        "/alerts", **response_docs(AlertPage), openapi_extra=query_parameters.parameter_docs(_LIST)
+    )
+    async def alerts(request: Request) -> Response:
+        """List the firing alerts and the active silences."""
+        return await api.read(request, "alerts", query=_LIST)
+
+    @routes.get(
+        "/alerts/{name}",
+        **response_docs(AlertShape),
+        openapi_extra=query_parameters.parameter_docs(_SHOW),
+    )
+    async def alert(request: Request, name: Name) -> Response:
+        """Get an alert, including the recommended first action."""
+        return await api.read(request, "alert", name=name, query=_SHOW)
+
+    @routes.post(
+        "/alerts/{name}/acknowledge",
+        **response_docs(TakenShape),
+        openapi_extra=request_body_docs(AcknowledgeBody),
+    )
+    async def acknowledge(request: Request, name: Name) -> Response:
+        """Acknowledge an alert, which stops repeat notifications while it keeps firing."""
+        return await api.run_action(
+            request, "alert_acknowledge", name, model=AcknowledgeBody, repeat_unknown=True
+        )
+
+    @routes.post(
+        "/alerts/{name}/silence",
+        **response_docs(SilencedShape),
+        openapi_extra=request_body_docs(SilenceBody),
+    )
+    async def silence(request: Request, name: Name) -> Response:
+        """Silence notifications for alerts with this name for a time. The name `*` matches all."""
+        # Not idempotent: a retry would create a second silence. The same applies to test alerts.
+        return await api.run_action(
+            request, "alert_silence", name, model=SilenceBody, repeat_unknown=False
+        )
+
+    @routes.delete("/alerts/silences/{silence_id}", **response_docs(SilencedShape))
+    async def unsilence(request: Request, silence_id: SilenceId) -> Response:
+        """Remove a silence. Notifications are sent for alerts that are still firing."""
+        return await api.run_action(request, "alert_unsilence", silence_id, repeat_unknown=False)
+
+    @routes.post(
+        "/alerts/test", **response_docs(TestedShape), openapi_extra=request_body_docs(TestBody)
+    )
+    async def test(request: Request) -> Response:
+        """Fire a test alert to check that notifications are delivered."""
+        return await api.run_action(request, "alert_test", model=TestBody, repeat_unknown=False)
+
+    return routes

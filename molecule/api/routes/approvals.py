@@ -1,0 +1,126 @@
+"""Serve `/approvals`: list pending approvals across executions and record decisions."""
+
+from typing import Annotated, Any, Final
+
+from fastapi import APIRouter, Path, Request
+from pydantic import BaseModel, ConfigDict, Field
+from starlette.responses import Response
+
+from molecule.api.http import query_parameters
+from molecule.api.http.api_context import ApiContext
+from molecule.api.http.openapi import request_body_docs, response_docs
+from molecule.api.http.query_parameters import FRESH, PAGE, Parameter
+
+_SHOW: Final = (FRESH,)
+_LIST: Final = (
+    Parameter("environment", "Name of the environment."),
+    Parameter("process", "Name of the process."),
+    *PAGE,
+)
+Name = Annotated[str, Path(min_length=1, max_length=160, description="Id of the approval.")]
+
+
+class DecisionShape(BaseModel):
+    """The decision on an approval: the choice, who made it and when."""
+
+    model_config = ConfigDict(defer_build=True, extra="allow")
+
+    choice: str
+    by: str
+    decided_at_ms: int
+
+
+class ApprovalShape(BaseModel):
+    """An approval: a document that waits for a user's decision.
+
+    Once it is decided, only the ids and `decision` are returned. `show` is the data that the
+    process presents to the approver. `wait_until_ms` is when `on_timeout` applies, or 0 for never.
+    """
+
+    model_config = ConfigDict(defer_build=True, extra="allow")
+
+    id: str
+    execution: str
+    environment: str | None = None
+    process: str | None = None
+    step: str | None = None
+    show: dict[str, Any] | None = None
+    choices: list[str] | None = None
+    asked_at_ms: int | None = None
+    wait_until_ms: int | None = None
+    on_timeout: str | None = None
+    decision: DecisionShape | None
+
+
+class ApprovalPage(BaseModel):
+    """One page of pending approvals, in the order in which their executions were accepted."""
+
+    items: list[ApprovalShape]
+    next: str | None
+
+
+class Taken(BaseModel):
+    """A recorded decision. `repeated` is true if the same decision had already been recorded."""
+
+    model_config = ConfigDict(defer_build=True, extra="allow")
+
+    id: str
+    execution: str
+    choice: str
+    by: str
+    comment: str
+    state: str
+    repeated: bool
+
+
+class DecisionBody(BaseModel):
+    """A decision on an approval."""
+
+    model_config = ConfigDict(defer_build=True, extra="forbid")
+
+    choice: str = Field(
+        min_length=1, max_length=128, description="The decision: one of the approval's `choices`."
+    )
+    comment: str = Field(
+        "", description="Reason for the decision, recorded in the timeline and in the document."
+    )
+
+
+def router(api: ApiContext) -> APIRouter:
+    """Build the router for approvals."""
+    routes = APIRouter(tags=["approvals"])
+
+    @routes.get(
+        "/approvals",
+        **response_docs(ApprovalPage),
+        openapi_extra=query_parameters.parameter_docs(_LIST),
+    )
+    async def approvals(request: Request) -> Response:
+        """List the pending approvals of all executions."""
+        return await api.read(request, "approvals", query=_LIST)
+
+    @routes.get(
+        "/approvals/{approval}",
+        **response_docs(ApprovalShape),
+        openapi_extra=query_parameters.parameter_docs(_SHOW),
+    )
+    async def approval(request: Request, approval: Name) -> Response:
+        """Get a pending approval, or its decision if it has been decided."""
+        return await api.read(request, "approval", name=approval, query=_SHOW)
+
+    @routes.post(
+        "/approvals/{approval}/decision",
+        **response_docs(Taken),
+        openapi_extra=request_body_docs(DecisionBody),
+    )
+    async def decide(request: Request, approval: Name) -> Response:
+        """Decide an approval.
+
+        Repeating the same decision succeeds. A different decision is rejected with the code
+        `decided`.
+        """
+        return await api.run_action(
+            request, "decide", approval, model=DecisionBody, repeat_unknown=True
+        )
+
+    return routes

@@ -1,0 +1,137 @@
+"""Serve `/cluster/backup`, `/cluster/held` and `/cluster/release`: backup and recovery."""
+
+from typing import Annotated, Literal
+
+from fastapi import APIRouter, Path, Request
+from pydantic import BaseModel, ConfigDict, Field
+from starlette.responses import Response
+
+from molecule.api.http.api_context import ApiContext
+from molecule.api.http.openapi import request_body_docs, response_docs
+from molecule.api.schemas.requests import EmptyBody
+
+ProcessName = Annotated[str, Path(min_length=1, max_length=128)]
+
+
+class LetGoBody(BaseModel):
+    """A request to release a process that is held after a restore.
+
+    `assume` says how to treat `once` effects that may have happened before the restore.
+    """
+
+    model_config = ConfigDict(defer_build=True, extra="forbid", frozen=True, strict=True)
+
+    assume: Literal["done", "verify", "repeat"]
+    triggers: bool = Field(False, description="If true, the process's trigger is resumed too.")
+    environment: str = ""
+    reason: str = ""
+
+
+class BackupShape(BaseModel):
+    """The last complete backup. `name` is empty if there is none."""
+
+    name: str
+    node: str
+    index: int
+    size_bytes: int
+    made_at_ms: int
+    verified_at_ms: int
+    log_archived_until_ms: int = Field(
+        description=(
+            "Latest time that a restore can reach by replaying the archived log "
+            "after the backup. 0 means that only the backup itself can be restored."
+        )
+    )
+    under_way: bool = Field(
+        description="Whether the responding node is currently creating a backup."
+    )
+
+
+class HeldExecution(BaseModel):
+    """An execution held after a restore. Steps after its last checkpoint may already have run."""
+
+    execution: str
+    state: str
+    accepted_at_ms: int
+    started_at_ms: int
+    checkpoint: int
+    in_doubt: list[dict[str, str]]
+
+
+class HeldProcess(BaseModel):
+    """A process that is held after a restore, with its held executions."""
+
+    environment: str
+    process: str
+    from_ms: int
+    trigger_on: bool
+    trigger_only: bool = Field(
+        description=(
+            "True if the process's executions were released but its trigger is still held."
+        )
+    )
+    count: int
+    executions: list[HeldExecution]
+    missed: list[int] = Field(
+        description=(
+            "Times in the data-loss window at which the process's schedule would have fired."
+        )
+    )
+
+
+class HeldShape(BaseModel):
+    """The data-loss window of the last restore, and the processes that are still held.
+
+    The numeric fields are 0 if the cluster has never been restored.
+    """
+
+    generation: int
+    cause: str
+    gap_from_ms: int
+    gap_to_ms: int
+    items: list[HeldProcess]
+
+
+class LetGoShape(BaseModel):
+    """The result of releasing a held process. `released` counts the resumed executions."""
+
+    environment: str
+    process: str
+    assume: str
+    triggers: bool
+    released: int
+
+
+def router(api: ApiContext) -> APIRouter:
+    """Build the router for backups and recovery after a restore."""
+    routes = APIRouter(tags=["cluster"])
+
+    @routes.get("/cluster/backup", **response_docs(BackupShape))
+    async def last(request: Request) -> Response:
+        """Get the cluster's last backup."""
+        return await api.run_action(request, "last_backup", repeat_unknown=True)
+
+    @routes.post(
+        "/cluster/backup", **response_docs(BackupShape), openapi_extra=request_body_docs(EmptyBody)
+    )
+    async def backup(request: Request) -> Response:
+        """Start a backup on the responding node. The backup continues after the response."""
+        return await api.run_action(request, "backup", model=EmptyBody, repeat_unknown=False)
+
+    @routes.get("/cluster/held", **response_docs(HeldShape))
+    async def held(request: Request) -> Response:
+        """List the processes and executions that are still held after a restore."""
+        return await api.run_action(request, "held", repeat_unknown=True)
+
+    @routes.post(
+        "/cluster/release/{process}",
+        **response_docs(LetGoShape),
+        openapi_extra=request_body_docs(LetGoBody),
+    )
+    async def release(request: Request, process: ProcessName) -> Response:
+        """Release a process that is held after a restore."""
+        return await api.run_action(
+            request, "release_process", process, model=LetGoBody, repeat_unknown=True
+        )
+
+    return routes

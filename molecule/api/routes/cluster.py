@@ -1,0 +1,60 @@
+"""Serve `/cluster`: the cluster status and failover reports."""
+
+from typing import Annotated, Final
+
+from fastapi import APIRouter, Path, Request
+from starlette.responses import Response
+
+from molecule.api.http import query_parameters
+from molecule.api.http.api_context import ApiContext
+from molecule.api.http.openapi import response_docs
+from molecule.api.http.query_parameters import FRESH
+from molecule.api.schemas.diagnostics import Postmortem, PostmortemPage
+from molecule.api.schemas.responses import ClusterShape
+
+_SHOW: Final = (FRESH,)
+PostmortemName = Annotated[
+    str,
+    Path(
+        min_length=1,
+        max_length=128,
+        description="Id of the failover report: NODE.INCARNATION of the lost node.",
+    ),
+]
+
+
+def router(api: ApiContext) -> APIRouter:
+    """Build the router for the cluster status."""
+    routes = APIRouter()
+
+    @routes.get(
+        "/cluster",
+        tags=["cluster"],
+        **response_docs(ClusterShape),
+        openapi_extra=query_parameters.parameter_docs(_SHOW),
+    )
+    async def cluster(request: Request) -> Response:
+        """Get the cluster status: leader, voters, execution counts and failure tolerance."""
+        return await api.read(request, "cluster", query=_SHOW)
+
+    @routes.get(
+        "/cluster/postmortems",
+        tags=["cluster"],
+        **response_docs(PostmortemPage),
+        openapi_extra=query_parameters.parameter_docs(_SHOW),
+    )
+    async def postmortems(request: Request) -> Response:
+        """List the failover reports for lost nodes, newest first."""
+        return await api.read(request, "postmortems", query=_SHOW)
+
+    @routes.get(
+        "/cluster/postmortems/{postmortem}",
+        tags=["cluster"],
+        **response_docs(Postmortem),
+        openapi_extra=query_parameters.parameter_docs(_SHOW),
+    )
+    async def postmortem(request: Request, postmortem: PostmortemName) -> Response:
+        """Get a failover report: how a node's loss was detected, and its impact."""
+        return await api.read(request, "postmortem", name=postmortem, query=_SHOW)
+
+    return routes

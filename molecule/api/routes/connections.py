@@ -1,0 +1,147 @@
+"""Serve `/connections`: status, connectivity tests and operator overrides."""
+
+from typing import Annotated, Any, Final
+
+import orjson
+from fastapi import APIRouter, Path, Request
+from pydantic import BaseModel, ConfigDict
+from starlette.responses import Response
+
+from molecule.api.http import query_parameters
+from molecule.api.http.api_context import ApiContext
+from molecule.api.http.openapi import request_body_docs, response_docs
+from molecule.api.http.query_parameters import FRESH, PAGE, Parameter
+from molecule.api.schemas.requests import EmptyBody, LeverBody, LimitBody
+from molecule.wire.v1.door_pb2 import ActRequest
+
+_SHOW: Final = (FRESH,)
+_LIST: Final = (Parameter("environment", "Name of the environment."), *PAGE)
+Name = Annotated[str, Path(min_length=1, max_length=128)]
+
+
+class ConnectionShape(BaseModel):
+    """The status of a connection in an environment.
+
+    `breaker_state` is `closed`, `open`, `half_open` or `none`. `levers` lists the active operator
+    overrides.
+    """
+
+    model_config = ConfigDict(defer_build=True, extra="allow")
+
+    environment: str
+    connection: str
+    breaker_state: str
+    breaker: dict[str, Any] | None
+    rate: dict[str, Any] | None
+    at_once: dict[str, Any] | None = None
+    steered: str = ""
+    levers: list[dict[str, Any]] = []
+    waiting: int
+    waiting_first: str
+    let_through: int
+    waited_ms: int
+
+
+class ConnectionPage(BaseModel):
+    """Connections that deployed processes use, by environment and name."""
+
+    model_config = ConfigDict(defer_build=True, extra="allow")
+
+    items: list[ConnectionShape]
+    next: str | None
+
+
+class TestedNode(BaseModel):
+    """The test result from one node. `result` is `ok` or `failed`."""
+
+    model_config = ConfigDict(defer_build=True, extra="allow")
+
+    node: str
+    result: str
+    seen: str
+    error_code: str
+    error: str
+    duration_us: int
+
+
+class TestedPage(BaseModel):
+    """The test results, one per node, ordered by node name."""
+
+    model_config = ConfigDict(defer_build=True, extra="allow")
+
+    items: list[TestedNode]
+    next: str | None
+
+
+def router(api: ApiContext) -> APIRouter:
+    """Build the router for connections."""
+    routes = APIRouter(tags=["connections"])
+
+    @routes.get(
+        "/connections",
+        **response_docs(ConnectionPage),
+        openapi_extra=query_parameters.parameter_docs(_LIST),
+    )
+    async def connections(request: Request) -> Response:
+        """List connections with their circuit breakers and rate limits, by environment and name."""
+        return await api.read(request, "connections", query=_LIST)
+
+    @routes.get(
+        "/connections/{environment}/{connection}",
+        **response_docs(ConnectionShape),
+        openapi_extra=query_parameters.parameter_docs(_SHOW),
+    )
+    async def connection(request: Request, environment: Name, connection: Name) -> Response:
+        """Get a connection, including whether it allows calls and how much work is waiting."""
+        name = f"{environment}/{connection}"
+        return await api.read(request, "connection", name=name, query=_SHOW)
+
+    @routes.post(
+        "/connections/{environment}/{connection}/test",
+        **response_docs(TestedPage),
+        openapi_extra=request_body_docs(EmptyBody),
+    )
+    async def test_connection(request: Request, environment: Name, connection: Name) -> Response:
+        """Test a connection from every node with a minimal, harmless request to its target."""
+        name = f"{environment}/{connection}"
+        return await api.run_action(
+            request, "test_connection", name, model=EmptyBody, repeat_unknown=True
+        )
+
+    _add_overrides(routes, api)
+    return routes
+
+
+def _add_overrides(routes: APIRouter, api: ApiContext) -> None:
+    def add(override: str, doc: str, model: type[BaseModel] = LeverBody) -> None:
+        async def move(request: Request, environment: Name, connection: Name) -> Response:
+            body = await api.small_body(request, model)
+            fields = {"lever": override, **body.model_dump()}
+            name = f"{environment}/{connection}"
+            act_request = ActRequest(action="steer", id=name, json=orjson.dumps(fields))
+            return await api.act(request, act_request, repeat_unknown=True)
+
+        move.__doc__ = doc
+        routes.post(
+            f"/connections/{{environment}}/{{connection}}/{override}",
+            name=f"{override}_connection",
+            **response_docs(ConnectionShape),
+            openapi_extra=request_body_docs(model),
+        )(move)
+
+    add(
+        "pause",
+        "Pause all calls through a connection cluster-wide. Executions wait without "
+        "occupying a worker slot.",
+    )
+    add(
+        "resume",
+        "Resume a paused connection. Waiting executions continue in order, a few at first.",
+    )
+    add("trip", "Open a connection's circuit breaker manually. It stays open until `reset`.")
+    add(
+        "reset",
+        "Close a connection's circuit breaker, however it was opened. Waiting executions "
+        "continue in order, a few at first.",
+    )
+    add("limit", "Override a connection's configured rate limit.", LimitBody)

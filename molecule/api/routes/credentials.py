@@ -1,0 +1,131 @@
+"""Serve `/credentials`: manage connection secrets, whose values are write-only."""
+
+from typing import Annotated, Final, Literal
+
+from fastapi import APIRouter, Path, Request
+from pydantic import BaseModel, ConfigDict, Field
+from starlette.responses import Response
+
+from molecule.api.http import query_parameters
+from molecule.api.http.api_context import ApiContext
+from molecule.api.http.openapi import request_body_docs, response_docs
+from molecule.api.http.query_parameters import FRESH, Parameter
+from molecule.wire.v1.door_pb2 import ActRequest
+
+_LIST: Final = (Parameter("environment", "Name of the environment."), FRESH)
+Name = Annotated[str, Path(min_length=1, max_length=128)]
+
+
+class SetShape(BaseModel):
+    """A credential that was set. `version` increases with every change to any credential."""
+
+    model_config = ConfigDict(defer_build=True, extra="allow")
+
+    environment: str
+    credential: str
+    version: int
+    master_key: str = Field(description="Id of the master key that encrypts the credential.")
+
+
+class CredentialShape(SetShape):
+    """The metadata of a credential. `set_at_ms` is in cluster time."""
+
+    set_at_ms: int
+    actor: str
+
+
+class CredentialPage(BaseModel):
+    """Credentials by environment and name, without their values."""
+
+    items: list[CredentialShape]
+    next: str | None
+
+
+class WrappedShape(BaseModel):
+    """The number of credentials that were re-encrypted, and the master key used."""
+
+    model_config = ConfigDict(defer_build=True, extra="allow")
+
+    master_key: str
+    wrapped: int
+
+
+class CredentialBody(BaseModel):
+    """A request to set a credential. The value never appears in responses, logs or messages."""
+
+    model_config = ConfigDict(defer_build=True, extra="forbid", populate_by_name=True)
+
+    value: str = Field(
+        min_length=1, description="The secret, in the form that the target system expects."
+    )
+    condition: Literal["always", "absent", "present"] = Field(
+        "always",
+        alias="if",
+        description=(
+            "When to set the credential: `always`, only if it is `absent`, or only if it is "
+            "`present`."
+        ),
+    )
+
+
+class WrapBody(BaseModel):
+    """A request to re-encrypt credentials with the current master key."""
+
+    model_config = ConfigDict(defer_build=True, extra="forbid")
+
+    environment: str = Field(
+        "",
+        description="Environment whose credentials are re-encrypted. Empty means all environments.",
+    )
+
+
+def router(api: ApiContext) -> APIRouter:
+    """Build the router for credentials."""
+    routes = APIRouter(tags=["credentials"])
+
+    @routes.get(
+        "/credentials",
+        **response_docs(CredentialPage),
+        openapi_extra=query_parameters.parameter_docs(_LIST),
+    )
+    async def credentials(request: Request) -> Response:
+        """List credentials by environment and name, without their values."""
+        return await api.read(request, "credentials", query=_LIST)
+
+    @routes.put(
+        "/credentials/{environment}/{credential}",
+        **response_docs(SetShape),
+        openapi_extra=request_body_docs(CredentialBody),
+    )
+    async def put(request: Request, environment: Name, credential: Name) -> Response:
+        """Set the value of a credential.
+
+        If the outcome is unknown, check whether the credential changed before retrying.
+        """
+        name = f"{environment}/{credential}"
+        return await api.run_action(
+            request, "credential_set", name, model=CredentialBody, repeat_unknown=False
+        )
+
+    @routes.delete(
+        "/credentials/{environment}/{credential}",
+        **response_docs(CredentialShape),
+        openapi_extra={},
+    )
+    async def delete(request: Request, environment: Name, credential: Name) -> Response:
+        """Delete a credential and return its metadata."""
+        name = f"{environment}/{credential}"
+        return await api.run_action(request, "credential_delete", name, repeat_unknown=False)
+
+    @routes.post(
+        "/credentials/wrap",
+        **response_docs(WrappedShape),
+        openapi_extra=request_body_docs(WrapBody),
+    )
+    async def wrap(request: Request) -> Response:
+        """Re-encrypt credentials with the responding node's first master key."""
+        body = await api.small_body(request, WrapBody)
+        act_request = ActRequest(action="credential_wrap", id=body.environment)
+        return await api.act(request, act_request, repeat_unknown=True)
+
+    return routes

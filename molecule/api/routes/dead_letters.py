@@ -1,0 +1,105 @@
+"""Serve `/deadletters`: list, redrive and discard failed documents."""
+
+from typing import Annotated, Final
+
+import orjson
+from fastapi import APIRouter, Path, Request
+from starlette.responses import Response
+
+from molecule.api.http import bodies, query_parameters
+from molecule.api.http.api_context import ApiContext
+from molecule.api.http.openapi import request_body_docs, response_docs
+from molecule.api.http.query_parameters import FRESH, PAGE, Parameter
+from molecule.api.schemas.dead_letters import DeadLetter, DeadLetterPage
+from molecule.api.schemas.requests import DiscardBody, RedriveBody
+from molecule.wire.v1.door_pb2 import ActRequest
+
+_SHOW: Final = (FRESH,)
+_FILTERS: Final = (
+    Parameter("process", "Name of the process."),
+    Parameter("environment", "Name of the environment."),
+    Parameter("execution", "Id of the execution."),
+    Parameter("error_class", "Error class, such as `data` or `transient.unknown`."),
+    Parameter("error_code", "Error code."),
+    Parameter("state", "State of the dead letter: `open`, `redriven` or `discarded`."),
+    Parameter(
+        "key", "Concurrency key or business key of the execution that produced the dead letter."
+    ),
+    Parameter(
+        "since",
+        "Only documents that failed at or after this time (ISO 8601 with a time zone, or "
+        "Unix milliseconds).",
+        "instant",
+    ),
+    Parameter(
+        "until",
+        "Only documents that failed before this time (ISO 8601 with a time zone, or Unix "
+        "milliseconds).",
+        "instant",
+    ),
+    *PAGE,
+)
+DeadLetterId = Annotated[str, Path(min_length=1, max_length=64)]
+
+
+def router(api: ApiContext) -> APIRouter:
+    """Build the router for dead letters."""
+    routes = APIRouter(tags=["deadletters"])
+
+    @routes.get(
+        "/deadletters",
+        **response_docs(DeadLetterPage),
+        openapi_extra=query_parameters.parameter_docs(_FILTERS),
+    )
+    async def dead_letters(request: Request) -> Response:
+        """List dead letters, newest first."""
+        return await api.read(request, "deadletters", query=_FILTERS)
+
+    @routes.get(
+        "/deadletters/{dead_letter}",
+        **response_docs(DeadLetter),
+        openapi_extra=query_parameters.parameter_docs(_SHOW),
+    )
+    async def dead_letter(request: Request, dead_letter: DeadLetterId) -> Response:
+        """Get a dead letter with its document."""
+        return await api.read(request, "deadletter", name=dead_letter, query=_SHOW)
+
+    _add_actions(routes, api)
+    return routes
+
+
+def _add_actions(routes: APIRouter, api: ApiContext) -> None:
+    limits = api.limits
+
+    @routes.post(
+        "/deadletters/{dead_letter}/discard",
+        **response_docs(DeadLetter),
+        openapi_extra=request_body_docs(DiscardBody),
+    )
+    async def discard(request: Request, dead_letter: DeadLetterId) -> Response:
+        """Discard a dead letter.
+
+        Resolving the last one that holds a concurrency key releases it.
+        """
+        return await api.run_action(
+            request, "discard", dead_letter, model=DiscardBody, repeat_unknown=True
+        )
+
+    @routes.post(
+        "/deadletters/{dead_letter}/redrive",
+        **response_docs(DeadLetter),
+        openapi_extra=request_body_docs(RedriveBody),
+    )
+    async def redrive(request: Request, dead_letter: DeadLetterId) -> Response:
+        """Redrive a dead letter by starting an execution that continues with its document.
+
+        `redriven_as` in the response is the execution's id. Repeating the request returns the same
+        execution.
+        """
+        query_parameters.validate(request, (), limits=limits)
+        body = await bodies.read(
+            request, RedriveBody, limits=limits, limit="submission_body_bytes_max"
+        )
+        fields = orjson.dumps(body.model_dump(exclude_unset=True, by_alias=True))
+        act_request = ActRequest(action="redrive", id=dead_letter, json=fields)
+        return await api.act(request, act_request, repeat_unknown=True)

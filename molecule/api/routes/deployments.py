@@ -1,0 +1,106 @@
+"""Serve `/apply` and `/environments`: deploy and export repository files."""
+
+from pathlib import PurePosixPath
+from typing import Final
+
+import orjson
+from fastapi import APIRouter, Request
+from starlette.responses import Response
+
+from molecule.api.http import bodies, query_parameters
+from molecule.api.http.api_context import ApiContext
+from molecule.api.http.openapi import request_body_docs, response_docs
+from molecule.api.http.query_parameters import FRESH, Parameter
+from molecule.api.routes.processes import ProcessText
+from molecule.api.schemas.requests import ApplyBody, FileInBase64
+from molecule.api.schemas.responses import Applied
+from molecule.api.schemas.versions import ApplyPlanShape, EnvironmentFiles
+from molecule.config import Limits
+from molecule.model.errors import InvalidInput, LimitExceeded
+from molecule.wire.v1.door_pb2 import ActRequest
+
+_APPLY: Final = (
+    Parameter("environment", "Environment to apply the files to. Required."),
+    Parameter(
+        "settings_only",
+        "If `true`, apply only values, addresses and trigger settings. Every process "
+        "keeps its active version.",
+        "flag",
+    ),
+)
+_SHOW: Final = (FRESH,)
+
+
+def router(api: ApiContext) -> APIRouter:
+    """Build the router for deploying and exporting files."""
+    routes = APIRouter(tags=["processes"])
+    limits = api.limits
+
+    @routes.get(
+        "/environments/{environment}/files",
+        **response_docs(EnvironmentFiles),
+        openapi_extra=query_parameters.parameter_docs(_SHOW),
+    )
+    async def files(request: Request, environment: ProcessText) -> Response:
+        """Export the active files of an environment. Applying them again changes nothing."""
+        return await api.read(request, "sources", name=environment, query=_SHOW, by_worker=True)
+
+    async def send_files(request: Request, action: str) -> Response:
+        query = query_parameters.validate(request, _APPLY, limits=limits)
+        environment = query.get("environment", "")
+        if not environment:
+            message = "the environment is required: /api/v1/apply?environment=NAME"
+            raise InvalidInput(message, field="environment")
+        body = await bodies.read(request, ApplyBody, limits=limits, limit="package_bytes_max")
+        act_request = ActRequest(
+            action=action,
+            id=environment,
+            files=_files(body, limits=limits),
+            json=orjson.dumps({"settings_only": query.get("settings_only") == "true"}),
+        )
+        # Versions are identified by content, so applying is idempotent.
+        return await api.act(request, act_request, repeat_unknown=True, by_worker=True)
+
+    async def apply(request: Request) -> Response:
+        """Deploy a repository's files to an environment. Unchanged processes keep their version."""
+        return await send_files(request, "apply")
+
+    # One handler has two paths: `/apply` matches the CLI, and `/processes` names the resource.
+    extra = request_body_docs(ApplyBody, query_parameters.parameter_docs(_APPLY))
+    for path in ("/apply", "/processes"):
+        routes.post(path, **response_docs(Applied), openapi_extra=extra)(apply)
+
+    @routes.post("/apply/plan", **response_docs(ApplyPlanShape), openapi_extra=extra)
+    async def plan(request: Request) -> Response:
+        """Preview the changes, effects and missing prerequisites of applying these files."""
+        return await send_files(request, "plan_apply")
+
+    return routes
+
+
+def _files(body: ApplyBody, *, limits: Limits) -> dict[str, bytes]:
+    if len(body.files) > limits.files_per_package_max:
+        raise LimitExceeded(
+            limit="files_per_package_max",
+            allowed=limits.files_per_package_max,
+            asked=len(body.files),
+        )
+    return {_validate_path(path): _content(path, file) for path, file in body.files.items()}
+
+
+def _validate_path(path: str) -> str:
+    """Return `path` unchanged, or raise `InvalidInput` if it could escape the repository root."""
+    parts = PurePosixPath(path).parts
+    if not parts or path != "/".join(parts) or {".", ".."} & set(parts) or "\\" in path:
+        message = f"files: {path!r} is not a relative path inside the repository"
+        raise InvalidInput(message, field="files")
+    if not path.isprintable():
+        raise InvalidInput(f"files: {path!r} contains unprintable characters", field="files")
+    return path
+
+
+def _content(path: str, file: str | FileInBase64) -> bytes:
+    try:
+        return file.encode() if isinstance(file, str) else file.content
+    except ValueError as error:
+        raise InvalidInput(f"files.{path}: {error}", field=f"files.{path}") from None

@@ -1,0 +1,366 @@
+"""Serve `/executions`: submit, search, inspect, cancel, resolve, release, fail and retry."""
+
+from collections.abc import Mapping, Sequence
+from typing import Annotated, Any, Final
+
+import orjson
+from fastapi import APIRouter, Path, Request
+from starlette.responses import Response
+
+from molecule.api.http import bodies, query_parameters, retry, submissions
+from molecule.api.http.api_context import (
+    ApiContext,
+    json_response,
+    request_caller,
+    with_definite_errors,
+)
+from molecule.api.http.disconnect import cancel_on_disconnect
+from molecule.api.http.openapi import request_body_docs, response_docs
+from molecule.api.http.problems import IDEMPOTENCY_KEYS
+from molecule.api.http.query_parameters import PAGE, WAIT, Parameter
+from molecule.api.http.submissions import SubmissionOutcome, SubmissionTarget
+from molecule.api.schemas.diagnostics import Why
+from molecule.api.schemas.requests import (
+    BatchBody,
+    CancelBody,
+    ReleaseBody,
+    ResolveBody,
+    RetryBody,
+    SubmitBody,
+)
+from molecule.api.schemas.responses import (
+    BatchAnswer,
+    Execution,
+    ExecutionPage,
+    ExecutionResult,
+    Submitted,
+    TimelinePage,
+)
+from molecule.config import Limits
+from molecule.model.errors import InvalidInput, LimitExceeded, Purged
+from molecule.model.runtime.execution_states import ACTIVE
+from molecule.wire.v1.door_pb2 import ActRequest, AwaitReply, AwaitRequest, Submission
+
+_KEY_HEADER: Final = "Idempotency-Key"
+_FRESH: Final = (query_parameters.FRESH,)
+_FILTERS: Final = (
+    Parameter("process", "Name of the process."),
+    Parameter("state", "One or more execution states, separated by commas.", "state"),
+    Parameter("environment", "Name of the environment."),
+    Parameter("key", "Idempotency key of the submission."),
+    Parameter("track.", "Business key: the value of the tracked field NAME."),
+    Parameter(
+        "part_of",
+        "List the child executions (parts) of this execution. Without this filter, they are "
+        "omitted.",
+    ),
+    Parameter(
+        "since",
+        "Only executions accepted at or after this time (ISO 8601 with a time zone, or Unix "
+        "milliseconds).",
+        "instant",
+    ),
+    Parameter(
+        "until",
+        "Only executions accepted before this time (ISO 8601 with a time zone, or Unix "
+        "milliseconds).",
+        "instant",
+    ),
+    *PAGE,
+)
+ExecutionName = Annotated[
+    str, Path(min_length=1, max_length=128, description="Id of the execution.")
+]
+
+
+def router(api: ApiContext) -> APIRouter:
+    """Build the router for executions."""
+    routes = APIRouter(tags=["executions"])
+    _add_submissions(routes, api)
+    _add_reads(routes, api)
+    _add_actions(routes, api)
+    _add_recovery_actions(routes, api)
+    return routes
+
+
+def _add_submissions(routes: APIRouter, api: ApiContext) -> None:
+    limits = api.limits
+
+    @routes.post(
+        "/executions",
+        **response_docs(Submitted, status=202, also={200: Submitted}),
+        openapi_extra=request_body_docs(
+            SubmitBody, query_parameters.parameter_docs((WAIT,), _KEY_HEADER)
+        ),
+    )
+    async def submit(request: Request) -> Response:
+        """Submit an execution.
+
+        Returns 202 when it is accepted. With `wait`, returns 200 if it finishes or is parked in
+        time.
+        """
+        query = query_parameters.validate(request, (WAIT,), limits=limits)
+        key = submissions.request_key(request, limits=limits)
+        body = await bodies.read(
+            request, SubmitBody, limits=limits, limit="submission_body_bytes_max"
+        )
+        item = submissions.build_submission(
+            body.values, key=key, priority=body.priority, limits=limits, expires=body.expires
+        )
+        target = SubmissionTarget(body.process, body.environment, body.version or "")
+        (answer,) = await _submit(request, api, target, [item], query)
+        return _single_response(answer, request)
+
+    @routes.post(
+        "/executions:batch",
+        **response_docs(BatchAnswer, also={207: BatchAnswer}),
+        openapi_extra=request_body_docs(
+            BatchBody, query_parameters.parameter_docs((WAIT,), _KEY_HEADER)
+        ),
+    )
+    async def submit_batch(request: Request) -> Response:
+        """Submit a batch of executions of one process.
+
+        Each submission has its own result. Returns 207 if any was rejected.
+        """
+        query = query_parameters.validate(request, (WAIT,), limits=limits)
+        body = await bodies.read(
+            request, BatchBody, limits=limits, limit="submission_body_bytes_max"
+        )
+        items = _build_batch(body, request.headers.get(_KEY_HEADER), limits=limits)
+        request.scope["state"][IDEMPOTENCY_KEYS] = {
+            "idempotency_keys": [item.idempotency_key for item in items]
+        }
+        target = SubmissionTarget(body.process, body.environment, body.version or "")
+        outcomes = await _submit(request, api, target, items, query)
+        refused = sum(answer.problem is not None for answer in outcomes)
+        content = {
+            "accepted": len(outcomes) - refused,
+            "refused": refused,
+            "results": [answer.to_json() for answer in outcomes],
+        }
+        return json_response(content, status=207 if refused else 200, headers={})
+
+
+def _add_reads(routes: APIRouter, api: ApiContext) -> None:
+    limits = api.limits
+
+    @routes.get(
+        "/executions",
+        **response_docs(ExecutionPage),
+        openapi_extra=query_parameters.parameter_docs(_FILTERS),
+    )
+    async def find(request: Request) -> Response:
+        """List executions, newest first, filtered by process, state, environment, keys and time."""
+        return await api.read(request, "executions", query=_FILTERS)
+
+    @routes.get(
+        "/executions/{execution}",
+        **response_docs(Execution),
+        openapi_extra=query_parameters.parameter_docs(_FRESH),
+    )
+    async def show(request: Request, execution: ExecutionName) -> Response:
+        """Get an execution, including its state, node, attempts and in-doubt effects."""
+        return await api.read(request, "execution", name=execution, query=_FRESH)
+
+    @routes.get(
+        "/executions/{execution}/timeline",
+        **response_docs(TimelinePage),
+        openapi_extra=query_parameters.parameter_docs(PAGE),
+    )
+    async def timeline(request: Request, execution: ExecutionName) -> Response:
+        """List an execution's timeline events, oldest first, including rejected commands."""
+        return await api.read(request, "timeline", name=execution, query=PAGE)
+
+    @routes.get(
+        "/executions/{execution}/why",
+        **response_docs(Why),
+        openapi_extra=query_parameters.parameter_docs(_FRESH),
+    )
+    async def why(request: Request, execution: ExecutionName) -> Response:
+        """Explain an execution's state and placement, with the log index of each decision."""
+        return await api.read(request, "why", name=execution, query=_FRESH)
+
+    @routes.get(
+        "/executions/{execution}/result",
+        **response_docs(ExecutionResult, also={202: ExecutionResult}),
+        openapi_extra=query_parameters.parameter_docs((WAIT,)),
+    )
+    async def result(request: Request, execution: ExecutionName) -> Response:
+        """Get an execution's result.
+
+        Returns 202 while the execution is active. Use `wait` to wait for it to finish.
+        """
+        query = query_parameters.validate(request, (WAIT,), limits=limits)
+        reply = await _wait_for(request, api, execution, wait_ms=query_parameters.wait_ms(query))
+        (ended,) = reply.results
+        if ended.error_code == Purged.code:
+            raise Purged(f"the documents of {execution} were purged", execution=execution)
+        status = 202 if ended.state in ACTIVE else 200
+        content = submissions.result_to_json(ended)
+        content.pop("repeated_key")
+        return json_response(content, status=status, headers={})
+
+
+def _add_actions(routes: APIRouter, api: ApiContext) -> None:
+    limits = api.limits
+
+    @routes.post(
+        "/executions/{execution}/cancel",
+        **response_docs(Execution),
+        openapi_extra=request_body_docs(CancelBody),
+    )
+    async def cancel(request: Request, execution: ExecutionName) -> Response:
+        """Cancel an execution that has not finished."""
+        return await api.run_action(
+            request, "cancel", execution, model=CancelBody, repeat_unknown=False
+        )
+
+    @routes.post(
+        "/executions/{execution}/resolve",
+        **response_docs(Execution),
+        openapi_extra=request_body_docs(ResolveBody),
+    )
+    async def resolve(request: Request, execution: ExecutionName) -> Response:
+        """Resolve an execution's in-doubt effects.
+
+        Each answer is `done`, `not_done`, `fail`, or `ask`, which runs `verify` again.
+        """
+        body = await api.small_body(request, ResolveBody)
+        count = len(body.answers or ())
+        if count > limits.answers_per_resolution_max:
+            raise LimitExceeded(
+                limit="answers_per_resolution_max",
+                allowed=limits.answers_per_resolution_max,
+                asked=count,
+            )
+        fields = body.model_dump(exclude_none=True)
+        act_request = ActRequest(action="resolve", id=execution, json=orjson.dumps(fields))
+        return await api.act(request, act_request, repeat_unknown=False)
+
+
+def _add_recovery_actions(routes: APIRouter, api: ApiContext) -> None:
+    limits = api.limits
+
+    @routes.post(
+        "/executions/{execution}/release",
+        **response_docs(Execution),
+        openapi_extra=request_body_docs(ReleaseBody),
+    )
+    async def release(request: Request, execution: ExecutionName) -> Response:
+        """Resume a quarantined or held execution where it stopped, and reset its crash count."""
+        return await api.run_action(
+            request, "release", execution, model=ReleaseBody, repeat_unknown=False
+        )
+
+    @routes.post(
+        "/executions/{execution}/fail",
+        **response_docs(Execution),
+        openapi_extra=request_body_docs(ReleaseBody),
+    )
+    async def fail(request: Request, execution: ExecutionName) -> Response:
+        """Abandon a parked execution, which ends as FAILED."""
+        return await api.run_action(
+            request, "fail", execution, model=ReleaseBody, repeat_unknown=False
+        )
+
+    @routes.post(
+        "/executions/{execution}/retry",
+        **response_docs(Submitted, status=202, also={200: Submitted}),
+        openapi_extra=request_body_docs(
+            RetryBody, query_parameters.parameter_docs((WAIT,), _KEY_HEADER)
+        ),
+    )
+    async def retry(request: Request, execution: ExecutionName) -> Response:
+        """Retry a finished execution as a new, linked execution with the same input."""
+        query = query_parameters.validate(request, (WAIT,), limits=limits)
+        key = submissions.request_key(request, limits=limits)
+        body = await bodies.read(
+            request, RetryBody, limits=limits, limit="http_small_body_bytes_max"
+        )
+        target = SubmissionTarget("", "", body.version or "", retry_of=execution)
+        item = Submission(idempotency_key=key)
+        (answer,) = await _submit(request, api, target, [item], query)
+        return _single_response(answer, request)
+
+
+async def _submit(
+    request: Request,
+    api: ApiContext,
+    target: SubmissionTarget,
+    items: Sequence[Submission],
+    query: Mapping[str, str],
+) -> list[SubmissionOutcome]:
+    work = submissions.submit(
+        api.door,
+        target,
+        items,
+        caller=request_caller(request),
+        wait_ms=query_parameters.wait_ms(query),
+        retry_timing=api.retry_timing,
+        limits=api.limits,
+    )
+    return await cancel_on_disconnect(request, work)
+
+
+async def _wait_for(
+    request: Request, api: ApiContext, execution: str, *, wait_ms: int
+) -> AwaitReply:
+    within_s = (wait_ms or api.limits.door_wait_for_leader_ms) / 1000
+    slack_s = api.limits.door_answer_ms / 1000
+
+    async def attempt(left_s: float) -> AwaitReply:
+        await_request = AwaitRequest(
+            credentials=request_caller(request).credentials(),
+            executions=[execution],
+            wait_ms=min(wait_ms, int(left_s * 1000)),
+        )
+        return await api.door.wait_for(await_request, timeout_s=left_s + slack_s)
+
+    pending = retry.call_with_retries(attempt, retry_timing=api.retry_timing, within_s=within_s)
+    return await cancel_on_disconnect(request, with_definite_errors(pending))
+
+
+def _build_batch(body: BatchBody, header: str | None, *, limits: Limits) -> list[Submission]:
+    count = len(body.submissions)
+    if count > limits.submissions_per_batch_max:
+        raise LimitExceeded(
+            limit="submissions_per_batch_max",
+            allowed=limits.submissions_per_batch_max,
+            asked=count,
+        )
+    # Item keys are derived from the batch's key, so resending the same batch is idempotent.
+    batch_key = (
+        submissions.parse_or_generate_key(header, limits=limits) if header is not None else None
+    )
+    items: list[Submission] = []
+    seen: set[str] = set()
+    for position, item in enumerate(body.submissions):
+        text = item.idempotency_key
+        if text is None and batch_key is not None:
+            text = f"{batch_key}/{position}"
+        key = submissions.parse_or_generate_key(text, limits=limits)
+        if key in seen:
+            message = (
+                f"submissions.{position}: idempotency key {key} appears more than once in "
+                "this batch"
+            )
+            raise InvalidInput(message, field=f"submissions.{position}.idempotency_key")
+        seen.add(key)
+        items.append(
+            submissions.build_submission(
+                item.values, key=key, priority=body.priority, limits=limits, expires=item.expires
+            )
+        )
+    return items
+
+
+def _single_response(answer: SubmissionOutcome, request: Request) -> Response:
+    if answer.problem is not None:
+        return answer.problem.response(request=request_caller(request).request)
+    content: dict[str, Any] = answer.to_json()
+    headers = {"idempotency-key": answer.idempotency_key}
+    if "durability" not in content:
+        # A volatile execution is usually not recorded, so it has no URL.
+        headers["location"] = f"/api/v1/executions/{content['execution']}"
+    return json_response(content, status=200 if answer.has_ended else 202, headers=headers)

@@ -1,0 +1,82 @@
+"""Serve the `/cluster` routes for join tokens, joining, leaving and leadership transfer."""
+
+from typing import Annotated
+
+from fastapi import APIRouter, Path, Request
+from pydantic import BaseModel
+from starlette.responses import Response
+
+from molecule.api.http.api_context import ApiContext
+from molecule.api.http.openapi import request_body_docs, response_docs
+from molecule.api.schemas.membership import (
+    AdmittedShape,
+    AuthorityShape,
+    JoinedShape,
+    LeftShape,
+    TokenShape,
+    TransferShape,
+)
+from molecule.api.schemas.requests import AdmitBody, JoinBody, LeaveBody, TokenBody, TransferBody
+from molecule.config import NODE_NAME
+
+NodeName = Annotated[str, Path(min_length=1, max_length=64)]
+NewName = Annotated[str, Path(pattern=NODE_NAME)]
+
+
+def router(api: ApiContext) -> APIRouter:
+    """Build the router for cluster membership."""
+    routes = APIRouter(tags=["cluster"])
+
+    async def act(
+        request: Request, action: str, model: type[BaseModel], name: str = ""
+    ) -> Response:
+        # Each of these actions carries a unique name or digest, so it is idempotent.
+        return await api.run_action(request, action, name, model=model, repeat_unknown=True)
+
+    @routes.post(
+        "/cluster/tokens", **response_docs(TokenShape), openapi_extra=request_body_docs(TokenBody)
+    )
+    async def token(request: Request) -> Response:
+        """Create a single-use join token."""
+        return await act(request, "token", TokenBody)
+
+    @routes.post(
+        "/cluster/admit/{node}",
+        **response_docs(AdmittedShape),
+        openapi_extra=request_body_docs(AdmitBody),
+    )
+    async def admit(request: Request, node: NewName) -> Response:
+        """Admit a node that already has a certificate from the cluster's CA."""
+        return await act(request, "admit_node", AdmitBody, node)
+
+    @routes.get("/cluster/authority", **response_docs(AuthorityShape))
+    async def authority(request: Request) -> Response:
+        """Get the cluster's CA certificate. No authentication is required."""
+        return await api.run_action(request, "authority", repeat_unknown=True)
+
+    @routes.post(
+        "/cluster/join", **response_docs(JoinedShape), openapi_extra=request_body_docs(JoinBody)
+    )
+    async def join(request: Request) -> Response:
+        """Redeem a join token for certificates. The joining node then requests the log."""
+        return await act(request, "join", JoinBody)
+
+    @routes.post(
+        "/cluster/leave/{node}",
+        **response_docs(LeftShape),
+        openapi_extra=request_body_docs(LeaveBody),
+    )
+    async def leave(request: Request, node: NodeName) -> Response:
+        """Remove a drained or dead node from the cluster permanently."""
+        return await act(request, "leave", LeaveBody, node)
+
+    @routes.post(
+        "/cluster/transfer",
+        **response_docs(TransferShape),
+        openapi_extra=request_body_docs(TransferBody),
+    )
+    async def transfer(request: Request) -> Response:
+        """Transfer leadership to another voter."""
+        return await act(request, "transfer", TransferBody)
+
+    return routes

@@ -1,0 +1,75 @@
+"""Serve `/nodes`: list, inspect and drain nodes."""
+
+from typing import Annotated, Final
+
+from fastapi import APIRouter, Path, Request
+from starlette.responses import Response
+
+from molecule.api.http import query_parameters
+from molecule.api.http.api_context import ApiContext
+from molecule.api.http.openapi import request_body_docs, response_docs
+from molecule.api.http.query_parameters import FRESH, PAGE
+from molecule.api.schemas.membership import DrainPlanShape
+from molecule.api.schemas.requests import DrainBody, UndrainBody
+from molecule.api.schemas.responses import NodePage, NodeShape
+
+_SHOW: Final = (FRESH,)
+NodeName = Annotated[str, Path(min_length=1, max_length=64)]
+
+
+def router(api: ApiContext) -> APIRouter:
+    """Build the router for nodes."""
+    routes = APIRouter()
+
+    @routes.get(
+        "/nodes",
+        tags=["nodes"],
+        **response_docs(NodePage),
+        openapi_extra=query_parameters.parameter_docs(PAGE),
+    )
+    async def nodes(request: Request) -> Response:
+        """List all nodes, ordered by id."""
+        return await api.read(request, "nodes", query=PAGE)
+
+    @routes.get(
+        "/nodes/{node}",
+        tags=["nodes"],
+        **response_docs(NodeShape),
+        openapi_extra=query_parameters.parameter_docs(_SHOW),
+    )
+    async def node(request: Request, node: NodeName) -> Response:
+        """Get a node, including its identity, load and assignments."""
+        return await api.read(request, "node", name=node, query=_SHOW)
+
+    _add_drain_actions(routes, api)
+    return routes
+
+
+def _add_drain_actions(routes: APIRouter, api: ApiContext) -> None:
+
+    @routes.get("/nodes/{node}/drain-plan", tags=["nodes"], **response_docs(DrainPlanShape))
+    async def drain_plan(request: Request, node: NodeName) -> Response:
+        """Preview the result of draining a node, without changing anything."""
+        return await api.run_action(request, "plan_drain", node, repeat_unknown=True)
+
+    @routes.post(
+        "/nodes/{node}/drain",
+        tags=["nodes"],
+        **response_docs(NodeShape),
+        openapi_extra=request_body_docs(DrainBody),
+    )
+    async def drain(request: Request, node: NodeName) -> Response:
+        """Drain a node: assign it no new work, and move its triggers and executions away."""
+        return await api.run_action(request, "drain", node, model=DrainBody, repeat_unknown=True)
+
+    @routes.post(
+        "/nodes/{node}/undrain",
+        tags=["nodes"],
+        **response_docs(NodeShape),
+        openapi_extra=request_body_docs(UndrainBody),
+    )
+    async def undrain(request: Request, node: NodeName) -> Response:
+        """Let a drained node accept work again."""
+        return await api.run_action(
+            request, "undrain", node, model=UndrainBody, repeat_unknown=True
+        )

@@ -1,0 +1,75 @@
+"""Serve `/routes`: list and test notification routes."""
+
+from typing import Annotated, Any, Final
+
+from fastapi import APIRouter, Path, Request
+from pydantic import BaseModel, ConfigDict
+from starlette.responses import Response
+
+from molecule.api.http import query_parameters
+from molecule.api.http.api_context import ApiContext
+from molecule.api.http.openapi import request_body_docs, response_docs
+from molecule.api.http.query_parameters import FRESH, Parameter
+from molecule.api.routes.connections import TestedPage
+from molecule.api.schemas.requests import EmptyBody
+
+_SHOW: Final = (FRESH,)
+_LIST: Final = (Parameter("environment", "Name of the environment."), FRESH)
+Name = Annotated[str, Path(min_length=1, max_length=128)]
+
+
+class RouteShape(BaseModel):
+    """A notification route, as configured in its environment. Times are in milliseconds."""
+
+    model_config = ConfigDict(defer_build=True, extra="allow")
+
+    environment: str
+    route: str
+    by: str
+    connection: str
+    alerts: list[str]
+    quiet: dict[str, Any] | None
+    last_told_at_ms: int
+
+
+class RoutePage(BaseModel):
+    """All notification routes, by environment and name."""
+
+    model_config = ConfigDict(defer_build=True, extra="allow")
+
+    items: list[RouteShape]
+    next: str | None
+
+
+def router(api: ApiContext) -> APIRouter:
+    """Build the router for notification routes."""
+    paths = APIRouter(tags=["routes"])
+
+    @paths.get(
+        "/routes", **response_docs(RoutePage), openapi_extra=query_parameters.parameter_docs(_LIST)
+    )
+    async def routes(request: Request) -> Response:
+        """List the notification routes and the alerts that each receives."""
+        return await api.read(request, "routes", query=_LIST)
+
+    @paths.get(
+        "/routes/{environment}/{route}",
+        **response_docs(RouteShape),
+        openapi_extra=query_parameters.parameter_docs(_SHOW),
+    )
+    async def route(request: Request, environment: Name, route: Name) -> Response:
+        """Get a notification route, including its last delivery of an active notification."""
+        return await api.read(request, "route", name=f"{environment}/{route}", query=_SHOW)
+
+    @paths.post(
+        "/routes/{environment}/{route}/test",
+        **response_docs(TestedPage),
+        openapi_extra=request_body_docs(EmptyBody),
+    )
+    async def test_route(request: Request, environment: Name, route: Name) -> Response:
+        """Send a test notification through a route. Returns a result for each node that tried."""
+        return await api.run_action(
+            request, "test_route", f"{environment}/{route}", model=EmptyBody, repeat_unknown=False
+        )
+
+    return paths

@@ -1,0 +1,160 @@
+"""Serve `/processes`: inspect, pause, promote and roll back deployed processes."""
+
+from functools import partial
+from typing import Annotated, Final
+
+from fastapi import APIRouter, Path, Request
+from pydantic import BaseModel
+from starlette.responses import Response
+
+from molecule.api.http import query_parameters
+from molecule.api.http.api_context import ApiContext
+from molecule.api.http.openapi import request_body_docs, response_docs
+from molecule.api.http.query_parameters import FRESH, PAGE, Parameter
+from molecule.api.schemas.requests import (
+    LogLevelBody,
+    PauseBody,
+    PromoteBody,
+    RollbackBody,
+    SettleKeyBody,
+    StopBody,
+)
+from molecule.api.schemas.responses import ProcessPage, ProcessShape
+from molecule.api.schemas.versions import Activated, VersionSources
+
+_FILTERS: Final = (Parameter("environment", "Name of the environment."), *PAGE)
+_SHOW: Final = (FRESH,)
+_IDEMPOTENT_ACTIONS: Final = frozenset({"pause", "freeze", "resume", "log_level"})
+"""The actions that are safe to retry, even if other changes happened in between."""
+
+ProcessText = Annotated[str, Path(min_length=1, max_length=256)]
+
+
+def router(api: ApiContext) -> APIRouter:
+    """Build the router for processes."""
+    routes = APIRouter(tags=["processes"])
+    _add_actions(routes, api)
+    _add_versions(routes, api)
+
+    @routes.get(
+        "/processes",
+        **response_docs(ProcessPage),
+        openapi_extra=query_parameters.parameter_docs(_FILTERS),
+    )
+    async def find(request: Request) -> Response:
+        """List the deployed processes, ordered by name."""
+        return await api.read(request, "processes", query=_FILTERS)
+
+    @routes.get(
+        "/processes/{process}",
+        **response_docs(ProcessShape),
+        openapi_extra=query_parameters.parameter_docs(_SHOW),
+    )
+    async def show(request: Request, process: ProcessText) -> Response:
+        """Get a process with its versions."""
+        return await api.read(request, "process", name=process, query=_SHOW)
+
+    @routes.get(
+        "/processes/{process}/versions/{version}",
+        **response_docs(VersionSources),
+        openapi_extra=query_parameters.parameter_docs(_SHOW),
+    )
+    async def version(request: Request, process: ProcessText, version: ProcessText) -> Response:
+        """Get the source files of a version. A prefix of the version's hash is sufficient."""
+        return await api.read(request, "version", name=f"{process}/{version}", query=_SHOW)
+
+    return routes
+
+
+def _add_actions(routes: APIRouter, api: ApiContext) -> None:
+    act = partial(_act, api)
+
+    @routes.post(
+        "/processes/{process}/pause",
+        **response_docs(ProcessShape),
+        openapi_extra=request_body_docs(PauseBody),
+    )
+    async def pause(request: Request, process: ProcessText) -> Response:
+        """Pause a process. Accepted executions wait, and running executions continue."""
+        return await act(request, "pause", process, PauseBody)
+
+    @routes.post(
+        "/processes/{process}/freeze",
+        **response_docs(ProcessShape),
+        openapi_extra=request_body_docs(PauseBody),
+    )
+    async def freeze(request: Request, process: ProcessText) -> Response:
+        """Freeze a process: pause it and halt running executions before their next step.
+
+        The halted executions keep their position.
+        """
+        return await act(request, "freeze", process, PauseBody)
+
+    @routes.post(
+        "/processes/{process}/stop",
+        **response_docs(ProcessShape),
+        openapi_extra=request_body_docs(StopBody),
+    )
+    async def stop(request: Request, process: ProcessText) -> Response:
+        """Stop a process: pause it and interrupt running executions, even during a step.
+
+        The interrupted executions keep their position, or end as CANCELLED if `cancel` is true.
+        """
+        return await act(request, "stop", process, StopBody)
+
+    @routes.post(
+        "/processes/{process}/resume",
+        **response_docs(ProcessShape),
+        openapi_extra=request_body_docs(PauseBody),
+    )
+    async def resume(request: Request, process: ProcessText) -> Response:
+        """Resume a paused process."""
+        return await act(request, "resume", process, PauseBody)
+
+    @routes.post(
+        "/processes/{process}/log-level",
+        **response_docs(ProcessShape),
+        openapi_extra=request_body_docs(LogLevelBody),
+    )
+    async def log_level(request: Request, process: ProcessText) -> Response:
+        """Change the log level of a process on the workers of all nodes, temporarily."""
+        return await act(request, "log_level", process, LogLevelBody)
+
+    @routes.post(
+        "/processes/{process}/settle-key",
+        **response_docs(ProcessShape),
+        openapi_extra=request_body_docs(SettleKeyBody),
+    )
+    async def settle_key(request: Request, process: ProcessText) -> Response:
+        """Release a concurrency key that is held for dead letters, once they are dealt with."""
+        return await act(request, "settle_key", process, SettleKeyBody)
+
+
+def _add_versions(routes: APIRouter, api: ApiContext) -> None:
+    act = partial(_act, api)
+
+    @routes.post(
+        "/processes/{process}/promote",
+        **response_docs(Activated),
+        openapi_extra=request_body_docs(PromoteBody),
+    )
+    async def promote(request: Request, process: ProcessText) -> Response:
+        """Promote the active version of a process from one environment to another."""
+        return await act(request, "promote", process, PromoteBody)
+
+    @routes.post(
+        "/processes/{process}/rollback",
+        **response_docs(Activated),
+        openapi_extra=request_body_docs(RollbackBody),
+    )
+    async def rollback(request: Request, process: ProcessText) -> Response:
+        """Roll a process back to an earlier version. Running executions stay on their version."""
+        return await act(request, "rollback", process, RollbackBody)
+
+
+async def _act(
+    api: ApiContext, request: Request, action: str, process: str, model: type[BaseModel]
+) -> Response:
+    return await api.run_action(
+        request, action, process, model=model, repeat_unknown=action in _IDEMPOTENT_ACTIONS
+    )

@@ -1,0 +1,149 @@
+"""Serve `/tables`: inspect and edit the key tables that `table.*` steps use."""
+
+from typing import Annotated, Any, Final, Literal
+
+import orjson
+from fastapi import APIRouter, Path, Request
+from pydantic import BaseModel, ConfigDict, Field
+from starlette.responses import Response
+
+from molecule.api.http import query_parameters
+from molecule.api.http.api_context import ApiContext
+from molecule.api.http.openapi import request_body_docs, response_docs
+from molecule.api.http.query_parameters import FRESH, PAGE, Parameter
+from molecule.model.errors import InvalidInput
+from molecule.wire.v1.door_pb2 import ActRequest
+
+_SHOW: Final = (FRESH,)
+_LIST: Final = (Parameter("environment", "Name of the environment."), *PAGE)
+Name = Annotated[str, Path(min_length=1, max_length=128)]
+Key = Annotated[
+    str, Path(min_length=1, max_length=4096, description="Key of the row. May contain slashes.")
+]
+
+
+class TableShape(BaseModel):
+    """The statistics of a key table. `unique` lists the names of its secondary unique keys."""
+
+    model_config = ConfigDict(defer_build=True, extra="allow")
+
+    environment: str
+    table: str
+    rows: int
+    unique: list[str]
+
+
+class TablePage(BaseModel):
+    """One page of non-empty key tables, by environment and name."""
+
+    items: list[TableShape]
+    next: str | None
+
+
+class RowShape(BaseModel):
+    """A row of a key table. `changed_at_ms` is in cluster time."""
+
+    model_config = ConfigDict(defer_build=True, extra="allow")
+
+    key: str
+    value: Any
+    unique: dict[str, str]
+    changed_at_ms: int
+
+
+class RowPage(BaseModel):
+    """One page of rows, ordered by key."""
+
+    items: list[RowShape]
+    next: str | None
+
+
+class TableRowBody(BaseModel):
+    """A row to write, and the condition under which it is written."""
+
+    model_config = ConfigDict(defer_build=True, extra="forbid", populate_by_name=True)
+
+    value: Any = Field(description="Value of the row: any JSON value.")
+    unique: dict[str, str] = Field(
+        default_factory=dict,
+        description=(
+            "Secondary unique keys of the row, by name. Each value may belong to at most one row."
+        ),
+    )
+    condition: Literal["always", "absent", "present", "equals"] = Field(
+        "always",
+        alias="if",
+        description=(
+            "When to write the row: `always`, only if it is `absent`, only if it is "
+            "`present`, or only if its value `equals` the field `equals`."
+        ),
+    )
+    equals: Any = Field(
+        None, description="Value that the existing row must have. Used only with `if: equals`."
+    )
+
+
+def router(api: ApiContext) -> APIRouter:
+    """Build the router for key tables."""
+    routes = APIRouter(tags=["tables"])
+    _add_changes(routes, api)
+
+    @routes.get(
+        "/tables", **response_docs(TablePage), openapi_extra=query_parameters.parameter_docs(_LIST)
+    )
+    async def tables(request: Request) -> Response:
+        """List the non-empty key tables, by environment and name."""
+        return await api.read(request, "tables", query=_LIST)
+
+    @routes.get(
+        "/tables/{environment}/{table}",
+        **response_docs(RowPage),
+        openapi_extra=query_parameters.parameter_docs(PAGE),
+    )
+    async def rows(request: Request, environment: Name, table: Name) -> Response:
+        """List the rows of a key table, ordered by key."""
+        return await api.read(request, "rows", name=f"{environment}/{table}", query=PAGE)
+
+    @routes.get(
+        "/tables/{environment}/{table}/{key:path}",
+        **response_docs(RowShape),
+        openapi_extra=query_parameters.parameter_docs(_SHOW),
+    )
+    async def row(request: Request, environment: Name, table: Name, key: Key) -> Response:
+        """Get a row of a key table."""
+        name = f"{environment}/{table}/{key}"
+        return await api.read(request, "row", name=name, query=_SHOW)
+
+    return routes
+
+
+def _add_changes(routes: APIRouter, api: ApiContext) -> None:
+    @routes.put(
+        "/tables/{environment}/{table}/{key:path}",
+        **response_docs(RowShape),
+        openapi_extra=request_body_docs(TableRowBody),
+    )
+    async def put(request: Request, environment: Name, table: Name, key: Key) -> Response:
+        """Write a row if the condition in `if` is met.
+
+        If the outcome is unknown, read the row before retrying.
+        """
+        body = await api.small_body(request, TableRowBody)
+        if ("equals" in body.model_fields_set) != (body.condition == "equals"):
+            raise InvalidInput(
+                "equals: is required with `if: equals` and not allowed otherwise", field="equals"
+            )
+        act_request = ActRequest(
+            action="table_put",
+            id=f"{environment}/{table}/{key}",
+            json=orjson.dumps(body.model_dump(by_alias=True)),
+        )
+        return await api.act(request, act_request, repeat_unknown=False)
+
+    @routes.delete(
+        "/tables/{environment}/{table}/{key:path}", **response_docs(RowShape), openapi_extra={}
+    )
+    async def delete(request: Request, environment: Name, table: Name, key: Key) -> Response:
+        """Delete a row and return its last contents."""
+        name = f"{environment}/{table}/{key}"
+        return await api.run_action(request, "table_delete", name, repeat_unknown=False)

@@ -1,0 +1,123 @@
+"""Serve `/triggers`, and the operator overrides for triggers and queues."""
+
+from typing import Annotated, Final
+
+from fastapi import APIRouter, Path, Request
+from pydantic import BaseModel, ConfigDict
+from starlette.responses import Response
+
+from molecule.api.http import query_parameters
+from molecule.api.http.api_context import ApiContext
+from molecule.api.http.openapi import request_body_docs, response_docs
+from molecule.api.http.query_parameters import FRESH, PAGE, Parameter
+from molecule.api.schemas.requests import LeverBody, RewindBody
+
+_SHOW: Final = (FRESH,)
+_LIST: Final = (Parameter("environment", "Name of the environment."), *PAGE)
+Name = Annotated[str, Path(min_length=1, max_length=256)]
+
+
+class TriggerShape(BaseModel):
+    """The trigger of a deployed process.
+
+    `state` is off, paused, listening, held (after a restore), waiting (for a node), starting,
+    running, failing or unknown.
+    """
+
+    model_config = ConfigDict(defer_build=True, extra="allow")
+
+    environment: str
+    process: str
+    state: str
+    node: str
+    paused: bool
+    paused_by: str
+    pause_reason: str
+
+
+class TriggerPage(BaseModel):
+    """One page of triggers, by environment and process."""
+
+    items: list[TriggerShape]
+    next: str | None
+
+
+class QueueSteered(BaseModel):
+    """The result of a queue action: whether the queue is paused, or how many items were removed."""
+
+    model_config = ConfigDict(defer_build=True, extra="allow")
+
+    environment: str
+    queue: str
+
+
+def router(api: ApiContext) -> APIRouter:
+    """Build the router for triggers and queue actions."""
+    routes = APIRouter(tags=["triggers"])
+
+    @routes.get(
+        "/triggers",
+        **response_docs(TriggerPage),
+        openapi_extra=query_parameters.parameter_docs(_LIST),
+    )
+    async def triggers(request: Request) -> Response:
+        """List the triggers of deployed processes with their status."""
+        return await api.read(request, "triggers", query=_LIST)
+
+    @routes.get(
+        "/triggers/{environment}/{process}",
+        **response_docs(TriggerShape),
+        openapi_extra=query_parameters.parameter_docs(_SHOW),
+    )
+    async def trigger(request: Request, environment: Name, process: Name) -> Response:
+        """Get a trigger, including its node, its status and who paused it."""
+        return await api.read(request, "trigger", name=f"{environment}/{process}", query=_SHOW)
+
+    _add_overrides(routes, api)
+    return routes
+
+
+def _add_overrides(routes: APIRouter, api: ApiContext) -> None:
+    def add(
+        noun: str, verb: str, doc: str, shape: type[BaseModel], model: type[BaseModel] = LeverBody
+    ) -> None:
+        async def move(request: Request, environment: Name, name: Name) -> Response:
+            is_idempotent = verb in ("pause", "resume")
+            return await api.run_action(
+                request,
+                f"{verb}_{noun}",
+                f"{environment}/{name}",
+                model=model,
+                repeat_unknown=is_idempotent,
+            )
+
+        move.__doc__ = doc
+        routes.post(
+            f"/{noun}s/{{environment}}/{{name}}/{verb}",
+            name=f"{verb}_{noun}",
+            **response_docs(shape),
+            openapi_extra=request_body_docs(model),
+        )(move)
+
+    add(
+        "trigger",
+        "pause",
+        "Pause a trigger on all nodes until it is resumed, even across deployments.",
+        TriggerShape,
+    )
+    add(
+        "trigger",
+        "resume",
+        "Resume a paused trigger. Whether it catches up on missed events depends on its type.",
+        TriggerShape,
+    )
+    add("trigger", "fire", "Fire a schedule trigger once, immediately.", TriggerShape)
+    add("trigger", "rewind", "Rewind a trigger to an earlier offset.", TriggerShape, RewindBody)
+    add("queue", "pause", "Pause delivery from a queue. New items are still stored.", QueueSteered)
+    add("queue", "resume", "Resume delivery from a paused queue.", QueueSteered)
+    add(
+        "queue",
+        "purge",
+        "Permanently delete all items of a queue that no execution has taken.",
+        QueueSteered,
+    )

@@ -1,0 +1,516 @@
+"""Define the request body models, which reject unknown fields.
+
+Both validation and the OpenAPI document use these models.
+"""
+
+import base64
+import binascii
+from typing import Annotated, Any, Final, Literal, Self
+
+from pydantic import BaseModel, ConfigDict, Field, model_validator
+
+from molecule.model.settings.gate_policy import RATE_LIMIT_MAX, RATE_PER_MS_MAX
+
+Text = Annotated[str, Field(max_length=256)]
+Name = Annotated[str, Field(min_length=1, max_length=256)]
+Priority = Annotated[int, Field(ge=0, le=9)]
+VersionText = Annotated[str, Field(pattern=r"^[0-9a-f]{6,64}$")]
+
+_YEAR_MS: Final = 365 * 86_400_000
+
+
+class _Request(BaseModel):
+    model_config = ConfigDict(defer_build=True, extra="forbid", frozen=True, strict=True)
+
+
+class _Input(_Request):
+    input: Any = Field(None, description="Value of a single input document.")
+    documents: list[Any] | None = Field(
+        None,
+        description=(
+            "Values of several input documents, in order. Cannot be combined with `input`."
+        ),
+    )
+
+    expires: Text = Field(
+        "",
+        description=(
+            "Latest start time: a duration after acceptance, such as `10m`, or an "
+            "ISO 8601 timestamp with a time zone. An execution that has not started "
+            "by then ends as FAILED with the code `expired`."
+        ),
+    )
+
+    @model_validator(mode="after")
+    def _check_exclusive_fields(self) -> Self:
+        if {"input", "documents"} <= self.model_fields_set:
+            message = "send either input (one document) or documents (many), not both"
+            raise ValueError(message)
+        return self
+
+    @property
+    def values(self) -> list[Any]:
+        """One value per input document; empty if the caller sent neither field."""
+        if self.documents is not None:
+            return self.documents
+        return [self.input] if "input" in self.model_fields_set else []
+
+
+class SubmitBody(_Input):
+    """A request to start one execution."""
+
+    process: Name
+    environment: Text = Field(
+        "",
+        description=(
+            "Name of the environment. May be empty if the process is deployed in only one."
+        ),
+    )
+    version: VersionText | None = Field(
+        None, description=("Content hash of the process version. Defaults to the active version.")
+    )
+    priority: Priority = Field(
+        0,
+        description=(
+            "Priority from 1 to 9, where higher runs first. 0 uses the process's priority."
+        ),
+    )
+
+
+class DryRunBody(_Input):
+    """The input of a dry run, and the mock responses that replace external calls."""
+
+    environment: Text = Field(
+        "",
+        description=(
+            "Name of the environment. May be empty if the process is deployed in only one."
+        ),
+    )
+    version: VersionText | None = Field(
+        None, description=("Content hash of the process version. Defaults to the active version.")
+    )
+    answers: dict[str, Any] | None = Field(
+        None, description="Mock responses by step, in the same format as in test cases."
+    )
+    signals: list[dict[str, Any]] | None = Field(
+        None, description="Signals to deliver to `await` steps."
+    )
+    tables: dict[str, dict[str, Any]] | None = Field(
+        None, description="Rows to use instead of the real rows of key tables, by table."
+    )
+    trigger: Any = Field(None, description="Value of `$trigger` in expressions.")
+    at: Text | int | None = Field(
+        None,
+        description=("Simulated time for `$now()`, as an ISO 8601 timestamp or Unix milliseconds."),
+    )
+
+
+class BatchItem(_Input):
+    """One submission in a batch."""
+
+    idempotency_key: str | None = None
+
+
+class BatchBody(_Request):
+    """A batch of submissions to one process. Each is accepted or rejected separately."""
+
+    process: Name
+    environment: Text = ""
+    version: VersionText | None = None
+    priority: Priority = 0
+    submissions: Annotated[list[BatchItem], Field(min_length=1)]
+
+
+class CancelBody(_Request):
+    """A request to cancel an execution. The reason is shown in its timeline."""
+
+    reason: str = ""
+
+
+class EmptyBody(_Request):
+    """An empty JSON object: `{}`."""
+
+
+class DrainBody(_Request):
+    """A request to drain a node."""
+
+    timeout_ms: int | None = Field(
+        None,
+        ge=0,
+        description=(
+            "How long executions may keep running to reach a point where they can stop. "
+            "Defaults to the limit `drain_ms_default`."
+        ),
+    )
+    reason: str = Field(
+        "", description="Reason for the change, shown in `molecule cluster changes`."
+    )
+
+
+class UndrainBody(_Request):
+    """A request to let a drained node accept work again."""
+
+    reason: str = Field(
+        "", description="Reason for the change, shown in `molecule cluster changes`."
+    )
+
+
+class ReleaseBody(_Request):
+    """A request to release or fail a parked execution. The reason is shown in its timeline."""
+
+    reason: str = ""
+
+
+class RetryBody(_Request):
+    """A request to retry a finished execution."""
+
+    version: VersionText | None = Field(
+        None, description=("Content hash of the process version. Defaults to the active version.")
+    )
+
+
+class PauseBody(_Request):
+    """A request to pause, freeze or resume a process."""
+
+    environment: Text = Field(
+        "",
+        description=(
+            "Name of the environment. May be empty if the process is deployed in only one."
+        ),
+    )
+    reason: str = ""
+
+
+class LogLevelBody(PauseBody):
+    """A request to change the workers' log level for a process temporarily."""
+
+    level: Literal["debug", "info", "warning", "error", "off"] = Field(
+        description=(
+            "Log level for the process. `off` removes the override and restores the "
+            "nodes' configured level."
+        )
+    )
+    for_ms: int = Field(
+        600_000,
+        ge=1_000,
+        le=86_400_000,
+        description="How long the log level applies before it reverts.",
+    )
+
+
+class StopBody(PauseBody):
+    """A request to stop a process immediately."""
+
+    cancel: bool = Field(
+        False,
+        description=(
+            "If true, running executions end as CANCELLED. Otherwise they keep their "
+            "position and can resume."
+        ),
+    )
+
+
+class RewindBody(_Request):
+    """A request to rewind a trigger to an earlier offset."""
+
+    to: str = Field(
+        min_length=1,
+        description=(
+            "Offset to rewind to: a timestamp for a schedule, or a watermark value "
+            "or `beginning` for `sql.watch`."
+        ),
+    )
+    reason: str = ""
+
+
+class MaintenanceBody(_Request):
+    """A request to change the cluster's maintenance mode.
+
+    With `accept`, new work is accepted but not started. With `refuse`, it is rejected. `off` ends
+    maintenance.
+    """
+
+    mode: Literal["accept", "refuse", "off"]
+    for_ms: int = Field(
+        0,
+        ge=0,
+        le=_YEAR_MS,
+        description=("How long maintenance lasts. With 0, it lasts until an operator ends it."),
+    )
+    reason: str = ""
+
+
+class BulkBody(_Request):
+    """A request to apply an action to all executions or dead letters that match a filter."""
+
+    action: Literal["cancel", "retry", "resolve", "release", "fail", "redrive", "discard"]
+    filter: dict[str, str] = Field(
+        description=(
+            "Selects the items. Keys: process, environment, state, step, error, key, "
+            "execution, since and until (Unix milliseconds)."
+        )
+    )
+    plan: bool = Field(
+        False,
+        description=(
+            "If true, only report the number of matching items and the possible consequences."
+        ),
+    )
+    rate: str = Field(
+        "", description=("Maximum rate at which items are processed, such as `10/s` or `100/m`.")
+    )
+    max: int | None = Field(
+        None, ge=1, description="Maximum number of items to process. The oldest are chosen."
+    )
+    reason: str = ""
+    options: dict[str, Any] = Field(
+        default_factory=dict,
+        description=(
+            "Options of the action: `answer` for resolve, `version` for retry and "
+            "redrive, and `from` for redrive."
+        ),
+    )
+    id: str = Field(
+        "",
+        max_length=100,
+        description=(
+            "Idempotency key of the bulk action. A request with the same id refers to "
+            "the same action."
+        ),
+    )
+
+
+class LeverBody(_Request):
+    """The reason for an operator action, such as pausing a connection, trigger or queue."""
+
+    reason: str = ""
+
+
+class LimitBody(LeverBody):
+    """A request to override a connection's configured rate limit."""
+
+    limit: int = Field(
+        ge=0,
+        le=RATE_LIMIT_MAX,
+        description=("Maximum number of calls per `per_ms`. 0 restores the configured rate limit."),
+    )
+    per_ms: int = Field(
+        1_000, ge=1, le=RATE_PER_MS_MAX, description="Length of the time window for `limit`."
+    )
+
+
+class PromoteBody(_Request):
+    """A request to promote a process's active version from one environment to another."""
+
+    from_environment: Name
+    environment: Name = Field(description="Environment in which the version becomes active.")
+    version: VersionText | None = Field(
+        None,
+        description=(
+            "Expected active version in `from_environment`. The request is rejected "
+            "if a different one is active."
+        ),
+    )
+    instead_of: VersionText | None = Field(
+        None,
+        description=(
+            "Expected active version in `environment`. The request is rejected if a "
+            "different one is active."
+        ),
+    )
+    reason: str = Field(
+        "", description="Reason for the change, shown in `molecule cluster changes`."
+    )
+
+
+class RollbackBody(_Request):
+    """A request to roll a process back to an earlier version."""
+
+    environment: Text = Field(
+        "",
+        description=(
+            "Name of the environment. May be empty if the process is deployed in only one."
+        ),
+    )
+    version: VersionText | None = Field(
+        None,
+        description=("Stored version to roll back to. Defaults to the previously active version."),
+    )
+    instead_of: VersionText | None = Field(
+        None,
+        description=(
+            "Expected active version. The request is rejected if a different one is active."
+        ),
+    )
+    reason: str = Field(
+        "", description="Reason for the change, shown in `molecule cluster changes`."
+    )
+
+
+class SettleKeyBody(_Request):
+    """A request to release a concurrency key whose dead letters have been dealt with."""
+
+    concurrency_key: Annotated[str, Field(min_length=1, max_length=256)]
+    environment: Text = Field(
+        "",
+        description=(
+            "Name of the environment. May be empty if the process is deployed in only one."
+        ),
+    )
+
+
+class DiscardBody(_Request):
+    """A request to discard a dead letter, with the reason."""
+
+    reason: Annotated[str, Field(min_length=1)]
+
+
+class RedriveBody(_Request):
+    """A request to redrive a dead letter."""
+
+    document: Any = Field(
+        None,
+        description=("Replacement value for the document. It is stored alongside the original."),
+    )
+    from_: Text = Field(
+        "",
+        alias="from",
+        description=(
+            "Path of the step to start at, or `/` for the first step. Defaults to "
+            "the step that had the document when it failed."
+        ),
+    )
+    version: VersionText | None = Field(
+        None, description=("Content hash of the process version. Defaults to the active version.")
+    )
+    repeat: bool = Field(
+        False, description=("If true, allow `once` effects to run a second time for this document.")
+    )
+    reason: str = ""
+    plan: bool = Field(
+        False,
+        description=(
+            "If true, change nothing and describe what would happen in the response's `plan` field."
+        ),
+    )
+
+
+class PurgeBody(_Request):
+    """A request to purge data of finished executions. With `plan`, the data is only counted."""
+
+    classes: list[Name] = Field(
+        [],
+        max_length=16,
+        description=(
+            "Retention classes to purge: `completed_documents`, `failed_documents`, "
+            "`timelines` or `history`. An empty list means all."
+        ),
+    )
+    older_than_ms: Annotated[int, Field(ge=0)] | None = Field(
+        None,
+        description=(
+            "Purge only executions that finished longer ago than this. Defaults to "
+            "each class's retention period."
+        ),
+    )
+    plan: bool = False
+
+
+NodeId = Annotated[str, Field(pattern=r"^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$")]
+Pem = Annotated[str, Field(min_length=1, max_length=16_384)]
+
+
+class TokenBody(_Request):
+    """A request to create a join token, which admits one node."""
+
+    role: Literal["voter"] = "voter"
+    lifetime_ms: int | None = Field(
+        None,
+        gt=0,
+        description=(
+            "How long the join token is valid. Defaults to the limit `join_token_ms_default`."
+        ),
+    )
+
+
+class AdmitBody(_Request):
+    """A request to admit a node that already has a certificate."""
+
+    role: Literal["voter"] = "voter"
+
+
+class JoinBody(_Request):
+    """A request to join the cluster, with the join token's secret and the node's CSRs."""
+
+    cluster: Name
+    secret: Name
+    node: NodeId
+    role: Literal["voter"] = "voter"
+    addresses: Annotated[list[Name], Field(max_length=16)] = []
+    node_request: Pem
+    gateway_request: Pem
+
+
+class LeaveBody(_Request):
+    """A request to remove a node from the cluster permanently."""
+
+    dead: bool = Field(
+        False, description="Set to true if the node is permanently lost or never joined."
+    )
+
+
+class TransferBody(_Request):
+    """A request to transfer leadership."""
+
+    to: Text = Field(
+        "",
+        description=(
+            "Voter to transfer leadership to. If empty, the most up-to-date voter is chosen."
+        ),
+    )
+
+
+class AnswerBody(_Request):
+    """An operator's resolution of one in-doubt effect."""
+
+    effect: Annotated[str, Field(min_length=1, max_length=1024)] = Field(
+        description="Effect key, as listed in the execution's `doubts`."
+    )
+    answer: Literal["done", "not_done", "fail", "ask"]
+
+
+class ResolveBody(_Request):
+    """Resolutions for an execution's in-doubt effects, either individually or one for all."""
+
+    answers: list[AnswerBody] | None = None
+    all: Literal["done", "not_done", "fail", "ask"] | None = None
+    reason: str = ""
+
+    @model_validator(mode="after")
+    def _check_exclusive_fields(self) -> Self:
+        if (self.answers is None) == (self.all is None):
+            message = (
+                "send either answers (one per effect) or all (one answer for every in-doubt effect)"
+            )
+            raise ValueError(message)
+        return self
+
+
+class FileInBase64(_Request):
+    """A base64-encoded file, for content that is not UTF-8 text."""
+
+    base64: str
+
+    @property
+    def content(self) -> bytes:
+        """The decoded bytes. Raises `ValueError` if the base64 is invalid."""
+        try:
+            return base64.b64decode(self.base64, validate=True)
+        except binascii.Error as error:
+            raise ValueError(str(error)) from None
+
+
+class ApplyBody(_Request):
+    """The files of a process repository, by path relative to its root."""
+
+    files: dict[str, str | FileInBase64] = Field(min_length=1)

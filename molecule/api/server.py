@@ -1,0 +1,233 @@
+"""Run the HTTPS server: TLS 1.3 only, with limits on headers and idle clients.
+
+The application does not depend on this module.
+
+Invariant: the server never responds in plaintext.
+"""
+
+import asyncio
+import contextlib
+import os
+import socket
+import ssl
+from collections.abc import Generator, Iterator
+from typing import Any, Final
+
+import uvicorn
+from starlette.types import ASGIApp
+from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
+
+from molecule.config import Limits, TlsFiles
+from molecule.model.errors import InvalidConfig
+
+_BACKLOG: Final = 1024
+_PORT_MAX: Final = 65_535
+
+
+def bind(address: str, *, setting: str) -> socket.socket:
+    """Return a socket listening on `host:port`. Raises `InvalidConfig` naming `setting`."""
+    host, _, port = address.rpartition(":")
+    if not host or not port.isdecimal() or int(port) > _PORT_MAX:
+        message = f"{setting}: {address!r} is not in the form host:port, such as 127.0.0.1:7443"
+        raise InvalidConfig(message, setting=setting)
+    family = socket.AF_INET6 if ":" in host else socket.AF_INET
+    try:
+        listening = socket.create_server(
+            (host.strip("[]"), int(port)), family=family, backlog=_BACKLOG
+        )
+    except OSError as error:
+        reason = os.strerror(error.errno) if error.errno and error.errno > 0 else str(error)
+        message = (
+            f"{setting}: cannot listen on {address}: {reason}; free the port or set "
+            f"{setting} (MOLECULE_{setting.upper()}) to a different address"
+        )
+        raise InvalidConfig(message, setting=setting, errno=error.errno) from None
+    listening.setblocking(False)
+    return listening
+
+
+def tls_context(files: TlsFiles, *, setting: str) -> ssl.SSLContext:
+    """Return a TLS 1.3 server context. Clients authenticate by API token, not by certificate."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.minimum_version = ssl.TLSVersion.TLSv1_3
+    try:
+        context.load_cert_chain(files.certificate, files.key)
+    except OSError as error:
+        reason = error.strerror or str(error)
+        message = (
+            f"{setting}: certificate {files.certificate} with key {files.key} "
+            f"cannot be used: {reason}"
+        )
+        raise InvalidConfig(message, setting=setting) from None
+    return context
+
+
+def create_server(app: ASGIApp, context: ssl.SSLContext, *, limits: Limits) -> "GatewayServer":
+    """Create the HTTP server for one listening socket. Run it with `serve(sockets=[...])`."""
+    return GatewayServer(
+        uvicorn.Config(
+            app,
+            loop="none",
+            http=_protocol_with_limits(limits),
+            ws="none",
+            lifespan="off",
+            log_config=None,
+            access_log=False,
+            proxy_headers=False,
+            server_header=False,
+            timeout_keep_alive=max(1, limits.http_idle_ms_max // 1000),
+            timeout_graceful_shutdown=max(1, limits.http_stop_ms_max // 1000),
+            ssl_context_factory=lambda _config, _default: context,
+        )
+    )
+
+
+class GatewayServer(uvicorn.Server):
+    """A uvicorn server that leaves signal handling and the exit code to the gateway's main."""
+
+    @contextlib.contextmanager
+    def capture_signals(self) -> Generator[None, None, None]:
+        """Install no signal handlers."""
+        yield
+
+    def stop(self) -> None:
+        """Stop accepting connections, and give open requests `http_stop_ms_max` to finish."""
+        self.should_exit = True
+
+    def bound_addresses(self) -> Iterator[tuple[str, int]]:
+        """Yield the host and port of each listening socket, once the server has started."""
+        for server in self.servers:
+            for sock in server.sockets:
+                yield sock.getsockname()[:2]
+
+
+class _LimitedHttpProtocol(HttpToolsProtocol):
+    """Uvicorn's HTTP protocol, with added limits on header size and slow clients.
+
+    Uvicorn alone accepts headers of any size and waits for them indefinitely. This class also
+    closes the connection of a client that is idle or that stops reading its response, which would
+    otherwise hold a request slot forever.
+    """
+
+    bytes_max: int
+    within_s: float
+    idle_s: float
+
+    _read_timer: Any = None
+    _write_timer: Any = None
+    _is_in_head = False
+    _is_request_complete = True
+    _made_progress = False
+    _error_message = ""
+    _head_bytes = 0
+    """Bytes received since the request started or since the last body data, to limit
+    trailers too.
+    """
+
+    def connection_made(self, transport: Any) -> None:
+        super().connection_made(transport)
+        self._start_header_timer()
+
+    def data_received(self, data: bytes) -> None:
+        self._made_progress = False
+        super().data_received(data)
+        if self._is_request_complete or self._made_progress:
+            return
+        self._head_bytes += len(data)
+        if self._head_bytes <= self.bytes_max or self.transport.is_closing():
+            return
+        if self._is_in_head:
+            self.send_400_response("The request headers are too large.")
+        else:
+            self.transport.close()  # A response may already have been sent.
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        self._cancel_read_timer()
+        self._cancel_write_timer()
+        super().connection_lost(exc)
+
+    def on_message_begin(self) -> None:
+        super().on_message_begin()
+        self._is_in_head, self._is_request_complete, self._head_bytes = True, False, 0
+        self._cancel_read_timer()
+        self._start_header_timer()
+
+    def on_headers_complete(self) -> None:
+        self._is_in_head, self._made_progress, self._head_bytes = False, True, 0
+        self._cancel_read_timer()
+        if self.parser.should_upgrade() and any(
+            _announces_body(*header) for header in self.headers
+        ):
+            # The parser would treat this request as empty and its body as the next request.
+            self._error_message = "A request with a body must not have an Upgrade header."
+            raise ValueError(self._error_message)  # Aborts parsing.
+        super().on_headers_complete()
+
+    def send_400_response(self, msg: str) -> None:
+        super().send_400_response(self._error_message or msg)
+
+    def on_body(self, body: bytes) -> None:
+        self._made_progress, self._head_bytes = True, 0
+        super().on_body(body)
+
+    def on_message_complete(self) -> None:
+        self._is_request_complete = True
+        super().on_message_complete()
+        self._start_idle_timer()
+
+    def on_response_complete(self) -> None:
+        super().on_response_complete()
+        if not self._is_request_complete:
+            self._start_idle_timer()
+
+    def _start_idle_timer(self) -> None:
+        """Limit how long a client may keep sending after its response, which uvicorn does not."""
+        if self.cycle.response_complete:
+            self._cancel_read_timer()
+            self._read_timer = self.loop.call_later(self.idle_s, self.transport.close)
+
+    def pause_writing(self) -> None:
+        super().pause_writing()
+        self._cancel_write_timer()
+        self._start_write_timer()
+
+    def resume_writing(self) -> None:
+        self._cancel_write_timer()
+        super().resume_writing()
+
+    def _start_write_timer(self) -> None:
+        left = self.transport.get_write_buffer_size()
+        self._write_timer = self.loop.call_later(self.idle_s, self._check_write_progress, left)
+
+    def _check_write_progress(self, before: int) -> None:
+        if self.transport.get_write_buffer_size() >= before:
+            self.transport.abort()
+        else:
+            self._start_write_timer()
+
+    def _cancel_write_timer(self) -> None:
+        if self._write_timer is not None:
+            self._write_timer.cancel()
+            self._write_timer = None
+
+    def _start_header_timer(self) -> None:
+        if self._read_timer is None:
+            self._read_timer = self.loop.call_later(self.within_s, self.transport.close)
+
+    def _cancel_read_timer(self) -> None:
+        if self._read_timer is not None:
+            self._read_timer.cancel()
+            self._read_timer = None
+
+
+def _announces_body(name: bytes, value: bytes) -> bool:
+    return name == b"transfer-encoding" or (name == b"content-length" and value.strip(b" 0") != b"")
+
+
+def _protocol_with_limits(limits: Limits) -> type[asyncio.Protocol]:
+    class Bounded(_LimitedHttpProtocol):
+        bytes_max = limits.http_header_bytes_max
+        within_s = limits.http_header_ms_max / 1000
+        idle_s = limits.http_idle_ms_max / 1000
+
+    return Bounded

@@ -1,0 +1,1 @@
+"""Commands that create, lint, test, compare and deploy processes."""

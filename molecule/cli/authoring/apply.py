@@ -1,0 +1,146 @@
+"""The `molecule apply` command: deploy a process repository to one environment."""
+
+import base64
+from pathlib import Path
+from typing import Annotated, Any, Final
+
+from cyclopts import Parameter
+
+from molecule.cli.authoring import plan_output
+from molecule.cli.client import output, repository_files
+from molecule.cli.client.api_client import REPOSITORY_TIMEOUT_S, ApiRequest
+from molecule.cli.client.failures import ExitCode, Failure
+from molecule.cli.client.options import SHARED, CommonOptions
+
+_FOLDERS: Final = ("processes", "connections", "tables", "functions")
+_COLUMNS: Final = ("process", "version", "trigger")
+
+
+def apply(
+    *,
+    file: Annotated[
+        Path,
+        Parameter(
+            name=["--file", "-f"],
+            help=(
+                "Repository folder, containing processes/ and environments/, and optionally "
+                "connections/, tables/ and functions/."
+            ),
+        ),
+    ],
+    environment: Annotated[
+        str, Parameter(help="Environment to deploy to, defined by a file in environments/.")
+    ],
+    plan: Annotated[
+        bool,
+        Parameter(
+            help=(
+                "Show what would change, which systems would be affected and what is "
+                "missing, without deploying. Exits with 4 if there are changes, and 0 if "
+                "there are none."
+            )
+        ),
+    ] = False,
+    settings_only: Annotated[
+        bool,
+        Parameter(
+            help=(
+                "Deploy only the environment's values, addresses and trigger settings. Every "
+                "process stays on its current version."
+            )
+        ),
+    ] = False,
+    shared: CommonOptions = SHARED,
+) -> int:
+    """Deploy the processes in a folder to one environment."""
+    files = collect_files(file, environment)
+    call = ApiRequest(
+        f"{'plan to ' if plan else ''}apply {file} to {environment}",
+        "POST",
+        f"/api/v1/apply{'/plan' if plan else ''}",
+        query={"environment": environment} | ({"settings_only": "true"} if settings_only else {}),
+        body={"files": files},
+        wait_s=REPOSITORY_TIMEOUT_S,
+    )
+    with shared.cluster() as cluster:
+        try:
+            answer = cluster.request(call)
+        except Failure as failure:
+            if failure.problem and failure.code is ExitCode.OUTCOME_UNKNOWN:
+                failure.then = (
+                    "retry the command; changes that were already applied are not repeated"
+                )
+            raise
+    if plan:
+        return plan_output.show(answer.value, form=shared.output)
+    for warning in answer.value.get("warnings", ()):
+        output.print_status(f"warning: {warning}")
+    if settings_only:
+        output.print_status(
+            f"updated the settings of {environment}; every process stays on its current version"
+        )
+    if shared.output != "table":
+        output.show(answer.value, form=shared.output)
+    elif answer.value["processes"] or not settings_only:
+        rows = [{**entry, "trigger": _trigger_state(entry)} for entry in answer.value["processes"]]
+        output.print_table(rows, _COLUMNS)
+    _warn_disabled_triggers(answer.value["processes"], environment)
+    return ExitCode.DONE
+
+
+def _trigger_state(process: dict[str, Any]) -> str:
+    if not process["has_trigger"]:
+        return "none"
+    return "on" if process["trigger_on"] else "off"
+
+
+def _warn_disabled_triggers(processes: list[dict[str, Any]], environment: str) -> None:
+    """Warn about disabled triggers, which are easily mistaken for a broken process."""
+    off = [
+        entry["process"] for entry in processes if entry["has_trigger"] and not entry["trigger_on"]
+    ]
+    if off:
+        switches = ", ".join(f"{name}: on" for name in off)
+        output.print_status(
+            f"{output.pluralize(len(off), 'trigger')} off, so no executions start "
+            f"automatically; to enable, add this to environments/{environment}.yaml: "
+            f"triggers: {{{switches}}}"
+        )
+
+
+def collect_files(folder: Path, environment: str) -> dict[str, Any]:
+    """Return the files to deploy to an environment, keyed by their path relative to `folder`."""
+    settings = [
+        path
+        for ending in (".yaml", ".yml")
+        if (path := folder / "environments" / f"{environment}{ending}").is_file()
+    ]
+    if not folder.is_dir():
+        raise Failure(
+            f"{folder} is not a folder",
+            hint="pass the folder that contains processes/ and environments/",
+            code=ExitCode.WRONG_USAGE,
+        )
+    if not settings:
+        available = sorted(path.stem for path in folder.glob("environments/*.y*ml"))
+        raise Failure(
+            f"{folder} has no environment {environment}",
+            why=f"environments/ contains: {', '.join(available) or 'nothing'}",
+            hint=f"create {folder / 'environments' / environment}.yaml",
+            code=ExitCode.WRONG_USAGE,
+        )
+    paths = settings + [
+        path for name in _FOLDERS for path in repository_files.files_under(folder, name)
+    ]
+    return {path.relative_to(folder).as_posix(): _content(path) for path in paths}
+
+
+def _content(path: Path) -> str | dict[str, str]:
+    try:
+        content = path.read_bytes()
+    except OSError as error:
+        raise Failure(f"cannot read {path}", why=error.strerror or str(error)) from None
+    try:
+        return content.decode()
+    except UnicodeDecodeError:
+        return {"base64": base64.b64encode(content).decode()}

@@ -1,0 +1,97 @@
+"""The `molecule export` command: write an environment's active sources to a folder.
+
+Invariant: files are written only if applying them would change nothing. A file with different
+content is overwritten only with `--overwrite`.
+"""
+
+from pathlib import Path
+from typing import Annotated
+
+from cyclopts import Parameter
+
+from molecule.cli.authoring.apply import collect_files
+from molecule.cli.client import output
+from molecule.cli.client.api_client import REPOSITORY_TIMEOUT_S, ApiRequest
+from molecule.cli.client.failures import Failure
+from molecule.cli.client.options import SHARED, CommonOptions
+
+
+def export(
+    *,
+    file: Annotated[
+        Path, Parameter(name=["--file", "-f"], help="Folder to write to. It is created if needed.")
+    ],
+    environment: Annotated[
+        str, Parameter(help="Environment whose active processes and settings are exported.")
+    ],
+    overwrite: Annotated[
+        bool, Parameter(help="Replace existing files that have different content.")
+    ] = False,
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Export an environment's active processes and settings to a folder."""
+    path = f"/api/v1/environments/{environment}/files"
+    export_request = ApiRequest(
+        f"export {environment}", "GET", path, query={"fresh": "true"}, wait_s=REPOSITORY_TIMEOUT_S
+    )
+    with shared.cluster() as cluster:
+        files: dict[str, str] = cluster.request(export_request).value["files"]
+        plan_request = ApiRequest(
+            f"check the export of {environment}",
+            "POST",
+            "/api/v1/apply/plan",
+            query={"environment": environment},
+            body={"files": files},
+            wait_s=REPOSITORY_TIMEOUT_S,
+        )
+        plan = cluster.request(plan_request).value
+    if plan["changes"]:
+        raise Failure(
+            f"export {environment}: nothing was written, because the environment changed "
+            "during the export",
+            hint="retry the command",
+        )
+    written = {file / name: text.encode() for name, text in files.items()}
+    _check_no_overwrite(written, overwrite=overwrite)
+    for destination, content in written.items():
+        _write(destination, content)
+        print(destination)
+    _warn_extra_files(file, environment, files)
+
+
+def _check_no_overwrite(written: dict[Path, bytes], *, overwrite: bool) -> None:
+    try:
+        conflicts = [
+            str(path)
+            for path, content in written.items()
+            if path.exists() and path.read_bytes() != content
+        ]
+    except OSError as error:
+        raise _unwritable(Path(str(error.filename)), error) from None
+    if conflicts and not overwrite:
+        raise Failure(
+            f"nothing was written: {output.pluralize(len(conflicts), 'file')} would be overwritten",
+            why="\n".join(conflicts),
+            hint="choose another folder, or add --overwrite",
+        )
+
+
+def _warn_extra_files(folder: Path, environment: str, files: dict[str, str]) -> None:
+    """Warn about existing files that the next `apply` of this folder would also deploy."""
+    more = sorted(collect_files(folder, environment).keys() - files.keys())
+    if more:
+        output.print_status(
+            f"{folder} also contains files that are not active in {environment}: {', '.join(more)}"
+        )
+
+
+def _write(path: Path, content: bytes) -> None:
+    try:
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(content)
+    except OSError as error:
+        raise _unwritable(path, error) from None
+
+
+def _unwritable(path: Path, error: OSError) -> Failure:
+    return Failure(f"cannot write {path}", why=error.strerror or str(error))

@@ -1,0 +1,74 @@
+"""The `molecule process lint` and `schema` commands, which need no cluster."""
+
+from collections.abc import Iterator
+from dataclasses import asdict
+from pathlib import Path
+from typing import Annotated, Literal
+
+from cyclopts import Parameter
+
+from molecule.cli.client import output, repository_files
+from molecule.cli.client.failures import ExitCode
+from molecule.component.registry import discover
+from molecule.config import Limits
+from molecule.definition.authoring import case_file_schema
+from molecule.definition.authoring.lint import LintResult
+from molecule.definition.authoring.lint import lint as look_at
+from molecule.definition.authoring.process_schema import process_schema
+from molecule.model.errors import Finding
+
+
+def lint(
+    folder: Annotated[
+        Path,
+        Parameter(
+            name=["--folder", "-f"],
+            help="Repository folder that contains processes/. Default: the current folder.",
+        ),
+    ] = Path(),
+    *,
+    strict: Annotated[bool, Parameter(help="Treat warnings as errors.")] = False,
+    form: Annotated[
+        output.OutputFormat,
+        Parameter(name=["--output", "-o"], help="Output format: table (default), json or yaml."),
+    ] = "table",
+) -> int:
+    """Check a repository for errors and likely mistakes. No cluster is needed."""
+    result = look_at(repository_files.read(folder), discover(), Limits())
+    if form == "table":
+        for line in format_findings(result, folder):
+            print(line)
+        errors, warnings = len(result.faults), len(result.warnings)
+        output.print_status(
+            f"{output.pluralize(errors, 'error')}, {output.pluralize(warnings, 'warning')}"
+        )
+    else:
+        output.show(asdict(result), form=form)
+    return ExitCode.FAILED if result.faults or (strict and result.warnings) else ExitCode.DONE
+
+
+def schema(
+    *,
+    of: Annotated[
+        Literal["processes", "tests"],
+        Parameter(help="Kind of file to describe: processes (default) or tests."),
+    ] = "processes",
+) -> None:
+    """Print the JSON Schema of process or test files, for editor completion and validation."""
+    json_schema = case_file_schema.schema() if of == "tests" else process_schema(discover())
+    output.show(json_schema, form="json")
+
+
+def format_findings(result: LintResult, folder: Path) -> Iterator[str]:
+    """Yield one line per finding, in the compiler format that editors and CI systems parse."""
+    by_severity = [(item, "error") for item in result.faults]
+    by_severity += [(item, "warning") for item in result.warnings]
+    by_severity.sort(key=lambda each: (each[0].file, each[0].line, each[0].column))
+    for finding, severity in by_severity:
+        yield f"{(folder / finding.file).as_posix()}:{_format_finding(finding, severity)}"
+
+
+def _format_finding(finding: Finding, severity: str) -> str:
+    where = f"{finding.where}: " if finding.where else ""
+    hint = f" ({finding.hint})" if finding.hint else ""
+    return f"{finding.line}:{finding.column}: {severity}: {where}{finding.what}{hint}"

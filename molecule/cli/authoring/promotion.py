@@ -1,0 +1,89 @@
+"""The `molecule process promote` and `rollback` commands, which change the active version.
+
+Invariant: neither request is retried after an unknown outcome, because another operator may have
+changed the active version in the meantime.
+"""
+
+from typing import Annotated, Any
+
+from cyclopts import Parameter
+
+from molecule.cli.client import output, version_lookup
+from molecule.cli.client.api_client import ApiRequest
+from molecule.cli.client.options import SHARED, CommonOptions, non_empty
+
+_Process = Annotated[str, Parameter(help="Name of the process.")]
+
+
+def promote(
+    process: _Process,
+    *,
+    from_: Annotated[
+        str, Parameter(name="--from", help="Environment to take the active version from.")
+    ],
+    to: Annotated[str, Parameter(help="Environment in which to activate the version.")],
+    version: Annotated[
+        str,
+        Parameter(
+            help="Fail unless this version (hash or prefix) is still the one active in --from."
+        ),
+    ] = "",
+    reason: Annotated[
+        str, Parameter(help="Reason for the change, shown by `molecule cluster changes`.")
+    ] = "",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Activate in one environment the exact version that is active in another."""
+    body = {"from_environment": from_, "environment": to}
+    body |= non_empty(version=version_lookup.validate_prefix(version), reason=reason)
+    _activate(f"promote {process} from {from_} to {to}", f"{process}/promote", body, shared)
+
+
+def rollback(
+    process: _Process,
+    *,
+    environment: Annotated[
+        str,
+        Parameter(
+            help="Environment to roll back. Required if the process is deployed to more than one."
+        ),
+    ] = "",
+    to: Annotated[
+        str,
+        Parameter(
+            help="Version to activate (hash or prefix). Default: the previously active version."
+        ),
+    ] = "",
+    reason: Annotated[
+        str, Parameter(help="Reason for the change, shown by `molecule cluster changes`.")
+    ] = "",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Reactivate the previous version of a process."""
+    body = non_empty(
+        environment=environment, version=version_lookup.validate_prefix(to), reason=reason
+    )
+    _activate(f"roll back {process}", f"{process}/rollback", body, shared)
+
+
+def _activate(action: str, path: str, body: dict[str, str], shared: CommonOptions) -> None:
+    call = ApiRequest(
+        action, "POST", f"{version_lookup.PATH}/{path}", body=body, is_repeatable=False
+    )
+    with shared.cluster() as cluster:
+        result = cluster.request(call).value
+    output.show(result, form=shared.output)
+    for warning in result["warnings"]:
+        output.print_status(f"warning: {warning}")
+    _print_notes(result)
+
+
+def _print_notes(result: dict[str, Any]) -> None:
+    process, environment = result["process"], result["environment"]
+    if result["replaced"] == result["version"]:
+        output.print_status(f"this version of {process} was already active in {environment}")
+    if result["has_trigger"] and not result["trigger_on"]:
+        output.print_status(
+            "the trigger is off; enable it under `triggers` in "
+            f"environments/{environment}.yaml, then run `molecule apply`"
+        )

@@ -1,0 +1,1 @@
+"""The `chaos` and `demo` commands, which inject faults into a cluster."""

@@ -1,0 +1,193 @@
+"""Plan, confirm, start and follow a bulk action that the cluster runs in the background.
+
+Invariant: the user sees the number of items and the possible effects before anything changes.
+Interrupting the command leaves the action running, and its ID has already been printed.
+"""
+
+import contextlib
+import secrets
+import time
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from typing import Annotated, Any, Final
+
+from cyclopts import Parameter
+
+from molecule.cli.client import output
+from molecule.cli.client.api_client import ApiRequest, ClusterClient
+from molecule.cli.client.failures import ExitCode, Failure
+from molecule.cli.client.options import CommonOptions, checked_filters, confirm, parse_time_ms
+from molecule.cli.client.polling import pause
+
+PATH: Final = "/api/v1/bulk-actions"
+_POLL_INTERVAL_S: Final = 0.5
+_CONCLUSIVE_CODES: Final = ("not_found", "purged", "invalid_input")
+"""Error codes that describe the resource being polled, and not the node that was asked."""
+
+
+@Parameter(name="*")
+@dataclass(frozen=True, slots=True)
+class ExecutionFilter:
+    """Filters that select executions when no execution ID is given."""
+
+    process: str | None = None
+    """Select executions of this process."""
+    environment: str | None = None
+    """Select executions in this environment."""
+    state: str | None = None
+    """Select executions in these states (comma-separated)."""
+    step: str | None = None
+    """Select executions in which this step failed or is in doubt."""
+    since: str | None = None
+    """Select executions accepted since this time: `2h` (ago) or 2026-01-31T12:00:00Z."""
+    until: str | None = None
+    """Select executions accepted before this time: `2h` (ago) or 2026-01-31T12:00:00Z."""
+    error: str | None = None
+    """Select executions whose error or reason contains this text."""
+
+    def filter(self) -> dict[str, str]:
+        """Return the filters in the format that the API expects."""
+        return checked_filters(
+            process=self.process,
+            environment=self.environment,
+            state=self.state,
+            step=self.step,
+            since=self.since and str(parse_time_ms(self.since, "--since")),
+            until=self.until and str(parse_time_ms(self.until, "--until")),
+            error=self.error,
+        )
+
+
+@Parameter(name="*")
+@dataclass(frozen=True, slots=True)
+class BulkOptions:
+    """Options that control the size and speed of a bulk action."""
+
+    plan: bool = False
+    """Show how many items match and the possible effects, without changing anything."""
+    rate: str = ""
+    """Maximum rate at which items are processed, such as `10/s` or `100/m`."""
+    max: int = 0
+    """Process at most this many items, oldest first."""
+    yes: bool = False
+    """Skip the confirmation prompt."""
+    wait: Annotated[bool, Parameter(negative="--no-wait")] = True
+    """Wait for the bulk action to finish (default)."""
+
+
+NO_FILTER: Final = ExecutionFilter()
+DEFAULT_BULK_OPTIONS: Final = BulkOptions()
+
+
+def is_bulk(execution: str, selection: ExecutionFilter, action: str) -> bool:
+    """Return True if filters select the executions, or False if an ID does.
+
+    Raises a usage `Failure` if both or neither are given.
+    """
+    if bool(execution) == bool(selection.filter()):
+        raise Failure(
+            f"{action} needs either one execution ID or filter options",
+            hint=f"see: molecule execution {action} --help",
+            code=ExitCode.WRONG_USAGE,
+        )
+    return not execution
+
+
+def run_bulk_action(
+    action: str,
+    filters: Mapping[str, str],
+    bulk_options: BulkOptions,
+    shared: CommonOptions,
+    *,
+    reason: str = "",
+    options: Mapping[str, Any] | None = None,
+) -> int:
+    """Plan, confirm, start and follow a bulk action. Return 1 if any item was rejected."""
+    body: dict[str, Any] = {"action": action, "filter": dict(filters), "rate": bulk_options.rate}
+    body |= {"reason": reason, "options": dict(options or {})}
+    if bulk_options.max:
+        body["max"] = bulk_options.max
+    with shared.cluster() as cluster:
+        plan_request = ApiRequest(f"plan bulk {action}", "POST", PATH, body={**body, "plan": True})
+        planned = cluster.request(plan_request).value
+        if bulk_options.plan:
+            _show_plan(planned, shared)
+            return ExitCode.DONE
+        if not planned["items"]:
+            output.print_status(f"no matching items to {action}")
+            return ExitCode.DONE
+        for effect in planned["effects"]:
+            output.print_status(f"- {effect}")
+        confirm(
+            f"{action.capitalize()} {output.pluralize(planned['items'], 'item')}?",
+            assume_yes=bulk_options.yes,
+        )
+        # The client chooses the ID, so a retry on another node refers to the same action.
+        name = f"{action}-{time.time_ns() // 1_000_000}-{secrets.token_hex(3)}"
+        # Limit the action to the confirmed count, oldest first, to exclude items that arrived
+        # since.
+        body["max"] = planned["items"]
+        call = ApiRequest(f"bulk {action}", "POST", PATH, body={**body, "id": name})
+        progress = cluster.request(call).value
+        output.print_status(
+            f"started {name} in the background; follow it with: molecule bulk follow {name}"
+        )
+        if bulk_options.wait:
+            progress = follow_until_done(cluster, name)
+    output.show(progress, form=shared.output)
+    return ExitCode.FAILED if progress["refused"] else ExitCode.DONE
+
+
+@contextlib.contextmanager
+def polling_accepted_work(command: str) -> Iterator[None]:
+    """Report polling errors as an unknown outcome, because the accepted work continues.
+
+    `command` is the command that resumes waiting.
+    """
+    try:
+        yield
+    except KeyboardInterrupt:
+        output.print_status(f"the operation continues in the cluster; check it with: {command}")
+        raise
+    except Failure as failure:
+        was_sent = failure.code is not ExitCode.WRONG_USAGE
+        if was_sent and failure.problem not in _CONCLUSIVE_CODES:
+            failure.code = ExitCode.OUTCOME_UNKNOWN
+            failure.then = (
+                f"{failure.then}\nthe operation continues in the cluster; check it with: {command}"
+            ).strip()
+        raise
+
+
+def follow_until_done(cluster: ClusterClient, name: str) -> dict[str, Any]:
+    """Poll a bulk action, printing its progress, and return its final state."""
+    last_remaining = -1
+    while True:
+        call = ApiRequest(f"follow {name}", "GET", f"{PATH}/{name}", query={"fresh": "true"})
+        with polling_accepted_work(f"molecule bulk follow {name}"):
+            progress: dict[str, Any] = cluster.request(call).value
+        if progress["state"] != "running":
+            return progress
+        if progress["open"] != last_remaining:
+            last_remaining = progress["open"]
+            output.print_status(
+                f"{progress['done']} done, {progress['refused']} rejected, {last_remaining} remaining"
+            )
+        pause(_POLL_INTERVAL_S)
+
+
+def _show_plan(planned: Mapping[str, Any], shared: CommonOptions) -> None:
+    if shared.output != "table":
+        output.show(planned, form=shared.output)
+        return
+    lists = ("kinds", "samples", "effects")
+    output.print_fields({name: value for name, value in planned.items() if name not in lists})
+    for effect in planned["effects"]:
+        print(f"- {effect}")
+    print()
+    kinds = ("count", "process", "environment", "state", "step", "error_code")
+    output.print_table(planned["kinds"], kinds)
+    print()
+    output.print_table(
+        planned["samples"], ("id", "process", "state", "step", "error", "reason", "track")
+    )

@@ -1,0 +1,199 @@
+"""Collect the state of the cluster and each node for `doctor`, `top` and support bundles.
+
+All requests are read-only and time out within seconds. Unreachable nodes are reported in the result
+instead of raising an error.
+
+Invariant: probing works with a single reachable node and without a leader.
+"""
+
+import contextlib
+import re
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+import httpx2
+import orjson
+
+from molecule.cli.client.api_client import ClusterClient
+
+View = Mapping[str, Any]
+
+_TIMEOUT_S: Final = 5.0
+_CONCURRENCY: Final = 8
+WILDCARD_ADDRESSES: Final = ("0.0.0.0:", "[::]:")
+"""Prefixes of wildcard listen addresses, which clients cannot connect to."""
+_SAMPLE: Final = re.compile(r"^(\w+)(?:\{(.*)\})? (\S+)")
+_LABEL: Final = re.compile(r'(\w+)="((?:[^"\\]|\\.)*)"')
+NODE_PATHS: Final = ("/readyz", "/metrics", "/api/v1/checkup", "/api/v1/certificates")
+
+
+@dataclass(frozen=True, slots=True)
+class Sample:
+    """One sample from a node's `/metrics` endpoint."""
+
+    name: str
+    labels: Mapping[str, str]
+    value: float
+
+
+class Metrics:
+    """The metric samples of one node, indexed by name without the `molecule_` prefix."""
+
+    def __init__(self, text: str) -> None:
+        self.text = text
+        self._samples: dict[str, list[Sample]] = {}
+        for line in text.splitlines():
+            match = _SAMPLE.match(line)
+            if match is not None and not line.startswith("#"):
+                name = match[1].removeprefix("molecule_")
+                labels = dict(_LABEL.findall(match[2] or ""))
+                # Not a sample, e.g. a proxy's login page.
+                with contextlib.suppress(ValueError):
+                    sample = Sample(name, labels, float(match[3]))
+                    self._samples.setdefault(name, []).append(sample)
+
+    def all(self, name: str, **labels: str) -> Iterator[Sample]:
+        """Yield the samples that have this name and these labels."""
+        for sample in self._samples.get(name, ()):
+            if labels.items() <= sample.labels.items():
+                yield sample
+
+    def sum(self, name: str, **labels: str) -> float:
+        """Return the sum of the matching samples, or 0 if there are none."""
+        return sum(sample.value for sample in self.all(name, **labels))
+
+
+@dataclass(frozen=True, slots=True)
+class NodeSnapshot:
+    """The responses of one node. If the node was unreachable, `error` says why."""
+
+    url: str
+    id: str
+    fault: str = ""
+    answers: Mapping[str, View] = field(default_factory=dict)
+    metrics: Metrics = field(default_factory=lambda: Metrics(""))
+
+    def response(self, path: str) -> View:
+        """Return the response for a probe or a path under `/api/v1`, or an empty mapping."""
+        return self.answers.get(path, {})
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterSnapshot:
+    """The state of the cluster and its nodes, collected at one point in time."""
+
+    at_ms: int
+    nodes: Sequence[NodeSnapshot]
+    cluster: Mapping[str, View]
+    """Cluster-wide responses by path under `/api/v1`, each from the first node that answered."""
+
+    def items(self, path: str) -> Sequence[View]:
+        """Return the items of a list response, or nothing if no node answered."""
+        items: Sequence[View] = self.cluster.get(path, {}).get("items", ())
+        return items
+
+    @property
+    def leader(self) -> NodeSnapshot | None:
+        """The reachable node that claims leadership in the highest term, if any."""
+        leading = [node for node in self.nodes if node.metrics.sum("raft_is_leader")]
+        return max(leading, key=lambda node: node.metrics.sum("raft_term"), default=None)
+
+
+def probe(
+    cluster: ClusterClient, paths: Sequence[str], node_paths: Sequence[str] = NODE_PATHS
+) -> ClusterSnapshot:
+    """Probe the context's nodes and any others they report, then fetch `paths`."""
+    with ThreadPoolExecutor(_CONCURRENCY) as pool:
+
+        def probe_all(urls: Sequence[str]) -> list[NodeSnapshot]:
+            return list(pool.map(lambda url: _probe_node(cluster, url, node_paths), urls))
+
+        nodes = probe_all(cluster.context.urls)
+        alive = [node.url for node in nodes if not node.fault]
+        cluster_view = _first_response(cluster, alive, "cluster")
+        unprobed = _unprobed_nodes(cluster_view, nodes)
+        names = {url: name for name, url in unprobed.items()}
+        for node in probe_all(list(names)):
+            nodes.append(node if node.id else NodeSnapshot(node.url, names[node.url], node.fault))
+        answers = pool.map(lambda path: _first_response(cluster, alive, path), paths)
+        responses = {path: view for path, view in zip(paths, answers, strict=True) if view}
+    named = [_with_node_id(node, cluster_view) for node in nodes]
+    by_name = sorted(named, key=lambda node: (node.id or "~", node.url))
+    return ClusterSnapshot(
+        time.time_ns() // 1_000_000, by_name, {"cluster": cluster_view, **responses}
+    )
+
+
+def fetch_more(
+    cluster: ClusterClient, snapshot: ClusterSnapshot, paths: Sequence[str]
+) -> dict[str, View]:
+    """Fetch more paths under `/api/v1` from any node that was reachable in the snapshot."""
+    alive = [node.url for node in snapshot.nodes if not node.fault]
+    return {path: view for path in paths if (view := _first_response(cluster, alive, path))}
+
+
+def _unprobed_nodes(cluster_view: View, snapshots: Sequence[NodeSnapshot]) -> dict[str, str]:
+    """Return the URLs, by node ID, of live nodes that have not been probed yet."""
+    probed = {node.id for node in snapshots} | {
+        node.url.removeprefix("https://") for node in snapshots
+    }
+    return {
+        node["id"]: f"https://{at}"
+        for node in cluster_view.get("nodes", ())
+        if (at := node["http_address"])
+        and node["up"]
+        and not at.startswith(WILDCARD_ADDRESSES)
+        and not probed & {node["id"], at}
+    }
+
+
+def _with_node_id(node: NodeSnapshot, cluster_view: View) -> NodeSnapshot:
+    if node.id:
+        return node
+    at = node.url.removeprefix("https://")
+    names = [
+        member["id"] for member in cluster_view.get("nodes", ()) if member["http_address"] == at
+    ]
+    return NodeSnapshot(node.url, names[0] if names else "", node.fault)
+
+
+def _probe_node(cluster: ClusterClient, url: str, paths: Sequence[str]) -> NodeSnapshot:
+    answers: dict[str, View] = {}
+    metrics = Metrics("")
+    for path in paths:
+        try:
+            status, content = cluster.get_from_node(url, path, within_s=_TIMEOUT_S)
+        except httpx2.TransportError as error:
+            if not answers:
+                return NodeSnapshot(url, "", str(error) or type(error).__name__)
+            continue
+        if path == "/metrics":
+            if status != httpx2.codes.OK:
+                continue  # Probably a proxy's error page.
+            metrics = Metrics(content.decode(errors="replace"))
+        elif status == httpx2.codes.OK or path == "/readyz":
+            answers[path.removeprefix("/api/v1/")] = _json(content)
+    return NodeSnapshot(url, str(answers.get("/readyz", {}).get("node", "")), "", answers, metrics)
+
+
+def _first_response(cluster: ClusterClient, urls: Sequence[str], path: str) -> View:
+    """Return the first successful response from these nodes, or an empty mapping."""
+    for url in urls:
+        try:
+            status, content = cluster.get_from_node(url, f"/api/v1/{path}", within_s=_TIMEOUT_S)
+        except httpx2.TransportError:
+            continue
+        if status == httpx2.codes.OK:
+            return _json(content)
+    return {}
+
+
+def _json(content: bytes) -> View:
+    try:
+        value = orjson.loads(content)
+    except orjson.JSONDecodeError:
+        return {}
+    return value if isinstance(value, dict) else {}

@@ -1,0 +1,165 @@
+"""Load the context: a JSON file with a cluster's URLs, CA certificate and API token file."""
+
+import difflib
+import json
+import os
+import ssl
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Final
+from urllib.parse import urlsplit
+
+from molecule.cli.client.failures import ExitCode, Failure
+
+CONTEXT_VARIABLE: Final = "MOLECULE_CONTEXT"
+DEFAULT_CONTEXT_PATH: Final = Path(".molecule") / "context.json"
+_NO_CHECK_TIME: Final = ssl.VerifyFlags(0x200000)
+"""OpenSSL's X509_V_FLAG_NO_CHECK_TIME, which the `ssl` module does not export."""
+_NO_CONTEXT_HINT: Final = (
+    "start a local cluster with: molecule up\nor select a context file with --context or "
+    f"{CONTEXT_VARIABLE}"
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Context:
+    """The node URLs, trusted CA and credentials used to connect to one cluster."""
+
+    source: str
+    urls: tuple[str, ...]
+    ca: Path
+    token_file: Path | None
+    is_production: bool = False
+    """Whether the context is marked as production. Fault injection then needs extra
+    confirmation.
+    """
+    chaos: Any = None
+    """The raw `chaos` section of the file, which only `molecule chaos` reads."""
+
+    def token(self) -> str:
+        """Return the API token, or an empty string if the context has no token file."""
+        if self.token_file is None:
+            return ""
+        try:
+            token = self.token_file.read_text(encoding="ascii").strip()
+            if any(not "!" <= character <= "~" for character in token):
+                # Not valid in a header, and the HTTP library's error would print the token.
+                raise ValueError
+            return token  # noqa: TRY300 - the two kinds of faults are told alike
+        except (OSError, ValueError) as error:
+            why = (
+                error.strerror
+                if isinstance(error, OSError)
+                else "the file does not contain a valid token"
+            )
+            raise Failure(
+                f"cannot read the token file {self.token_file}",
+                why=why or str(error),
+                hint=f"fix `token_file` in {self.source}",
+            ) from None
+
+    def ssl_context(self, *, expired_too: bool = False) -> ssl.SSLContext:
+        """Return a TLS 1.3 context that trusts only this cluster's CA.
+
+        With `allow_expired`, validity dates are ignored. Signatures and host names are still
+        verified.
+        """
+        try:
+            tls = ssl.create_default_context(cafile=str(self.ca))
+        except OSError as error:
+            raise Failure(
+                f"cannot load the CA certificate {self.ca}",
+                why=error.strerror or str(error),
+                hint=f"fix `ca` in {self.source}",
+            ) from None
+        tls.minimum_version = ssl.TLSVersion.TLSv1_3
+        # Python 3.13 enables strict X.509 checks, which certificates from older releases fail.
+        tls.verify_flags &= ~ssl.VERIFY_X509_STRICT
+        if expired_too:
+            tls.verify_flags |= _NO_CHECK_TIME
+        return tls
+
+
+def find(named: Path | None, *, start: Path) -> Context:
+    """Load the named context, else `MOLECULE_CONTEXT`, else the nearest at or above `start`."""
+    if named is None and os.environ.get(CONTEXT_VARIABLE):
+        named = Path(os.environ[CONTEXT_VARIABLE])
+    if named is not None:
+        return load(named)
+    for folder in (start, *start.parents):
+        if (folder / DEFAULT_CONTEXT_PATH).is_file():
+            return load(folder / DEFAULT_CONTEXT_PATH)
+    raise Failure(
+        "no cluster context found",
+        why=f"there is no {DEFAULT_CONTEXT_PATH} in {start} or any parent folder",
+        hint=_NO_CONTEXT_HINT,
+        code=ExitCode.WRONG_USAGE,
+    )
+
+
+def load(path: Path) -> Context:
+    """Load a context file, resolving relative paths against the file's folder."""
+    try:
+        content = json.loads(path.read_bytes())
+    except OSError as error:
+        why = error.strerror or str(error)
+        raise _unusable(path, why) from None
+    except ValueError as error:
+        raise _unusable(path, f"the file is not valid JSON: {error}") from None
+    problem = _validation_error(content)
+    if problem:
+        raise _unusable(path, problem)
+    token_file = content.get("token_file")
+    return Context(
+        source=str(path),
+        urls=tuple(url.rstrip("/") for url in content["urls"]),
+        ca=_resolve_path(path.parent, content["ca"]),
+        token_file=_resolve_path(path.parent, token_file) if token_file else None,
+        is_production=content.get("production", False),
+        chaos=content.get("chaos"),
+    )
+
+
+def _resolve_path(folder: Path, name: str) -> Path:
+    """Resolve a path, falling back to a file next to the context if the folder was moved."""
+    configured, sibling = folder / name, folder / Path(name).name
+    return sibling if sibling.exists() and not configured.exists() else configured
+
+
+def _unusable(path: Path, why: str) -> Failure:
+    return Failure(
+        f"cannot load the context {path}", why=why, hint=_NO_CONTEXT_HINT, code=ExitCode.WRONG_USAGE
+    )
+
+
+def _is_address(url: str) -> bool:
+    try:
+        parts = urlsplit(url)
+        return bool(parts.hostname) and parts.port != 0
+    except ValueError:
+        return False
+
+
+def _validation_error(content: Any) -> str:
+    if not isinstance(content, dict):
+        return "the file must contain a JSON object"
+    urls = content.get("urls")
+    if not isinstance(urls, list) or not urls or not all(isinstance(url, str) for url in urls):
+        return "`urls` must be a list of URLs such as https://127.0.0.1:7443"
+    insecure = [url for url in urls if not url.startswith("https://")]
+    if insecure:
+        return f"`urls` must start with https://, but {insecure[0]} does not"
+    malformed = [url for url in urls if not _is_address(url)]
+    if malformed:
+        return f"`urls` must look like https://127.0.0.1:7443, but {malformed[0]} does not"
+    if not isinstance(content.get("ca"), str):
+        return "`ca` must be the path of the CA certificate"
+    if not isinstance(content.get("token_file", ""), str):
+        return "`token_file` must be a path"
+    if not isinstance(content.get("production", False), bool):
+        return "`production` must be true or false"
+    # Unknown keys are allowed, but a misspelt `production` would leave the cluster unprotected.
+    for key in content.keys() - {"production"}:
+        if difflib.get_close_matches(key.lower(), ("production", "prod"), cutoff=0.8):
+            return f"unknown key `{key}`; did you mean `production`?"
+    return ""

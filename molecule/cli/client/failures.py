@@ -1,0 +1,174 @@
+"""Exit codes and user-facing errors that say what failed, why, and what to do next.
+
+Invariant: the exit code is 3 whenever an operation may have taken effect without confirmation.
+"""
+
+from enum import IntEnum
+from typing import Any, Final
+
+from molecule.model.errors import MoleculeError
+
+
+class ExitCode(IntEnum):
+    """The exit status of a command."""
+
+    DONE = 0
+    FAILED = 1
+    WRONG_USAGE = 2
+    OUTCOME_UNKNOWN = 3
+    DIFFERENT = 4
+    """Not an error: a plan contains changes, or two versions differ."""
+    INTERRUPTED = 130
+
+
+class Failure(Exception):
+    """An error that ends a command, with what failed, why, and a hint on what to do next.
+
+    Each part is one sentence or several lines.
+    """
+
+    def __init__(
+        self, what: str, *, why: str = "", hint: str = "", code: ExitCode = ExitCode.FAILED
+    ) -> None:
+        super().__init__(what)
+        self.what = what
+        self.why = why
+        self.then = hint
+        self.code = code
+        self.problem = ""
+        """The error code that the node returned, or an empty string for local errors."""
+
+    def text(self) -> str:
+        """Format the error for stderr."""
+        parts = [f"error: {self.what}"]
+        if self.why:
+            parts.append(_format_section("why", self.why))
+        if self.then:
+            parts.append(_format_section("next", self.then))
+        return "\n".join(parts)
+
+
+_HINTS: Final = {
+    "unauthenticated": "check the token file configured in {context}",
+    "forbidden": "ask an administrator for this permission, or use a token that has it",
+    "not_found": "{elsewhere}see what exists with: {list}",
+    "key_conflict": "use a new --key for different input, or send the original input again",
+    "too_old": "search the history for the original execution before you submit with a new --key",
+    "wrong_state": "check its current state with: {show}",
+    "invalid_process": "fix the listed errors and apply again",
+    "overloaded": "wait, then retry the command",
+    "draining": "retry the command; another node will handle it",
+    "storage_full": "free disk space on the voters, then retry the command",
+    "no_leader": "nothing was changed; check `molecule cluster status`, then retry the command",
+    "internal": "search the gateway log for request {request}",
+}
+"""Hints by error code. Other codes get a generic hint derived from the problem's flags."""
+
+_API: Final = "/api/v1/"
+_NOUNS: Final = {
+    "executions": "execution",
+    "processes": "process",
+    "environments": "process",
+    "nodes": "node",
+    "cluster": "node",
+    "connections": "connection",
+    "triggers": "trigger",
+    "queues": "queue",
+    "tables": "table",
+    "deadletters": "deadletter",
+    "approvals": "approval",
+    "credentials": "credential",
+    "routes": "route",
+    "alerts": "alert",
+    "bulk-actions": "bulk",
+}
+"""The CLI command group for the first segment of each API path."""
+
+_IN_ENVIRONMENTS: Final = (
+    *("connections", "triggers", "queues", "tables", "credentials", "routes"),
+)
+"""Resources whose paths continue with an environment and a name."""
+
+_JOIN_HINTS: Final = dict.fromkeys(
+    ("unauthenticated", "forbidden"),
+    "create a join token for this node with: molecule cluster token",
+)
+"""Hints for a join request, where these errors refer to the join token and not the API token."""
+
+
+_PROMOTION_HINTS: Final = {
+    "invalid_process": (
+        "add the missing settings, deploy them with `molecule apply --settings-only`, then "
+        "retry the command"
+    ),
+}
+"""Hints for a promotion or rollback into an environment that lacks required settings."""
+
+
+def from_problem(action: str, problem: dict[str, Any], *, context: str, path: str = "") -> Failure:
+    """Convert the problem document that a node returned for `path` into a `Failure`."""
+    findings = problem.get("findings") or ()
+    why = "\n".join(_format_finding(finding) for finding in findings) or str(
+        problem.get("detail", "")
+    )
+    is_definite = problem.get("definite", False)
+    key = problem.get("idempotency_key")
+    hints = _HINTS | _JOIN_HINTS if path == f"{_API}cluster/join" else _HINTS
+    if path.endswith(("/promote", "/rollback")):
+        hints = _HINTS | _PROMOTION_HINTS
+    advice = hints.get(str(problem.get("code")), "")
+    if not is_definite and key:
+        advice = f"retry with --key {key}; if the request was accepted, you get the same execution"
+    elif not advice and problem.get("limit"):
+        advice = f"stay within {problem['limit']}, or raise that limit in the node configuration"
+    elif not advice and not is_definite:
+        advice = "check whether the command took effect before you retry it"
+    elif not advice and problem.get("retryable"):
+        advice = "nothing was changed; wait, then retry the command"
+    failure = Failure(
+        f"{action}: {problem.get('title', 'refused')}",
+        why=why,
+        hint=advice.format(
+            context=context, request=problem.get("request", "?"), **_hint_commands(path)
+        ),
+        code=ExitCode.FAILED if is_definite else ExitCode.OUTCOME_UNKNOWN,
+    )
+    failure.problem = str(problem.get("code", ""))
+    return failure
+
+
+def from_error(error: MoleculeError) -> Failure:
+    """Convert a `MoleculeError` raised in this process into a `Failure`."""
+    code = ExitCode.FAILED if error.definite else ExitCode.OUTCOME_UNKNOWN
+    return Failure(error.code.replace("_", " "), why=error.message, code=code)
+
+
+def _hint_commands(path: str) -> dict[str, str]:
+    """Return hint placeholders: the commands that list and show the resource at `path`."""
+    first, _, rest = path.removeprefix(_API).partition("/")
+    noun = _NOUNS.get(first, "execution")
+    if rest.startswith("postmortems"):
+        command = "molecule cluster postmortem"
+        return {"list": command, "show": command, "elsewhere": ""}
+    # A submission: the missing resource is the process.
+    if first == "executions" and not rest:
+        noun = "process"
+    parts, elsewhere = rest.split("/"), ""
+    name = parts[-1 if first == "cluster" else 0]
+    if first in _IN_ENVIRONMENTS and len(parts) > 1:
+        name = f"{parts[1]} --environment {parts[0]}"
+        elsewhere = f"if it is not in {parts[0]}, pass its --environment; "
+    show = f"molecule {noun} show {name}".rstrip()
+    return {"list": f"molecule {noun} list", "show": show, "elsewhere": elsewhere}
+
+
+def _format_section(name: str, text: str) -> str:
+    first, *others = text.splitlines()
+    return "\n".join([f"  {name + ':':6}{first}", *(f"        {line}" for line in others)])
+
+
+def _format_finding(finding: dict[str, Any]) -> str:
+    location = f"{finding.get('file')}:{finding.get('line')}:{finding.get('column')}"
+    where = f" {finding['where']}:" if finding.get("where") else ""
+    hint = f" ({finding['hint']})" if finding.get("hint") else ""
+    return f"{location}{where} {finding.get('what')}{hint}"

@@ -1,0 +1,173 @@
+"""Options shared by many commands, and helpers that validate option values."""
+
+import contextlib
+import secrets
+import sys
+import time
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+from typing import Annotated
+
+from cyclopts import Parameter
+
+from molecule.cli.client import context, output
+from molecule.cli.client.api_client import ApiRequest, ClusterClient
+from molecule.cli.client.failures import ExitCode, Failure
+from molecule.cli.client.output import OutputFormat
+from molecule.definition.syntax import durations
+from molecule.model.naming.idempotency_keys import make_key
+
+
+@Parameter(name="*")
+@dataclass(frozen=True, slots=True)
+class CommonOptions:
+    """Options that select the cluster and the output format."""
+
+    output: Annotated[OutputFormat, Parameter(name=["--output", "-o"])] = "table"
+    """Output format: table (default), json or yaml."""
+    context: Path | None = None
+    """Context file. Default: MOLECULE_CONTEXT, or else the nearest .molecule/context.json."""
+
+    def cluster(self, *, expired_too: bool = False) -> ClusterClient:
+        """Return a client for the selected context, optionally accepting expired certificates."""
+        return ClusterClient(context.find(self.context, start=Path.cwd()), expired_too=expired_too)
+
+    def request_and_print(self, call: ApiRequest, *, columns: Sequence[str] = ()) -> None:
+        """Send a request and print the response, using `columns` for table output."""
+        with self.cluster() as cluster:
+            response = cluster.request(call)
+        output.show(response.value, form=self.output, columns=columns)
+
+
+@Parameter(name="*")
+@dataclass(frozen=True, slots=True)
+class PageOptions:
+    """Pagination options for list commands."""
+
+    limit: int = 50
+    """Maximum number of rows to show. Default: 50."""
+    cursor: str = ""
+    """Continue from this cursor, which the previous page printed."""
+
+    def query(self) -> dict[str, str]:
+        """Return the pagination query parameters."""
+        return non_empty(limit=str(self.limit), cursor=self.cursor)
+
+
+ExpiredOk = Annotated[
+    bool,
+    Parameter(
+        name="--expired-certificate-ok",
+        help=(
+            "Connect to nodes whose certificates have expired. The CA and host name are "
+            "still verified."
+        ),
+    ),
+]
+
+SHARED = CommonOptions()
+PAGE = PageOptions()
+
+
+def non_empty(**parameters: str | None) -> dict[str, str]:
+    """Return the parameters that have a non-empty value."""
+    return {name: text for name, text in parameters.items() if text}
+
+
+def checked_filters(**filters: str | None) -> dict[str, str]:
+    """Return the filters that were set for a bulk action, rejecting empty values.
+
+    An empty value is probably an unset shell variable. Ignoring it would select more items than
+    intended.
+    """
+    for name, text in filters.items():
+        if text is not None and not text.strip():
+            raise Failure(
+                f"--{name} is empty",
+                why=(
+                    "an empty filter would select more than intended; a shell variable may be unset"
+                ),
+                hint="pass a value, or omit the option",
+                code=ExitCode.WRONG_USAGE,
+            )
+    return {name: text for name, text in filters.items() if text is not None}
+
+
+def parse_duration_ms(text: str, option: str) -> int:
+    """Parse a duration such as `30s` into milliseconds, or raise a usage `Failure`."""
+    duration_ms = durations.milliseconds(text)
+    if duration_ms is None:
+        raise Failure(
+            f"{option} {text} is not a valid duration",
+            hint="use a value such as 500ms, 30s, 5m, 2h or 1d",
+            code=ExitCode.WRONG_USAGE,
+        )
+    return duration_ms
+
+
+def resolve_relative_time(text: str) -> str:
+    """Convert a relative time such as `2h` to epoch milliseconds.
+
+    Any other text is returned unchanged, for the gateway to validate.
+    """
+    ago_ms = durations.milliseconds(text)
+    return text if ago_ms is None else str(max(1, time.time_ns() // 1_000_000 - ago_ms))
+
+
+def parse_time_ms(text: str, option: str) -> int:
+    """Parse `2h` (ago) or an ISO 8601 time with a time zone into epoch milliseconds."""
+    resolved = resolve_relative_time(text)
+    if resolved.isdecimal():
+        return int(resolved)
+    parsed: datetime | None = None
+    with contextlib.suppress(ValueError):
+        parsed = datetime.fromisoformat(resolved)
+    if parsed is None or parsed.tzinfo is None:
+        raise Failure(
+            f"{option} {text} is not a valid time",
+            hint=(
+                "use a time with a time zone, such as 2026-01-31T12:00:00Z, or 2h for two hours ago"
+            ),
+            code=ExitCode.WRONG_USAGE,
+        )
+    return (parsed - datetime.fromtimestamp(0, UTC)) // timedelta(milliseconds=1)
+
+
+def idempotency_key(key: str | None) -> str:
+    """Validate the user's idempotency key, or generate one if none was given.
+
+    An empty key is rejected, because it is probably an unset shell variable.
+    """
+    if key is None:
+        return make_key(time.time_ns() // 1_000_000, secrets.token_bytes(10))
+    if not key:
+        raise Failure(
+            "--key is empty",
+            why="without a key, a retry cannot be distinguished from a new request",
+            hint="pass a key, or omit --key to have one generated and printed",
+            code=ExitCode.WRONG_USAGE,
+        )
+    if not key.isascii():  # It is sent in an HTTP header.
+        raise Failure(
+            f"--key {key} contains invalid characters",
+            hint="use visible ASCII characters without spaces",
+            code=ExitCode.WRONG_USAGE,
+        )
+    return key
+
+
+def confirm(question: str, *, assume_yes: bool) -> None:
+    """Ask for confirmation unless `--yes` was given, and raise `Failure` if declined."""
+    if assume_yes:
+        return
+    if not sys.stdin.isatty():
+        raise Failure(
+            f"{question} Cannot ask for confirmation because stdin is not a terminal",
+            hint="add --yes to skip the confirmation",
+            code=ExitCode.WRONG_USAGE,
+        )
+    print(f"{question} [y/N] ", end="", file=sys.stderr, flush=True)
+    if sys.stdin.readline().strip().lower() not in {"y", "yes"}:
+        raise Failure("cancelled; nothing was changed")

@@ -1,0 +1,192 @@
+"""Print data to stdout as a table, JSON or YAML, and status messages to stderr.
+
+Tables are for humans and may change between releases. Scripts should use JSON, which is the
+unmodified REST response.
+"""
+
+import json
+import sys
+from collections.abc import Mapping, Sequence
+from datetime import UTC, datetime
+from typing import Any, Final, Literal
+
+from molecule.cli.client import units
+from molecule.model.instants import MS_MAX
+
+OutputFormat = Literal["table", "json", "yaml"]
+
+_PIPE_WIDTH: Final = 200
+SHORT_VERSION_LENGTH: Final = 12
+_VERSION_FIELDS: Final = frozenset({"version", "replaced"})
+_TIMESTAMP_SUFFIXES: Final = (
+    *("_at_ms", "_since_ms", "_from_ms", "_to_ms", "_until_ms", "_before_ms", "_sent_after_ms"),
+    *("_now_ms", "_time_ms"),
+)
+"""Suffixes of fields that hold timestamps. Any other field in milliseconds is a duration."""
+
+
+def show(value: Any, *, form: OutputFormat, columns: Sequence[str] = ()) -> None:
+    """Print a response: a page of `items` as a table, or one object as name-value lines."""
+    if form == "json":
+        _print_json(value)
+    elif form == "yaml":
+        _print_yaml(value)
+    elif isinstance(value, Mapping) and isinstance(value.get("items"), list):
+        print_table(value["items"], columns)
+        if value.get("next"):
+            print_status(f"more results are available; add --cursor {value['next']}")
+    else:
+        print_fields(value)
+
+
+def show_stream_item(value: Any, *, form: OutputFormat) -> None:
+    """Print one item of a stream, as a JSON line or a YAML list item."""
+    if form == "yaml":
+        _print_yaml([value])
+    else:
+        print(json_line(value) if _stdout_is_unicode() else json.dumps(value), flush=True)
+
+
+def print_table(rows: Sequence[Mapping[str, Any]], columns: Sequence[str]) -> None:
+    """Print rows as a table. If there are no rows, print only "none" to stderr."""
+    if not rows:
+        print_status("none")
+        return
+    from rich.box import SIMPLE_HEAD
+    from rich.table import Table
+
+    rich_table = Table(box=SIMPLE_HEAD, pad_edge=False, show_edge=False)
+    for column in columns:
+        rich_table.add_column(_heading(column), overflow="fold")
+    for row in rows:
+        rich_table.add_row(*(format_value(column, row.get(column)) for column in columns))
+    console().print(rich_table)
+
+
+def print_fields(record: Mapping[str, Any]) -> None:
+    """Print an object with one field per line, and nested lists indented under their names."""
+    width = max((len(units.label(name)) for name in record), default=0)
+    for name, value in record.items():
+        if name == "documents" and isinstance(value, list):
+            print("documents:")
+            for document in value:
+                print(f"  {escape_control_characters(json_line(document.get('value')))}")
+        elif isinstance(value, list) and value and isinstance(value[0], Mapping):
+            print(f"{name}:")
+            for item in value:
+                print(f"  - {_format_list_item(item)}")
+        else:
+            print(f"{units.label(name):<{width}}  {format_value(name, value)}")
+
+
+def _format_list_item(item: Mapping[str, Any]) -> str:
+    fields = [format_field(key, inner) for key, inner in item.items()]
+    line = ", ".join(fields)
+    if len(line) <= _PIPE_WIDTH:
+        return line
+    # In a long item, omit the empty fields so that the others stand out.
+    return "\n    ".join(field for field in fields if not field.endswith("=-"))
+
+
+def format_field(name: str, value: Any) -> str:
+    """Format a field as `name=value`."""
+    return f"{escape_control_characters(units.label(name))}={format_value(name, value)}"
+
+
+def format_value(name: str, value: Any) -> str:
+    """Format a value for display, inferring its unit from the field name."""
+    if value in (None, "", {}, []):
+        return "-"
+    if isinstance(value, bool):
+        return "yes" if value else "no"
+    if f"_{name}".endswith(_TIMESTAMP_SUFFIXES) and isinstance(value, int):
+        return format_timestamp(value)
+    if isinstance(value, int | float):
+        return units.format_quantity(name, value) or str(value)
+    if name in _VERSION_FIELDS and isinstance(value, str):
+        return value[:SHORT_VERSION_LENGTH]
+    if name == "value" and isinstance(value, Mapping | list):
+        return escape_control_characters(
+            json_line(value)
+        )  # User data: its field names do not imply units.
+    if isinstance(value, Mapping):
+        return " ".join(format_field(key, inner) for key, inner in value.items())
+    if isinstance(value, list):
+        return " ".join(format_value("", inner) for inner in value)
+    return escape_control_characters(str(value))
+
+
+def escape_control_characters(text: str) -> str:
+    """Escape control characters so that untrusted text cannot control the terminal."""
+    if text.isprintable():
+        return text
+    return "".join(
+        character
+        if character.isprintable() or character in "\n\t"
+        else character.encode("unicode_escape").decode()
+        for character in text
+    )
+
+
+def _heading(column: str) -> str:
+    named = units.label(column)
+    return named.removesuffix("_at").replace("_", " ")
+
+
+def format_timestamp(at_ms: int) -> str:
+    """Format a timestamp in UTC with milliseconds, 0 as `-`, and out-of-range values raw."""
+    if not at_ms:
+        return "-"
+    if not 0 < at_ms <= MS_MAX:
+        return str(at_ms)
+    moment = datetime.fromtimestamp(at_ms / 1000, UTC)
+    return f"{moment:%Y-%m-%d %H:%M:%S}.{at_ms % 1000:03d}Z"
+
+
+def pluralize(number: int, noun: str) -> str:
+    """Format a count with its noun, such as `1 fault` or `2 faults`."""
+    return f"{number} {noun}" if number == 1 else f"{number} {noun}s"
+
+
+def print_status(text: str) -> None:
+    """Print a status message to stderr, so that it stays out of piped output."""
+    print(escape_control_characters(text), file=sys.stderr)
+
+
+def json_line(value: Any) -> str:
+    """Serialize a value as single-line JSON."""
+    import orjson
+
+    return orjson.dumps(value).decode()
+
+
+def console(*, pipe_width: int = _PIPE_WIDTH) -> Any:
+    """Return a Rich console with markup disabled, so that user text is printed literally."""
+    from rich.console import Console
+
+    class _Console(Console):
+        def on_broken_pipe(self) -> None:
+            """Raise like `print` does. By default, Rich would exit with a failure status."""
+            raise BrokenPipeError
+
+    width = None if sys.stdout.isatty() else pipe_width
+    return _Console(width=width, highlight=False, soft_wrap=False, markup=False, emoji=False)
+
+
+def _print_json(value: Any) -> None:
+    import orjson
+
+    text = orjson.dumps(value, option=orjson.OPT_INDENT_2)
+    print(text.decode() if _stdout_is_unicode() else json.dumps(orjson.loads(text), indent=2))
+
+
+def _print_yaml(value: Any) -> None:
+    import yaml
+
+    is_wide = _stdout_is_unicode()
+    print(yaml.safe_dump(value, sort_keys=False, allow_unicode=is_wide), end="")
+
+
+def _stdout_is_unicode() -> bool:
+    """Return whether stdout uses a Unicode encoding. If not, non-ASCII text is escaped."""
+    return (getattr(sys.stdout, "encoding", None) or "utf-8").lower().startswith("utf")

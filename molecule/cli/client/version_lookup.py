@@ -1,0 +1,76 @@
+"""Resolve a process version from a hash prefix or the environment where it is active."""
+
+import re
+from collections.abc import Mapping
+from typing import Any, Final
+
+from molecule.cli.client import output
+from molecule.cli.client.api_client import ApiRequest, ClusterClient
+from molecule.cli.client.failures import ExitCode, Failure
+
+PATH: Final = "/api/v1/processes"
+_HASH_PREFIX: Final = re.compile(r"[0-9a-f]{6,64}")
+
+
+def fetch_process(cluster: ClusterClient, process: str) -> Mapping[str, Any]:
+    """Fetch the up-to-date description of a process."""
+    call = ApiRequest(f"show {process}", "GET", f"{PATH}/{process}", query={"fresh": "true"})
+    description: Mapping[str, Any] = cluster.request(call).value
+    return description
+
+
+def resolve_version(description: Mapping[str, Any], reference: str) -> str:
+    """Return the version identified by an environment name or a hash prefix."""
+    active = {entry["environment"]: str(entry["version"]) for entry in description["deployments"]}
+    if reference in active:
+        return active[reference]
+    all_versions = [str(entry["version"]) for entry in description["versions"]]
+    matches = [version for version in all_versions if version.startswith(reference)]
+    if len(matches) == 1:
+        return matches[0]
+    process = description["process"]
+    why = (
+        f"{len(matches)} versions start with this prefix"
+        if matches
+        else _describe_deployments(active)
+    )
+    raise Failure(
+        f"{reference} does not identify a version of {process}",
+        why=why,
+        hint=f"pass an environment, or a version listed by: molecule process show {process}",
+        code=ExitCode.WRONG_USAGE,
+    )
+
+
+def validate_prefix(text: str) -> str:
+    """Return `text` if it is empty or a valid version prefix, else raise a usage `Failure`."""
+    if text and not _HASH_PREFIX.fullmatch(text):
+        raise Failure(
+            f"{text} is not a valid version: use at least the first six characters of its hash",
+            hint="see: molecule process show NAME",
+            code=ExitCode.WRONG_USAGE,
+        )
+    return text
+
+
+def only_deployment(description: Mapping[str, Any], option: str) -> Mapping[str, Any]:
+    """Return the process's only deployment, or raise `Failure` unless there is exactly one."""
+    deployments: list[Mapping[str, Any]] = list(description["deployments"])
+    if len(deployments) == 1:
+        return deployments[0]
+    raise Failure(
+        f"{description['process']} is active in {len(deployments)} environments, so you must choose a version",
+        why=_describe_deployments(
+            {entry["environment"]: str(entry["version"]) for entry in deployments}
+        ),
+        hint=f"add {option} with an environment or a version prefix",
+        code=ExitCode.WRONG_USAGE,
+    )
+
+
+def _describe_deployments(active: Mapping[str, str]) -> str:
+    labels = (
+        f"{environment} ({version[: output.SHORT_VERSION_LENGTH]})"
+        for environment, version in active.items()
+    )
+    return f"the process is active in: {', '.join(labels) or 'no environment'}"

@@ -1,0 +1,1 @@
+"""Commands that operate on a running cluster, with one module per resource."""

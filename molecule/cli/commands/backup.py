@@ -1,0 +1,166 @@
+"""The `molecule cluster backup` command, and `held` and `release` for use after a restore."""
+
+import asyncio
+from typing import Annotated, Any, Final, Literal
+
+import httpx2
+import orjson
+from cyclopts import Parameter
+
+from molecule.cli.client import output
+from molecule.cli.client.api_client import ApiRequest, ClusterClient
+from molecule.cli.client.bulk_actions import polling_accepted_work
+from molecule.cli.client.failures import Failure
+from molecule.cli.client.options import SHARED, CommonOptions, parse_duration_ms
+from molecule.cli.client.polling import PollTimeout, poll_until
+
+_BACKUP: Final = "/api/v1/cluster/backup"
+_SHOW: Final = ApiRequest("show the last backup", "GET", _BACKUP)
+_PAUSE_S: Final = 0.5
+_IDLE_POLLS_MAX: Final = 60
+"""Polls without a running backup before it counts as failed. Each node reports only on itself, and
+several nodes may share one address.
+"""
+_PROBE_TIMEOUT_S: Final = 5.0
+_COLUMNS: Final = ("environment", "process", "count", "trigger", "missed")
+
+
+def backup(
+    *,
+    last: Annotated[
+        bool, Parameter(help="Show the most recent backup instead of taking a new one.")
+    ] = False,
+    timeout: Annotated[
+        str, Parameter(help="How long to wait for the backup to finish. Default: 1h.")
+    ] = "1h",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Take a backup now and store it where the nodes' `backup` setting specifies."""
+    within_s = parse_duration_ms(timeout, "--timeout") / 1000
+    with shared.cluster() as cluster:
+        view = cluster.request(_SHOW).value
+        if not last:
+            view = _take_backup(cluster, view, within_s=within_s)
+    if not view["name"]:
+        output.print_status("there is no backup yet")
+    if view["name"] or shared.output != "table":
+        output.show(view, form=shared.output)
+
+
+def _take_backup(
+    cluster: ClusterClient, before: dict[str, Any], *, within_s: float
+) -> dict[str, Any]:
+    started = cluster.request(
+        ApiRequest("back up", "POST", _BACKUP, body={}, is_repeatable=False)
+    ).value
+
+    idle = 0
+
+    async def check() -> dict[str, Any] | None:
+        nonlocal idle
+        with polling_accepted_work("molecule cluster backup --last"):
+            view = (await asyncio.to_thread(cluster.request, _SHOW)).value
+        if view["name"] != before["name"]:
+            return dict(view)
+        # A finished backup may become visible slightly after it stops being reported as running.
+        idle = 0 if await asyncio.to_thread(_is_backup_running, cluster) else idle + 1
+        if idle > _IDLE_POLLS_MAX:
+            raise Failure(
+                "the backup failed",
+                why="no node is running a backup, and no new backup has appeared",
+                hint="search the voters' logs for `backup_failed`",
+            )
+        return None
+
+    if started["name"] != before["name"]:
+        return dict(started)
+    try:
+        return asyncio.run(
+            poll_until(check, what="the backup", within_s=within_s, pause_s=_PAUSE_S)
+        )
+    except PollTimeout:
+        raise Failure(
+            "the backup has not finished yet",
+            why="it is still running on the node that started it",
+            hint="check again with: molecule cluster backup --last",
+        ) from None
+
+
+def _is_backup_running(cluster: ClusterClient) -> bool:
+    """Return whether any node is running a backup. An unreachable node counts as running one."""
+    for url in cluster.context.urls:
+        try:
+            status, content = cluster.get_from_node(url, _BACKUP, within_s=_PROBE_TIMEOUT_S)
+            if status != httpx2.codes.OK or orjson.loads(content)["under_way"]:
+                return True
+        except (httpx2.TransportError, ValueError, KeyError):
+            return True
+    return False
+
+
+def held(*, shared: CommonOptions = SHARED) -> None:
+    """Show the work that is held after a restore, and the data-loss window.
+
+    Effects may have happened during that window without being recorded in the restored state.
+    """
+    with shared.cluster() as cluster:
+        view = cluster.request(ApiRequest("show held work", "GET", "/api/v1/cluster/held")).value
+    if shared.output != "table":
+        output.show(view, form=shared.output)
+        return
+    if not view["generation"]:
+        output.print_status("this cluster has never been restored")
+        return
+    gap = f"{output.format_timestamp(view['gap_from_ms'])} to {output.format_timestamp(view['gap_to_ms'])}"
+    output.print_status(f"data-loss window ({view['cause']}): {gap}")
+    rows = [
+        {**entry, "trigger": "off" if entry["trigger_on"] else "", "missed": len(entry["missed"])}
+        for entry in view["items"]
+    ]
+    output.print_table(rows, _COLUMNS)
+    if rows:
+        output.print_status(
+            "release a process with: molecule cluster release --process P --assume verify"
+        )
+
+
+def release(
+    *,
+    process: Annotated[str, Parameter(help="Process to release.")],
+    assume: Annotated[
+        Literal["done", "verify", "repeat"],
+        Parameter(
+            help=(
+                "How to treat `once` effects that may have happened since the backup. done: "
+                "assume that they happened. verify: check with the target system, or ask an "
+                "operator. repeat: perform them again."
+            )
+        ),
+    ],
+    triggers: Annotated[
+        bool,
+        Parameter(
+            help=(
+                "Also restart the process's trigger, which may pick up items that were already "
+                "processed."
+            )
+        ),
+    ] = False,
+    environment: Annotated[
+        str,
+        Parameter(help="Environment of the process. Required if it is deployed to more than one."),
+    ] = "",
+    reason: Annotated[
+        str, Parameter(help="Reason, recorded in the timelines of the released executions.")
+    ] = "",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Resume a process that has been held since a restore."""
+    body = {"assume": assume, "triggers": triggers, "environment": environment, "reason": reason}
+    shared.request_and_print(
+        ApiRequest(f"release {process}", "POST", f"/api/v1/cluster/release/{process}", body=body)
+    )
+    if not triggers:
+        output.print_status(
+            "the process's trigger, if it has one, stays off until you release it with --triggers"
+        )

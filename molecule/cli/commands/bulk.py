@@ -1,0 +1,68 @@
+"""The `molecule bulk` commands: monitor and stop bulk actions that run in the cluster."""
+
+from typing import Annotated, Final
+
+from cyclopts import App, Parameter
+
+from molecule.cli.client import bulk_actions, output
+from molecule.cli.client.api_client import ApiRequest
+from molecule.cli.client.failures import ExitCode
+from molecule.cli.client.options import PAGE, SHARED, CommonOptions, PageOptions, non_empty
+
+app = App(name="bulk", help="Monitor and stop bulk actions.")
+
+_COLUMNS: Final = (
+    *("id", "action", "state", "items", "done", "refused", "open", "actor", "begun_at_ms"),
+)
+_ITEM_COLUMNS: Final = ("item", "outcome", "execution", "detail")
+_BulkId = Annotated[str, Parameter(help="Bulk action ID from `molecule bulk list`.")]
+
+
+@app.command(name="list")
+def list_(*, page: PageOptions = PAGE, shared: CommonOptions = SHARED) -> None:
+    """List recent bulk actions, newest first."""
+    call = ApiRequest("list bulk actions", "GET", bulk_actions.PATH, query=page.query())
+    shared.request_and_print(call, columns=_COLUMNS)
+
+
+@app.command
+def show(bulk: _BulkId, *, shared: CommonOptions = SHARED) -> None:
+    """Show a bulk action's progress, who started it, and why."""
+    shared.request_and_print(ApiRequest(f"show {bulk}", "GET", f"{bulk_actions.PATH}/{bulk}"))
+
+
+@app.command
+def items(bulk: _BulkId, *, page: PageOptions = PAGE, shared: CommonOptions = SHARED) -> None:
+    """Show the outcome for each item of a bulk action."""
+    call = ApiRequest(
+        f"list the items of {bulk}", "GET", f"{bulk_actions.PATH}/{bulk}/items", query=page.query()
+    )
+    shared.request_and_print(call, columns=_ITEM_COLUMNS)
+
+
+@app.command
+def follow(bulk: _BulkId, *, shared: CommonOptions = SHARED) -> int:
+    """Print a bulk action's progress until it finishes.
+
+    Exits with 1 if any item was rejected.
+    """
+    with shared.cluster() as cluster:
+        result = bulk_actions.follow_until_done(cluster, bulk)
+    output.show(result, form=shared.output)
+    return ExitCode.FAILED if result["refused"] else ExitCode.DONE
+
+
+@app.command
+def stop(
+    bulk: _BulkId,
+    *,
+    reason: Annotated[
+        str, Parameter(help="Reason for stopping, shown by `molecule cluster changes`.")
+    ] = "",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Stop a bulk action. Items that were already processed are not reverted."""
+    call = ApiRequest(
+        f"stop {bulk}", "POST", f"{bulk_actions.PATH}/{bulk}/stop", body=non_empty(reason=reason)
+    )
+    shared.request_and_print(call)

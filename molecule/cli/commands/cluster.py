@@ -1,0 +1,199 @@
+"""The `molecule cluster` commands: cluster status, membership, backup and recovery."""
+
+from collections.abc import Sequence
+from typing import Annotated, Any, Final
+
+from cyclopts import App, Parameter
+
+from molecule.cli.client import output
+from molecule.cli.client.api_client import ApiRequest
+from molecule.cli.client.options import SHARED, CommonOptions, ExpiredOk, parse_duration_ms
+from molecule.cli.commands import backup, maintenance
+from molecule.cli.commands.node import COLUMNS
+from molecule.cli.diagnostics.postmortem import postmortem
+from molecule.model.instants import shown
+
+_LAZY_COMMANDS: Final = (
+    (
+        "inspect",
+        "molecule.cli.install.offline_commands:inspect",
+        "Summarize the contents of a voter's data directory.",
+    ),
+    (
+        "verify-backup",
+        "molecule.cli.install.offline_commands:verify_backup",
+        (
+            "Verify that a backup can be restored.\n\n"
+            "The backup is restored into a temporary directory, which is then deleted."
+        ),
+    ),
+    (
+        "restore",
+        "molecule.cli.install.offline_commands:restore",
+        (
+            "Restore a backup into an empty data directory.\n\n"
+            "The node then starts a new cluster in which all restored work is held until you "
+            "release it. FILE is either the path of a backup stored next to its archived log, "
+            "or the name of a backup in the location given by the `backup` setting."
+        ),
+    ),
+    (
+        "recover",
+        "molecule.cli.install.offline_commands:recover",
+        (
+            "Rebuild the cluster from one surviving voter.\n\n"
+            "Use this only as a last resort: acknowledged writes that the survivor did not "
+            "receive are lost."
+        ),
+    ),
+    (
+        "create",
+        "molecule.cli.commands.membership:create",
+        (
+            "Generate the files for a new multi-machine cluster.\n\n"
+            "FOLDER gets one subfolder per node, to copy to that node's machine. Keep its "
+            "other files, which include the CA key and the admin token, off the nodes."
+        ),
+    ),
+    (
+        "join",
+        "molecule.cli.commands.membership:join",
+        (
+            "Add a new node on this machine to a cluster.\n\n"
+            "ADDRESS is the HTTPS address of a node that has the `ca_key` setting."
+        ),
+    ),
+    (
+        "leave",
+        "molecule.cli.commands.membership:leave",
+        "Remove a node from the cluster permanently.",
+    ),
+)
+"""Commands that work on local files. They load lazily, because importing them takes as long as
+importing all the others.
+"""
+
+app = App(
+    name="cluster", help="Manage the cluster: status, membership, maintenance, backup and recovery."
+)
+_Node = Annotated[str, Parameter(help="Name of the node.")]
+
+
+@app.command
+def status(*, expired_certificate_ok: ExpiredOk = False, shared: CommonOptions = SHARED) -> None:
+    """Show the leader, nodes, execution counts, and how many voter failures are tolerated."""
+    with shared.cluster(expired_too=expired_certificate_ok) as cluster:
+        response = cluster.request(ApiRequest("show the cluster", "GET", "/api/v1/cluster"))
+    if shared.output != "table":
+        output.show(response.value, form=shared.output)
+        return
+    view = response.value
+    output.print_fields(_summary(view))
+    print()
+    output.print_table(view["nodes"], COLUMNS)
+
+
+app.command(postmortem)
+app.command(backup.backup)
+app.command(backup.held)
+app.command(backup.release)
+for _name, _place, _help in _LAZY_COMMANDS:
+    app.command(_place, name=_name, help=_help)
+app.command(maintenance.changes)
+app.command(maintenance.maintenance)
+
+
+@app.command
+def token(
+    *,
+    lifetime: Annotated[str, Parameter(help="How long the token is valid. Default: 1h.")] = "1h",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Create a single-use join token for a new node. The token is shown only once."""
+    body = {"lifetime_ms": parse_duration_ms(lifetime, "--lifetime")}
+    with shared.cluster() as cluster:
+        call = ApiRequest("create a join token", "POST", "/api/v1/cluster/tokens", body=body)
+        answer = cluster.request(call)
+    if shared.output == "table":
+        print(answer.value["token"])
+    else:
+        output.show(answer.value, form=shared.output)
+
+
+@app.command
+def admit(node: _Node, *, shared: CommonOptions = SHARED) -> None:
+    """Admit a NODE that already has a cluster certificate, such as a Kubernetes pod."""
+    shared.request_and_print(
+        ApiRequest(f"admit {node}", "POST", f"/api/v1/cluster/admit/{node}", body={})
+    )
+
+
+@app.command
+def transfer(node: _Node = "", *, shared: CommonOptions = SHARED) -> None:
+    """Transfer leadership to NODE, or by default to the most up-to-date voter."""
+    shared.request_and_print(
+        ApiRequest("transfer", "POST", "/api/v1/cluster/transfer", body={"to": node})
+    )
+
+
+def _summary(view: dict[str, Any]) -> dict[str, Any]:
+    voters = view["may_lose_voters"]
+    # Nodes of older versions report neither the reason nor the maintenance mode.
+    because = f": {view['may_lose_because']}" if view.get("may_lose_because") else ""
+    counts = {state: count for state, count in view["counts"].items() if count}
+    return {
+        "cluster": view["cluster"],
+        "leader": view["leader"] or "none (election in progress)",
+        "voters": view["voters"],
+        **({"learners": [_learner(each) for each in view["learners"]]} if view["learners"] else {}),
+        "can lose": f"{output.pluralize(voters, 'voter')}{because}",
+        **_maintenance(view.get("maintenance", {})),
+        "epoch": view["epoch"],
+        "log index": view["index"],
+        "accepted": view["accepted"],
+        "executions": counts,
+        "unaccounted": view["conservation_gap"],
+        **_alerts(view.get("alerts", ())),
+        **_held(view.get("held_processes", 0)),
+    }
+
+
+def _held(processes: int) -> dict[str, str]:
+    if not processes:
+        return {}
+    return {
+        "held": f"{output.pluralize(processes, 'process')} since a restore; see: molecule cluster held"
+    }
+
+
+def _alerts(firing: Sequence[dict[str, Any]]) -> dict[str, str]:
+    descriptions = [
+        " ".join([alert["name"], *(f"{name}={value}" for name, value in alert["labels"].items())])
+        for alert in firing
+    ]
+    return (
+        {"alerts": f"{', '.join(descriptions)}; see: molecule alert list"} if descriptions else {}
+    )
+
+
+def _maintenance(maintenance: dict[str, Any]) -> dict[str, str]:
+    if maintenance.get("mode", "off") == "off":
+        return {}
+    until = f" until {shown(maintenance['until_ms'])}" if maintenance["until_ms"] else ""
+    because = f": {maintenance['reason']}" if maintenance["reason"] else ""
+    effect = (
+        "submissions are rejected"
+        if maintenance["mode"] == "refuse"
+        else "accepted work is not started"
+    )
+    return {"maintenance": f"{effect}{until}, set by {maintenance['actor']}{because}"}
+
+
+def _learner(learner: dict[str, Any]) -> str:
+    if not learner["waits_for"]:
+        return str(learner["id"])
+    return (
+        f"{learner['id']} is waiting for {learner['waits_for']}: at log entry "
+        f"{learner['log_index']} of {learner['log_end']}, {learner['missing_documents']} documents "
+        "missing"
+    )

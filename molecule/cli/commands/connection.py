@@ -1,0 +1,176 @@
+"""The `molecule connection` commands: inspect and test connections, and set overrides."""
+
+from typing import Annotated, Any, Final
+
+from cyclopts import App, Parameter
+
+from molecule.cli.client import output
+from molecule.cli.client.api_client import ApiRequest
+from molecule.cli.client.failures import Failure
+from molecule.cli.client.options import (
+    PAGE,
+    SHARED,
+    CommonOptions,
+    PageOptions,
+    non_empty,
+    parse_duration_ms,
+)
+
+app = App(name="connection", help="Inspect, test, pause and rate-limit connections.")
+
+_PATH: Final = "/api/v1/connections"
+_COLUMNS: Final = (
+    "environment",
+    "connection",
+    "breaker_state",
+    "steered",
+    "waiting",
+    "let_through",
+    "waited_ms",
+)
+_Connection = Annotated[str, Parameter(help="Name of the connection.")]
+
+
+@app.command(name="list")
+def list_(
+    *,
+    environment: Annotated[str, Parameter(help="Show only connections in this environment.")] = "",
+    page: PageOptions = PAGE,
+    shared: CommonOptions = SHARED,
+) -> None:
+    """List the connections that deployed processes use."""
+    query = non_empty(environment=environment)
+    shared.request_and_print(
+        ApiRequest("list connections", "GET", _PATH, query=query | page.query()), columns=_COLUMNS
+    )
+
+
+@app.command
+def show(
+    connection: _Connection,
+    *,
+    environment: Annotated[
+        str, Parameter(help="Environment of the connection. Default: dev.")
+    ] = "dev",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Show whether a connection accepts calls and how many executions are waiting for it."""
+    path = f"{_PATH}/{environment}/{connection}"
+    shared.request_and_print(ApiRequest(f"show {connection}", "GET", path))
+
+
+_TEST_COLUMNS: Final = ("node", "result", "duration_us", "seen", "error_code", "error")
+
+
+@app.command(name="test")
+def ask_target(
+    connection: _Connection,
+    *,
+    environment: Annotated[
+        str, Parameter(help="Environment of the connection. Default: dev.")
+    ] = "dev",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Test whether every node can reach the connection's target system.
+
+    Exits with 1 if the test fails on any node.
+    """
+    call = ApiRequest(
+        f"test {connection}", "POST", f"{_PATH}/{environment}/{connection}/test", body={}
+    )
+    with shared.cluster() as cluster:
+        answer = cluster.request(call)
+    output.show(answer.value, form=shared.output, columns=_TEST_COLUMNS)
+    failed = [each["node"] for each in answer.value["items"] if each["result"] != "ok"]
+    if failed:
+        raise Failure(
+            f"the test of {connection} failed on {', '.join(failed)}",
+            hint="fix the error shown for each node, then test again",
+        )
+
+
+_Environment = Annotated[str, Parameter(help="Environment of the connection. Default: dev.")]
+_Reason = Annotated[
+    str, Parameter(help="Reason, shown on waiting executions and by `molecule cluster changes`.")
+]
+
+
+@app.command
+def pause(
+    connection: _Connection,
+    *,
+    environment: _Environment = "dev",
+    reason: _Reason = "",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Pause all calls through a connection, cluster-wide.
+
+    Executions that need the connection wait without occupying a worker slot.
+    """
+    _send_override("pause", connection, environment, non_empty(reason=reason), shared)
+
+
+@app.command
+def resume(
+    connection: _Connection,
+    *,
+    environment: _Environment = "dev",
+    reason: _Reason = "",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Resume a paused connection. Waiting executions continue in order, ramping up gradually."""
+    _send_override("resume", connection, environment, non_empty(reason=reason), shared)
+
+
+@app.command
+def trip(
+    connection: _Connection,
+    *,
+    environment: _Environment = "dev",
+    reason: _Reason = "",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Open the connection's circuit breaker manually. It stays open until `reset`."""
+    _send_override("trip", connection, environment, non_empty(reason=reason), shared)
+
+
+@app.command
+def reset(
+    connection: _Connection,
+    *,
+    environment: _Environment = "dev",
+    reason: _Reason = "",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Close the connection's circuit breaker, however it was opened.
+
+    Waiting executions continue in order, ramping up gradually.
+    """
+    _send_override("reset", connection, environment, non_empty(reason=reason), shared)
+
+
+@app.command
+def limit(
+    connection: _Connection,
+    calls: Annotated[
+        int,
+        Parameter(
+            help="Maximum number of calls per --per interval. 0 restores the configured limit."
+        ),
+    ],
+    *,
+    per: Annotated[str, Parameter(help="Length of the interval. Default: 1s.")] = "1s",
+    environment: _Environment = "dev",
+    reason: _Reason = "",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Temporarily override the connection's rate limit."""
+    body = {"limit": calls, "per_ms": parse_duration_ms(per, "--per"), **non_empty(reason=reason)}
+    _send_override("limit", connection, environment, body, shared)
+
+
+def _send_override(
+    action: str, connection: str, environment: str, body: dict[str, Any], shared: CommonOptions
+) -> None:
+    path = f"{_PATH}/{environment}/{connection}/{action}"
+    shared.request_and_print(ApiRequest(f"{action} {connection}", "POST", path, body=body))

@@ -1,0 +1,141 @@
+"""The `molecule credential` commands: manage the secrets that connections use.
+
+Values are never passed as arguments, because other users can see a process's arguments.
+"""
+
+import getpass
+import sys
+from pathlib import Path
+from typing import Annotated, Any, Final
+from urllib.parse import quote
+
+from cyclopts import App, Parameter
+
+from molecule.cli.client import input_documents, options
+from molecule.cli.client.api_client import ApiRequest
+from molecule.cli.client.failures import ExitCode, Failure
+from molecule.cli.client.options import SHARED, CommonOptions, non_empty
+
+app = App(name="credential", help="Manage the credentials that connections use.")
+
+_PATH: Final = "/api/v1/credentials"
+_COLUMNS: Final = ("environment", "credential", "version", "set_at_ms", "actor", "master_key")
+_ENVIRONMENT_HELP: Final = "Environment of the credential. Default: dev."
+_FILE: Final = Parameter(
+    help="Read the value from this file, or from stdin with -. By default, you are prompted.",
+    allow_leading_hyphen=True,
+)
+_Name = Annotated[str, Parameter(help="Name of the credential.")]
+
+
+@app.command(name="list")
+def list_(
+    *,
+    environment: Annotated[str, Parameter(help="Show only credentials in this environment.")] = "",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """List credentials. Their values are never shown."""
+    query = non_empty(environment=environment)
+    shared.request_and_print(
+        ApiRequest("list credentials", "GET", _PATH, query=query), columns=_COLUMNS
+    )
+
+
+@app.command(name="set")
+def set_(
+    name: _Name,
+    *,
+    file: Annotated[Path | None, _FILE] = None,
+    environment: Annotated[str, Parameter(help=_ENVIRONMENT_HELP)] = "dev",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Create a credential, or replace its value."""
+    _put(name, file, environment, shared, condition="always")
+
+
+@app.command
+def rotate(
+    name: _Name = "",
+    *,
+    master_key: Annotated[
+        bool,
+        Parameter(
+            name="--master",
+            help=(
+                "Re-encrypt all credentials with the newest master key, instead of changing one "
+                "value."
+            ),
+        ),
+    ] = False,
+    file: Annotated[Path | None, _FILE] = None,
+    environment: Annotated[str, Parameter(help=_ENVIRONMENT_HELP)] = "dev",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Replace the value of an existing credential. Work that starts afterwards uses it."""
+    if master_key == bool(name):
+        raise Failure(
+            "pass either one credential name or --master",
+            hint="molecule credential rotate crm-token, or molecule credential rotate --master",
+            code=ExitCode.WRONG_USAGE,
+        )
+    if master_key:
+        shared.request_and_print(
+            ApiRequest("rotate the master key", "POST", f"{_PATH}/wrap", body={})
+        )
+        return
+    _put(name, file, environment, shared, condition="present")
+
+
+@app.command
+def delete(
+    name: _Name,
+    *,
+    yes: Annotated[bool, Parameter(help="Skip the confirmation prompt.")] = False,
+    environment: Annotated[str, Parameter(help=_ENVIRONMENT_HELP)] = "dev",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Delete a credential."""
+    options.confirm(f"Delete the credential {name} from {environment}?", assume_yes=yes)
+    path = _path(environment, name)
+    shared.request_and_print(ApiRequest(f"delete {name}", "DELETE", path, is_repeatable=False))
+
+
+def _put(
+    name: str, file: Path | None, environment: str, shared: CommonOptions, *, condition: str
+) -> None:
+    body: dict[str, Any] = {"value": _read_value(name, file, environment), "if": condition}
+    path = _path(environment, name)
+    shared.request_and_print(ApiRequest(f"set {name}", "PUT", path, body=body, is_repeatable=False))
+
+
+def _read_value(name: str, file: Path | None, environment: str) -> str:
+    """Read the value from a file or stdin, minus its final newline, or from a hidden prompt."""
+    if file is not None:
+        try:
+            value = (
+                input_documents.read_content(file).decode().removesuffix("\n").removesuffix("\r")
+            )
+        except UnicodeDecodeError:
+            raise Failure(
+                f"{file} is not UTF-8 text",
+                hint="encode the content as base64, if the connection accepts that",
+                code=ExitCode.WRONG_USAGE,
+            ) from None
+    elif sys.stdin.isatty():
+        value = getpass.getpass(f"{name}: ")
+    else:
+        raise Failure(
+            f"no value was given for {name}, and stdin is not a terminal",
+            hint=(
+                f"pipe the value into: molecule credential set {name} --environment "
+                f"{environment} --file -"
+            ),
+            code=ExitCode.WRONG_USAGE,
+        )
+    if not value:
+        raise Failure(f"the value of {name} is empty", code=ExitCode.WRONG_USAGE)
+    return value
+
+
+def _path(environment: str, name: str) -> str:
+    return f"{_PATH}/{quote(environment, safe='')}/{quote(name, safe='')}"

@@ -1,0 +1,197 @@
+"""The `molecule deadletter redrive` and `discard` commands.
+
+When filters are given instead of an ID, the cluster runs a bulk action that resolves each matching
+dead letter once, oldest first.
+"""
+
+from collections import Counter
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Annotated, Any, Final
+
+from cyclopts import Parameter
+
+from molecule.cli.client import bulk_actions as for_many
+from molecule.cli.client import input_documents, output
+from molecule.cli.client.api_client import ApiRequest, ClusterClient
+from molecule.cli.client.bulk_actions import DEFAULT_BULK_OPTIONS, BulkOptions
+from molecule.cli.client.failures import ExitCode, Failure
+from molecule.cli.client.options import SHARED, CommonOptions, confirm, non_empty
+from molecule.cli.commands.deadletter import ALL, PATH, DeadLetterFilter, app
+
+_PAGE_SIZE: Final = "500"
+_GROUP_FIELDS: Final = ("process", "step", "error_class", "error_code")
+_PLAN_COLUMNS: Final = (*_GROUP_FIELDS, "letters", "begins_at", "refused")
+
+DeadLetterId = Annotated[
+    str,
+    Parameter(
+        help="Dead letter ID. Omit it to act on all open dead letters that match the filters."
+    ),
+]
+
+
+@dataclass(frozen=True, slots=True)
+class _Resolution:
+    """The action to apply to each dead letter, and its request body."""
+
+    action: str
+    body: Mapping[str, Any]
+
+    def request_for(self, dead_letter_id: str) -> ApiRequest:
+        """Return the idempotent request that resolves one dead letter."""
+        path = f"{PATH}/{dead_letter_id}/{self.action}"
+        return ApiRequest(f"{self.action} {dead_letter_id}", "POST", path, body=dict(self.body))
+
+
+@app.command
+def discard(
+    dead_letter: DeadLetterId = "",
+    *,
+    reason: Annotated[str, Parameter(help="Reason for discarding, stored with the dead letter.")],
+    which: DeadLetterFilter = ALL,
+    many: BulkOptions = DEFAULT_BULK_OPTIONS,
+    shared: CommonOptions = SHARED,
+) -> int:
+    """Discard one dead letter, or all that match the filters.
+
+    A discarded dead letter can no longer be redriven, and releases its concurrency key. It is
+    stored until its retention period ends.
+    """
+    return _resolve(dead_letter, _Resolution("discard", {"reason": reason}), which, many, shared)
+
+
+@app.command
+def redrive(
+    dead_letter: DeadLetterId = "",
+    *,
+    document: Annotated[
+        str | None, Parameter(name="--input", help="Replacement document as JSON.")
+    ] = None,
+    file: Annotated[
+        Path | None,
+        Parameter(
+            name=["--file", "-f"],
+            allow_leading_hyphen=True,
+            help=("Read the replacement document from this file, or from standard input with `-`."),
+        ),
+    ] = None,
+    from_: Annotated[
+        str,
+        Parameter(
+            name="--from",
+            help="Step to start at, or `/` for the first step. Default: the step that failed.",
+        ),
+    ] = "",
+    version: Annotated[
+        str,
+        Parameter(help="Content hash of the process version to run. Default: the active version."),
+    ] = "",
+    repeat: Annotated[
+        bool, Parameter(help="Allow `once` effects, which normally never repeat, to happen again.")
+    ] = False,
+    reason: Annotated[
+        str, Parameter(help="Reason for the redrive, stored with the dead letter.")
+    ] = "",
+    which: DeadLetterFilter = ALL,
+    many: BulkOptions = DEFAULT_BULK_OPTIONS,
+    shared: CommonOptions = SHARED,
+) -> int:
+    """Reprocess one dead letter, or all that match the filters, as new executions.
+
+    For a single dead letter, --input or --file can supply a corrected document.
+    """
+    body: dict[str, Any] = non_empty(version=version, reason=reason)
+    if from_:
+        body["from"] = from_
+    if repeat:
+        body["repeat"] = True
+    if document is not None or file is not None:
+        if not dead_letter:
+            raise Failure(
+                "a replacement document can be used with only one dead letter",
+                hint="pass a dead letter ID, or omit --input and --file",
+                code=ExitCode.WRONG_USAGE,
+            )
+        body["document"] = input_documents.read_value(document, file)
+    return _resolve(dead_letter, _Resolution("redrive", body), which, many, shared)
+
+
+def _resolve(
+    dead_letter_id: str,
+    resolution: _Resolution,
+    which: DeadLetterFilter,
+    many: BulkOptions,
+    shared: CommonOptions,
+) -> int:
+    query, action = which.query(), resolution.action
+    if bool(dead_letter_id) == bool(query):
+        raise Failure(
+            f"{action} needs either one dead letter ID or filter options",
+            hint=f"see: molecule deadletter {action} --help",
+            code=ExitCode.WRONG_USAGE,
+        )
+    with shared.cluster() as cluster:
+        if dead_letter_id and not many.plan:
+            confirm(
+                f"{action.capitalize()} {dead_letter_id}?",
+                assume_yes=many.yes or action == "redrive",
+            )
+            answer = cluster.request(resolution.request_for(dead_letter_id))
+            output.show(answer.value, form=shared.output)
+            return ExitCode.DONE
+        if many.plan:
+            matches = (
+                [_fetch_one(cluster, dead_letter_id)]
+                if dead_letter_id
+                else _fetch_open(cluster, query)
+            )
+            output.print_status(f"would {action}:")
+            kinds = _plan_groups(cluster, resolution, matches)
+            output.show({"items": kinds}, form=shared.output, columns=_PLAN_COLUMNS)
+            return ExitCode.DONE
+    reason = str(resolution.body.get("reason", ""))
+    options = {name: value for name, value in resolution.body.items() if name != "reason"}
+    return for_many.run_bulk_action(action, query, many, shared, reason=reason, options=options)
+
+
+def _fetch_one(cluster: ClusterClient, dead_letter_id: str) -> dict[str, Any]:
+    record: dict[str, Any] = cluster.request(
+        ApiRequest(f"show {dead_letter_id}", "GET", f"{PATH}/{dead_letter_id}")
+    ).value
+    return record
+
+
+def _fetch_open(cluster: ClusterClient, query: Mapping[str, str]) -> list[dict[str, Any]]:
+    """Return all matching open dead letters, oldest first to preserve the order per key."""
+    dead_letters: list[dict[str, Any]] = []
+    parameters = {**query, "state": "open", "limit": _PAGE_SIZE, "fresh": "true"}
+    while True:
+        page = cluster.request(ApiRequest("find dead letters", "GET", PATH, query=parameters)).value
+        dead_letters.extend(page["items"])
+        if not page["next"]:
+            return dead_letters[::-1]
+        parameters["cursor"] = page["next"]
+
+
+def _plan_groups(
+    cluster: ClusterClient, resolution: _Resolution, dead_letters: list[dict[str, Any]]
+) -> list[dict[str, Any]]:
+    """Count dead letters by process, step and error, with the redrive plan of each oldest one."""
+    count: Counter[tuple[str, ...]] = Counter()
+    oldest: dict[tuple[str, ...], str] = {}
+    for record in dead_letters:
+        kind = tuple(record[name] for name in _GROUP_FIELDS)
+        count[kind] += 1
+        oldest.setdefault(kind, record["id"])
+    groups = []
+    for kind, number in count.most_common():
+        group = {**dict(zip(_GROUP_FIELDS, kind, strict=True)), "letters": number}
+        if resolution.action == "redrive":
+            call = _Resolution(resolution.action, {**resolution.body, "plan": True}).request_for(
+                oldest[kind]
+            )
+            group |= cluster.request(call).value["plan"]
+        groups.append(group)
+    return groups

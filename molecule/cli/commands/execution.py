@@ -1,0 +1,436 @@
+"""The `molecule execution` commands that submit, list, show, follow and signal executions."""
+
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import Annotated, Any, Final
+
+from cyclopts import App, Parameter
+
+from molecule.cli.client import bulk_actions, input_documents, output
+from molecule.cli.client.api_client import ApiRequest, ApiResponse, ClusterClient
+from molecule.cli.client.failures import ExitCode, Failure
+from molecule.cli.client.options import (
+    PAGE,
+    SHARED,
+    CommonOptions,
+    PageOptions,
+    idempotency_key,
+    non_empty,
+    parse_duration_ms,
+    resolve_relative_time,
+)
+from molecule.model.runtime.execution_states import ACTIVE, ExecutionState
+
+app = App(name="execution", help="Submit, inspect, signal, cancel and retry executions.")
+
+PATH: Final = "/api/v1/executions"
+_COLUMNS: Final = (
+    *("id", "process", "environment", "durability", "state", "node", "attempts", "accepted_at_ms"),
+    "track",
+)
+_WAIT_MS_MAX: Final = 30_000
+"""Longest wait in a single request. Longer waits use several requests."""
+_BATCH_SIZE: Final = 500
+_BATCH_BYTES: Final = 4 * 1024 * 1024
+"""Half of the default `submission_body_bytes_max`, the largest body that nodes accept."""
+_DONE: Final = ExecutionState.COMPLETED
+_ExecutionId = Annotated[str, Parameter(help="Execution ID.")]
+
+
+@app.command
+def submit(
+    process: Annotated[str, Parameter(help="Name of the process.")],
+    *,
+    document: Annotated[
+        str | None, Parameter(name="--input", help="Input document as JSON.")
+    ] = None,
+    file: Annotated[
+        Path | None,
+        Parameter(
+            name=["--file", "-f"],
+            allow_leading_hyphen=True,
+            help=(
+                "Read the input from this file, or from standard input with `-`. It "
+                "may contain one JSON value, a JSON array of documents, or JSON "
+                "Lines."
+            ),
+        ),
+    ] = None,
+    each: Annotated[
+        bool,
+        Parameter(
+            help=("Submit one execution per document, instead of one execution for all documents.")
+        ),
+    ] = False,
+    key: Annotated[
+        str | None,
+        Parameter(
+            help=(
+                "Idempotency key. Submitting again with the same key returns the same "
+                "execution. Default: a new key."
+            )
+        ),
+    ] = None,
+    environment: Annotated[
+        str,
+        Parameter(
+            help=("Environment to run in. Required if the process is deployed to more than one.")
+        ),
+    ] = "",
+    version: Annotated[
+        str,
+        Parameter(
+            help=("Content hash of the process version to run. Default: the active version.")
+        ),
+    ] = "",
+    priority: Annotated[
+        int,
+        Parameter(
+            help=(
+                "Priority from 1 to 9, where higher runs first. Default: the priority of the "
+                "process."
+            )
+        ),
+    ] = 0,
+    expires: Annotated[
+        str,
+        Parameter(
+            help=(
+                "Fail the execution if it has not started by then: a duration such as `10m`, "
+                "or a timestamp."
+            )
+        ),
+    ] = "",
+    wait: Annotated[
+        str,
+        Parameter(
+            help=(
+                "Wait up to this long for the execution to finish, then print its "
+                "result: `30s`, `5m`."
+            )
+        ),
+    ] = "",
+    shared: CommonOptions = SHARED,
+) -> int:
+    """Submit an execution of a process.
+
+    By default, the command returns as soon as the cluster has accepted the execution. With --wait,
+    it exits with 0 if the execution completed, 3 if it is still active, and 1 otherwise.
+    """
+    documents = input_documents.read_documents(document, file)
+    target: dict[str, Any] = non_empty(process=process, environment=environment, version=version)
+    if priority:
+        target["priority"] = priority
+    key = idempotency_key(key)
+    wait_ms = parse_duration_ms(wait, "--wait") if wait else 0
+    with shared.cluster() as cluster:
+        if each:
+            if wait:
+                output.print_status(
+                    "--wait is ignored with --each, because it applies to a single execution"
+                )
+            items = [{"input": item, **non_empty(expires=expires)} for item in documents]
+            return _submit_each(cluster, target, items, key=key, form=shared.output)
+        answer = cluster.request(
+            ApiRequest(
+                f"submit to {process}",
+                "POST",
+                PATH,
+                query=_wait_query(wait_ms),
+                body={**target, "documents": documents, **non_empty(expires=expires)},
+                key=key,
+                wait_s=min(wait_ms, _WAIT_MS_MAX) / 1000,
+            )
+        )
+        ended = _wait_for_result(cluster, answer, wait_ms=wait_ms - _WAIT_MS_MAX)
+    output.show(ended.value, form=shared.output)
+    return _exit_code(ended.value, has_waited=bool(wait)) if wait else ExitCode.DONE
+
+
+@app.command(name="list")
+def list_(
+    *,
+    process: Annotated[str, Parameter(help="Show only executions of this process.")] = "",
+    state: Annotated[
+        str,
+        Parameter(
+            help=(
+                "Show only executions in these states (comma-separated), such as "
+                "`IN_DOUBT,QUARANTINED`."
+            )
+        ),
+    ] = "",
+    environment: Annotated[str, Parameter(help="Show only executions in this environment.")] = "",
+    key: Annotated[
+        str,
+        Parameter(help=("Show only the execution that was submitted with this idempotency key.")),
+    ] = "",
+    track: Annotated[
+        str,
+        Parameter(help=("Show only executions with this business key, such as `plane=N14228`.")),
+    ] = "",
+    part_of: Annotated[
+        str,
+        Parameter(
+            help=(
+                "Show the child executions (parts) of this execution, which are hidden by default."
+            )
+        ),
+    ] = "",
+    since: Annotated[
+        str,
+        Parameter(
+            help=("Show only executions since this time: `2h` (ago) or 2026-01-31T12:00:00Z.")
+        ),
+    ] = "",
+    until: Annotated[
+        str,
+        Parameter(
+            help=("Show only executions before this time: `2h` (ago) or 2026-01-31T12:00:00Z.")
+        ),
+    ] = "",
+    page: PageOptions = PAGE,
+    shared: CommonOptions = SHARED,
+) -> None:
+    """List executions, newest first."""
+    query = non_empty(process=process, state=state, environment=environment, key=key)
+    query |= non_empty(
+        since=resolve_relative_time(since), until=resolve_relative_time(until), part_of=part_of
+    )
+    if track:
+        name, equals, value = track.partition("=")
+        if not equals or not name:
+            raise Failure(
+                f"--track {track} is not in the form NAME=VALUE",
+                hint="use a value such as --track plane=N14228",
+                code=ExitCode.WRONG_USAGE,
+            )
+        query[f"track.{name}"] = value
+    shared.request_and_print(
+        ApiRequest("list executions", "GET", PATH, query=query | page.query()), columns=_COLUMNS
+    )
+
+
+@app.command
+def show(execution: _ExecutionId, *, shared: CommonOptions = SHARED) -> None:
+    """Show an execution's state, position, attempts and in-doubt effects."""
+    with shared.cluster() as cluster:
+        view = cluster.request(ApiRequest(f"show {execution}", "GET", f"{PATH}/{execution}")).value
+    if shared.output == "table":
+        view = {
+            name: value for name, value in view.items() if output.format_value(name, value) != "-"
+        }
+    output.show(view, form=shared.output)
+
+
+@app.command
+def timeline(
+    execution: _ExecutionId, *, page: PageOptions = PAGE, shared: CommonOptions = SHARED
+) -> None:
+    """Show an execution's events, oldest first, including rejected worker commands."""
+    with shared.cluster() as cluster:
+        answer = _timeline(cluster, execution, page.query())
+    if shared.output != "table":
+        output.show(answer.value, form=shared.output)
+        return
+    _print_rows(answer.value["items"], "table")
+    if answer.value.get("next"):
+        output.print_status(f"more results are available; add --cursor {answer.value['next']}")
+
+
+@app.command
+def follow(execution: _ExecutionId, *, shared: CommonOptions = SHARED) -> int:
+    """Stream an execution's timeline until it finishes or needs an operator.
+
+    With -o json, each event is printed as one line. Exits with 0 only if the execution completed.
+    """
+    with shared.cluster() as cluster:
+        seen = (0, -1)
+        while True:
+            ended = _fetch_result(cluster, execution, wait_ms=1_000)
+            seen = _print_new(cluster, execution, seen, shared.output)
+            if ended.value["state"] not in ACTIVE:
+                break
+    output.print_status(f"{execution} is {ended.value['state']}")
+    return _exit_code(ended.value, has_waited=True)
+
+
+@app.command
+def signal(
+    execution: Annotated[str, Parameter(help="Execution ID.")],
+    name: Annotated[str, Parameter(help="Name of the signal, as set in the `await` step.")],
+    *,
+    value: Annotated[str | None, Parameter(name="--input", help="Payload as JSON.")] = None,
+    file: Annotated[
+        Path | None,
+        Parameter(
+            name=["--file", "-f"],
+            allow_leading_hyphen=True,
+            help=("Read the payload from this JSON file, or from standard input with `-`."),
+        ),
+    ] = None,
+    correlation: Annotated[
+        str,
+        Parameter(
+            help=(
+                "Correlation value that selects one of several waiting documents, as set "
+                "in the `await` step."
+            )
+        ),
+    ] = "",
+    key: Annotated[
+        str | None,
+        Parameter(
+            help=("Idempotency key. Sending the signal again with the same key has no effect.")
+        ),
+    ] = None,
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Send a signal to an execution's `await` step.
+
+    If the execution has not reached the step yet, the signal is stored until it does.
+    """
+    call = ApiRequest(
+        f"signal {execution}",
+        "POST",
+        f"{PATH}/{execution}/signals/{name}",
+        query=non_empty(correlation=correlation),
+        body=input_documents.read_value(value, file),
+        key=idempotency_key(key),
+    )
+    shared.request_and_print(call)
+
+
+def _submit_each(
+    cluster: ClusterClient,
+    target: dict[str, Any],
+    items: list[dict[str, Any]],
+    *,
+    key: str,
+    form: output.OutputFormat,
+) -> int:
+    """Submit one execution per document, in batches.
+
+    Each execution's idempotency key is derived from `key`, so the whole command is safe to retry.
+    """
+    results: list[dict[str, Any]] = []
+    for part in _batches(items):
+        start = len(results)
+        batch = [
+            {"idempotency_key": f"{key}/{start + offset}", **item}
+            for offset, item in enumerate(part)
+        ]
+        try:
+            answer = cluster.request(
+                ApiRequest(
+                    f"submit {len(batch)} executions to {target['process']}",
+                    "POST",
+                    f"{PATH}:batch",
+                    body={**target, "submissions": batch},
+                )
+            )
+        except (Failure, KeyboardInterrupt):
+            output.print_status(
+                f"{start} of {len(items)} were sent; retry the whole command with --key {key}"
+            )
+            raise
+        results += answer.value["results"]
+    rejected = [result for result in results if "problem" in result]
+    duplicates = sum(result.get("repeated_key", False) for result in results)
+    summary = {
+        "accepted": len(results) - len(rejected),
+        "known_already": duplicates,
+        "refused": len(rejected),
+        "key": key,
+    }
+    output.show({**summary, "results": results} if form != "table" else summary, form=form)
+    for result in rejected[:10]:
+        output.print_status(f"{result['idempotency_key']}: {result['problem']['detail']}")
+    if any(not result["problem"]["definite"] for result in rejected):
+        return ExitCode.OUTCOME_UNKNOWN
+    return ExitCode.FAILED if rejected else ExitCode.DONE
+
+
+def _batches(items: Sequence[dict[str, Any]]) -> Iterator[Sequence[dict[str, Any]]]:
+    """Split items into batches that fit a single request's count and size limits."""
+    start = size = 0
+    for index, item in enumerate(items):
+        more = len(output.json_line(item).encode())
+        if index > start and (index - start == _BATCH_SIZE or size + more > _BATCH_BYTES):
+            yield items[start:index]
+            start, size = index, 0
+        size += more
+    if items:
+        yield items[start:]
+
+
+def _wait_for_result(cluster: ClusterClient, answer: ApiResponse, *, wait_ms: int) -> ApiResponse:
+    while wait_ms > 0 and answer.value["state"] in ACTIVE:
+        previous = answer.value
+        answer = _fetch_result(cluster, previous["execution"], wait_ms=min(wait_ms, _WAIT_MS_MAX))
+        answer = ApiResponse({**previous, **answer.value}, answer.status)
+        wait_ms -= _WAIT_MS_MAX
+    return answer
+
+
+def _fetch_result(cluster: ClusterClient, execution: str, *, wait_ms: int) -> ApiResponse:
+    call = ApiRequest(
+        f"wait for {execution}",
+        "GET",
+        f"{PATH}/{execution}/result",
+        query=_wait_query(wait_ms),
+        wait_s=wait_ms / 1000,
+    )
+    with bulk_actions.polling_accepted_work(f"molecule execution follow {execution}"):
+        return cluster.request(call)
+
+
+def _wait_query(wait_ms: int) -> dict[str, str]:
+    return {"wait": f"{min(wait_ms, _WAIT_MS_MAX)}ms"} if wait_ms > 0 else {}
+
+
+def _timeline(cluster: ClusterClient, execution: str, query: dict[str, str]) -> ApiResponse:
+    return cluster.request(
+        ApiRequest(f"show {execution}", "GET", f"{PATH}/{execution}/timeline", query=query)
+    )
+
+
+def _print_new(
+    cluster: ClusterClient, execution: str, seen: tuple[int, int], form: output.OutputFormat
+) -> tuple[int, int]:
+    cursor = f"{seen[0]}.{seen[1]}" if seen[1] >= 0 else ""
+    while True:
+        page = _timeline(cluster, execution, non_empty(limit="500", cursor=cursor)).value
+        rows = [row for row in page["items"] if (row["index"], row["number"]) > seen]
+        _print_rows(rows, form)
+        if rows:
+            seen = (rows[-1]["index"], rows[-1]["number"])
+        cursor = page.get("next") or ""
+        if not cursor:
+            return seen
+
+
+def _print_rows(rows: list[dict[str, Any]], form: output.OutputFormat) -> None:
+    for row in rows:
+        if form != "table":
+            # Printed in sequence, the rows form JSON Lines or one YAML list.
+            output.show_stream_item(row, form=form)
+            continue
+        facts = dict(row.get("facts") or {})
+        details = " ".join(output.format_field(name, fact) for name, fact in facts.items())
+        location = f"{row['node'] or '-'}#{row['attempt']} token={row['token']}"
+        when = output.format_timestamp(row["at_ms"])
+        line = f"{when}  {row['index']:>6} {location:<18} {row['kind']:<12} {details}"
+        print(line.rstrip(), flush=True)  # Flush so that a pipe reader sees rows at once.
+
+
+def _exit_code(result: dict[str, Any], *, has_waited: bool) -> ExitCode:
+    state = result["state"]
+    if state == _DONE:
+        return ExitCode.DONE
+    if state in ACTIVE and has_waited:
+        output.print_status(
+            f"still {state}; keep waiting with: molecule execution follow {result['execution']}"
+        )
+        return ExitCode.OUTCOME_UNKNOWN
+    return ExitCode.FAILED

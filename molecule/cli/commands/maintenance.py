@@ -1,0 +1,103 @@
+"""The `molecule cluster changes` (change history) and `maintenance` commands."""
+
+from typing import Annotated, Final, Literal
+
+from cyclopts import Parameter
+
+from molecule.cli.client import output
+from molecule.cli.client.api_client import ApiRequest
+from molecule.cli.client.options import (
+    PAGE,
+    SHARED,
+    CommonOptions,
+    PageOptions,
+    non_empty,
+    parse_duration_ms,
+    resolve_relative_time,
+)
+
+_CHANGE_COLUMNS: Final = ("at_ms", "kind", "subject", "text", "times", "actor", "reason")
+
+
+def changes(
+    *,
+    since: Annotated[
+        str,
+        Parameter(
+            help="Show changes since this time: `2h` (ago) or 2026-01-31T12:00:00Z. Default: 24h."
+        ),
+    ] = "24h",
+    until: Annotated[
+        str, Parameter(help="Show changes before this time: `2h` (ago) or 2026-01-31T12:00:00Z.")
+    ] = "",
+    kind: Annotated[
+        str,
+        Parameter(
+            help=(
+                "Show only these kinds of change, such as deployment, rollback, settings, node "
+                "or `lever` (operator overrides)."
+            )
+        ),
+    ] = "",
+    subject: Annotated[
+        str, Parameter(help="Show only changes whose subject contains this text, such as `orders`.")
+    ] = "",
+    page: PageOptions = PAGE,
+    shared: CommonOptions = SHARED,
+) -> None:
+    """List who changed what, when and why, newest first.
+
+    This is a good first step when investigating an incident.
+    """
+    query = non_empty(
+        since=resolve_relative_time(since),
+        until=resolve_relative_time(until),
+        kind=kind,
+        subject=subject,
+    )
+    call = ApiRequest("list changes", "GET", "/api/v1/cluster/changes", query=query | page.query())
+    shared.request_and_print(call, columns=_CHANGE_COLUMNS)
+
+
+def maintenance(
+    do: Annotated[
+        Literal["on", "off", "show"],
+        Parameter(help="Turn maintenance mode on or off, or show it (default)."),
+    ] = "show",
+    *,
+    mode: Annotated[
+        Literal["accept", "refuse"],
+        Parameter(
+            help=(
+                "How to handle new submissions. accept (default): queue them. refuse: reject "
+                "them with status 503."
+            )
+        ),
+    ] = "accept",
+    for_: Annotated[
+        str,
+        Parameter(
+            name="--for", help="End maintenance mode automatically after this long, such as `30m`."
+        ),
+    ] = "",
+    reason: Annotated[
+        str, Parameter(help="Reason, shown to callers whose submissions are rejected.")
+    ] = "",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Turn cluster-wide maintenance mode on or off, or show its status.
+
+    In maintenance mode, no executions start and triggers are paused. Running executions continue.
+    """
+    with shared.cluster() as cluster:
+        if do == "show":
+            response = cluster.request(
+                ApiRequest("show maintenance mode", "GET", "/api/v1/cluster")
+            )
+        else:
+            body = {"mode": mode if do == "on" else "off", "reason": reason}
+            for_ms = parse_duration_ms(for_, "--for") if for_ else 0
+            path = "/api/v1/cluster/maintenance"
+            call = ApiRequest(f"maintenance {do}", "POST", path, body={**body, "for_ms": for_ms})
+            response = cluster.request(call)
+    output.show(response.value["maintenance"], form=shared.output)

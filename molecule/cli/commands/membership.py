@@ -1,0 +1,203 @@
+"""The `molecule cluster create`, `join` and `leave` commands, which manage node files."""
+
+import asyncio
+import sys
+from pathlib import Path
+from typing import Annotated, Final
+
+from cyclopts import Parameter
+
+from molecule.cli.client import output
+from molecule.cli.client.api_client import ApiRequest
+from molecule.cli.client.failures import ExitCode, Failure
+from molecule.cli.client.options import SHARED, CommonOptions, confirm, parse_duration_ms
+from molecule.cli.commands.node import drain_until_empty
+from molecule.cli.install import node_bundles, node_enrollment
+from molecule.cli.install.node_enrollment import JoinToken
+from molecule.cli.local import cluster_folder, local_cluster
+from molecule.cli.local.local_cluster import LocalClusterError
+from molecule.cli.local.up_down import FOLDER
+from molecule.model.errors import InvalidConfig
+
+_STDIN: Final = "-"
+_TOKEN: Final = Parameter(
+    help=(
+        "Join token from `molecule cluster token`. Use - to read it from stdin, which hides "
+        "it from other users of this machine."
+    ),
+    allow_leading_hyphen=True,
+)
+
+
+def create(
+    folder: Annotated[Path, Parameter(help="Folder to create for the cluster's files.")],
+    *,
+    node: Annotated[
+        tuple[str, ...],
+        Parameter(
+            help=(
+                "A voter as NAME=HOST, where HOST is how the other nodes reach it. Repeat for "
+                "each of the 1, 3, 5 or 7 voters."
+            )
+        ),
+    ],
+    name: Annotated[str, Parameter(help="Name of the cluster. Default: molecule.")] = "molecule",
+    data: Annotated[
+        str, Parameter(help="Data directory on each machine. Default: /var/lib/molecule")
+    ] = "/var/lib/molecule",
+    days: Annotated[
+        int, Parameter(help="Validity of the node certificates in days. Default: 365.")
+    ] = 365,
+    once: Annotated[
+        bool, Parameter(help="Do nothing if FOLDER already contains the files of a cluster.")
+    ] = False,
+) -> None:
+    """Generate the files for a new cluster whose nodes run on separate machines."""
+    if once and (folder / cluster_folder.CONTEXT_FILE).exists():
+        output.print_status(f"{folder} already exists")
+        return
+    hosts = dict(node_bundles.parse_node_host(each) for each in node)
+    if len(hosts) != len(node) or len(hosts) not in node_bundles.VOTERS:
+        raise Failure(
+            f"create: --node names {len(hosts)} distinct nodes",
+            hint=(
+                "list 1, 3, 5 or 7 nodes, each once: an even number of voters adds no fault "
+                "tolerance"
+            ),
+            code=ExitCode.WRONG_USAGE,
+        )
+    try:
+        node_bundles.create_bundles(folder, cluster=name, hosts=hosts, data=data, days=days)
+    except OSError as error:
+        why = f"{error.filename}: {error.strerror}"
+        raise Failure(
+            "cannot create the cluster files",
+            why=why,
+            hint="choose a folder that does not exist yet",
+        ) from None
+    output.print_status(
+        f"copy each {folder}/NODE to its machine, and keep the rest of {folder} off the nodes"
+    )
+
+
+def join(
+    address: Annotated[str, Parameter(help="HTTPS address of a node that has `ca_key`.")],
+    *,
+    token: Annotated[str, _TOKEN],
+    id_: Annotated[
+        str,
+        Parameter(
+            name="--id", help="Name of the new node. Default: the first unused of n1, n2, ..."
+        ),
+    ] = "",
+    folder: Annotated[
+        Path, Parameter(help="Folder for the node's certificates and data. Default: .molecule")
+    ] = FOLDER,
+    host: Annotated[
+        str,
+        Parameter(
+            help=(
+                "Host name or address at which the other nodes reach this machine. Default: "
+                "127.0.0.1."
+            )
+        ),
+    ] = "127.0.0.1",
+    first_port: Annotated[
+        int | None,
+        Parameter(
+            help=(
+                "HTTPS port of the node. The internal port is the next one up. Default: any free "
+                "ports."
+            )
+        ),
+    ] = None,
+    start: Annotated[
+        bool, Parameter(help="Start the node and wait until it is a voter (default).")
+    ] = True,
+) -> None:
+    """Add a new node on this machine to the cluster at ADDRESS."""
+    join_token = JoinToken.parse(sys.stdin.read() if token == _STDIN else token)
+    try:
+        new_node = cluster_folder.next_node(
+            folder.resolve(), node=id_, host=host, first_port=first_port
+        )
+    except ValueError as error:
+        raise Failure(
+            "join: the folder already contains a node with this name",
+            why=str(error),
+            hint="choose another --id or --folder, or remove the existing node's folder",
+        ) from None
+    node_enrollment.enroll_node(address, join_token, node=new_node, folder=folder.resolve())
+    output.print_status(f"{new_node.id} was admitted; its files are in {new_node.folder}")
+    if not start:
+        output.print_status(f"start it with: molecule serve --config {new_node.config}")
+        return
+    try:
+        asyncio.run(
+            local_cluster.start_joined_node(
+                folder.resolve(), new_node.id, report=output.print_status
+            )
+        )
+    except LocalClusterError as error:
+        raise Failure(
+            "the node has not finished joining", why=str(error), hint="check the node's log"
+        ) from None
+
+
+def leave(
+    node: Annotated[str, Parameter(help="Name of the node to remove.")],
+    *,
+    dead: Annotated[
+        bool,
+        Parameter(help="Remove a node that is lost for good or never joined, without draining it."),
+    ] = False,
+    timeout: Annotated[
+        str, Parameter(help="Timeout for the drain, as in `molecule node drain`. Default: 60s.")
+    ] = "60s",
+    yes: Annotated[bool, Parameter(help="Skip the confirmation prompt.")] = False,
+    folder: Annotated[
+        Path,
+        Parameter(
+            help=(
+                "Folder of a `molecule up` cluster. If the node is in it, it is also stopped. "
+                "Default: .molecule"
+            )
+        ),
+    ] = FOLDER,
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Remove a node from the cluster permanently, after draining its work."""
+    confirm(f"Remove {node} from the cluster permanently?", assume_yes=yes)
+    timeout_ms = parse_duration_ms(timeout, "--timeout")
+    with shared.cluster() as cluster:
+        if not dead:
+            drain_until_empty(cluster, node, timeout_ms=timeout_ms)
+        call = ApiRequest(
+            f"remove {node}",
+            "POST",
+            f"/api/v1/cluster/leave/{node}",
+            body={"dead": dead},
+            wait_s=30,
+        )
+        response = cluster.request(call)
+        is_local = _is_same_cluster(cluster.context.ca, folder.resolve())
+    output.show(response.value, form=shared.output)
+    if is_local and asyncio.run(local_cluster.remove_node(folder.resolve(), node)):
+        output.print_status(f"{node} was removed from the cluster and stopped; its files are kept")
+    else:
+        output.print_status(
+            f"{node} was removed from the cluster; stop it, and do not reuse its data directory"
+        )
+
+
+def _is_same_cluster(ca: Path, folder: Path) -> bool:
+    """Return whether the local nodes in `folder` belong to the cluster with this CA.
+
+    An unrelated local cluster has nodes with the same names.
+    """
+    if not cluster_folder.exists(folder):
+        return False
+    try:
+        return node_enrollment.folder_matches_ca(folder, ca.read_bytes())
+    except (OSError, InvalidConfig):
+        return False

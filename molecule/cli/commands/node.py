@@ -1,0 +1,161 @@
+"""The `molecule node` commands: list, show, drain and undrain nodes."""
+
+import asyncio
+from typing import Annotated, Any, Final
+
+from cyclopts import App, Parameter
+
+from molecule.cli.client import output
+from molecule.cli.client.api_client import ApiRequest, ClusterClient
+from molecule.cli.client.bulk_actions import polling_accepted_work
+from molecule.cli.client.failures import Failure
+from molecule.cli.client.options import SHARED, CommonOptions, non_empty, parse_duration_ms
+from molecule.cli.client.polling import PollTimeout, poll_until
+
+app = App(name="node", help="List, inspect and drain nodes.")
+
+_PATH: Final = "/api/v1/nodes"
+_SLACK_S: Final = 30.0
+"""Extra wait after the drain timeout, for final acknowledgements and a possible election."""
+COLUMNS: Final = (
+    "id",
+    "up",
+    "leader",
+    "voter",
+    "draining",
+    "slots",
+    "held",
+    "labels",
+    "http_address",
+    "software",
+    "safe_to_restart",
+)
+_Reason = Annotated[str, Parameter(help="Reason, shown by `molecule cluster changes`.")]
+_PLAN_COLUMNS: Final = ("execution", "environment", "process", "goes_to", "why")
+_Node = Annotated[str, Parameter(help="Name of the node.")]
+
+
+@app.command(name="list")
+def list_(*, shared: CommonOptions = SHARED) -> None:
+    """List the nodes of the cluster."""
+    shared.request_and_print(ApiRequest("list nodes", "GET", _PATH), columns=COLUMNS)
+
+
+@app.command
+def show(node: _Node, *, shared: CommonOptions = SHARED) -> None:
+    """Show a node's identity, labels and assigned work."""
+    shared.request_and_print(ApiRequest(f"show {node}", "GET", f"{_PATH}/{node}"))
+
+
+@app.command
+def drain(
+    node: _Node,
+    *,
+    timeout: Annotated[
+        str,
+        Parameter(
+            help=(
+                "How long executions may keep running to reach a safe stopping point before "
+                "they are interrupted. Default: 60s."
+            )
+        ),
+    ] = "60s",
+    plan: Annotated[
+        bool, Parameter(help="Show which work would move to which node, without draining.")
+    ] = False,
+    wait: Annotated[
+        bool,
+        Parameter(
+            help=(
+                "Wait until the node has no work left (default). Use `--wait=no` to return at once."
+            )
+        ),
+    ] = True,
+    reason: _Reason = "",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Stop assigning work to a node and move its current work to other nodes.
+
+    The node stays drained until you run `molecule node undrain`.
+    """
+    timeout_ms = parse_duration_ms(timeout, "--timeout")
+    with shared.cluster() as cluster:
+        if plan:
+            _show_plan(cluster, node, shared)
+            return
+        value = drain_until_empty(cluster, node, timeout_ms=timeout_ms, wait=wait, reason=reason)
+    output.show(value, form=shared.output)
+
+
+@app.command
+def undrain(node: _Node, *, reason: _Reason = "", shared: CommonOptions = SHARED) -> None:
+    """Allow a drained node to accept work again."""
+    body = non_empty(reason=reason)
+    shared.request_and_print(
+        ApiRequest(f"undrain {node}", "POST", f"{_PATH}/{node}/undrain", body=body)
+    )
+
+
+def drain_until_empty(
+    cluster: ClusterClient, node: str, *, timeout_ms: int, wait: bool = True, reason: str = ""
+) -> dict[str, Any]:
+    """Start a drain, optionally wait until the node is empty, and return the node's state."""
+    body = {"timeout_ms": timeout_ms, **non_empty(reason=reason)}
+    drained = cluster.request(
+        ApiRequest(f"drain {node}", "POST", f"{_PATH}/{node}/drain", body=body)
+    )
+    value: dict[str, Any] = drained.value
+    if not wait:
+        return value
+    return _wait_until_drained(cluster, node, value, within_s=timeout_ms / 1000 + _SLACK_S)
+
+
+def _show_plan(cluster: ClusterClient, node: str, shared: CommonOptions) -> None:
+    call = ApiRequest(f"plan to drain {node}", "GET", f"{_PATH}/{node}/drain-plan")
+    plan = cluster.request(call).value
+    if shared.output != "table":
+        output.show(plan, form=shared.output)
+        return
+    lists = ("executions", "triggers")
+    output.print_fields({name: value for name, value in plan.items() if name not in lists})
+    print()
+    output.print_table([*plan["triggers"], *plan["executions"]], _PLAN_COLUMNS)
+
+
+def _wait_until_drained(
+    cluster: ClusterClient, node: str, value: dict[str, Any], *, within_s: float
+) -> dict[str, Any]:
+    last_reported = -1
+
+    async def check() -> dict[str, Any] | None:
+        nonlocal value, last_reported
+        if last_reported >= 0:
+            query = {"fresh": "true"}
+            call = ApiRequest(f"show {node}", "GET", f"{_PATH}/{node}", query=query)
+            with polling_accepted_work(f"molecule node show {node}"):
+                value = (await asyncio.to_thread(cluster.request, call)).value
+        if value["drained"]:
+            return value
+        if not value["up"] or not value["draining"]:
+            raise Failure(
+                f"drain {node}: the node was {'lost' if not value['up'] else 'undrained'} "
+                "during the drain",
+                hint=f"check it with: molecule node show {node}",
+            )
+        if last_reported != value["held"]:
+            last_reported = value["held"]
+            output.print_status(
+                f"{node} still has {last_reported} executions and {value['triggers']} triggers"
+            )
+        return None
+
+    try:
+        drained = asyncio.run(poll_until(check, what=f"{node} to be drained", within_s=within_s))
+    except PollTimeout as error:
+        raise Failure(
+            f"drain {node}: the node still has {value['held']} executions",
+            why=str(error),
+            hint=f"the drain continues; check it with: molecule node show {node}",
+        ) from None
+    output.print_status(f"{node} is drained")
+    return drained

@@ -1,0 +1,253 @@
+"""The `molecule process` commands: develop processes, and inspect and control deployed ones."""
+
+from typing import Annotated, Any, Final, Literal
+
+from cyclopts import App, Parameter
+
+from molecule.cli.client import output
+from molecule.cli.client.api_client import ApiRequest
+from molecule.cli.client.options import (
+    PAGE,
+    SHARED,
+    CommonOptions,
+    PageOptions,
+    confirm,
+    non_empty,
+    parse_duration_ms,
+)
+
+app = App(name="process", help="Create, test, inspect, promote and pause processes.")
+for _place, _name, _help in (
+    (
+        "molecule.cli.authoring.scaffold:new",
+        "new",
+        (
+            "Create a starter process and a test case for it.\n\n"
+            "Also creates environments/dev.yaml if the repository has no environment yet. "
+            "Existing files are never changed."
+        ),
+    ),
+    (
+        "molecule.cli.authoring.lint:lint",
+        "lint",
+        (
+            "Check a repository for errors and likely mistakes.\n\n"
+            "Each finding shows its file and line. Exits with 1 if there are errors."
+        ),
+    ),
+    (
+        "molecule.cli.authoring.run_tests:rehearse",
+        "test",
+        ("Run a repository's test cases without a cluster.\n\nExits with 1 if any case fails."),
+    ),
+    (
+        "molecule.cli.authoring.dry_run:dry_run",
+        "dry-run",
+        (
+            "Run a process, listing its writes instead of sending them.\n\n"
+            "Reads are performed for real. Exits with 4 if --compare finds a difference."
+        ),
+    ),
+    (
+        "molecule.cli.authoring.version_diff:diff",
+        "diff",
+        (
+            "Show the differences between two versions of a process.\n\n"
+            "Without --from, the active version is compared with the folder given by --file, "
+            "or else with the version that it replaced. Exits with 4 if the versions differ."
+        ),
+    ),
+    (
+        "molecule.cli.authoring.promotion:promote",
+        "promote",
+        (
+            "Activate in one environment the version that is active in another.\n\n"
+            "Executions that have already started keep their version."
+        ),
+    ),
+    (
+        "molecule.cli.authoring.promotion:rollback",
+        "rollback",
+        (
+            "Reactivate the previous version of a process.\n\n"
+            "Each further rollback goes back one more version. Executions that have already "
+            "started keep their version."
+        ),
+    ),
+    (
+        "molecule.cli.authoring.lint:schema",
+        "schema",
+        "Print the JSON Schema of process or test files.",
+    ),
+):
+    app.command(_place, name=_name, help=_help)
+
+_PATH: Final = "/api/v1/processes"
+_ENVIRONMENT_HELP: Final = (
+    "Environment of the process. Required if it is deployed to more than one."
+)
+_COLUMNS: Final = (
+    *("process", "environment", "version", "has_trigger", "trigger_state", "trigger_node"),
+    *("trigger_failures", "pause_mode", "activated_at_ms"),
+)
+_PAUSE_COLUMNS: Final = ("process", "environment", "pause_mode", "paused_by", "pause_reason")
+_LOG_LEVEL_COLUMNS: Final = ("process", "environment", "log_level", "log_level_until_ms")
+_Process = Annotated[str, Parameter(help="Name of the process.")]
+
+
+@app.command(name="list")
+def list_(
+    *,
+    environment: Annotated[str, Parameter(help="Show only processes in this environment.")] = "",
+    page: PageOptions = PAGE,
+    shared: CommonOptions = SHARED,
+) -> None:
+    """List deployed processes."""
+    query = non_empty(environment=environment) | page.query()
+    shared.request_and_print(
+        ApiRequest("list processes", "GET", _PATH, query=query), columns=_COLUMNS
+    )
+
+
+@app.command
+def show(process: _Process, *, shared: CommonOptions = SHARED) -> None:
+    """Show a process's versions and the environments it is deployed to."""
+    shared.request_and_print(ApiRequest(f"show {process}", "GET", f"{_PATH}/{process}"))
+
+
+@app.command
+def pause(
+    process: _Process,
+    *,
+    environment: Annotated[str, Parameter(help=_ENVIRONMENT_HELP)] = "",
+    reason: Annotated[str, Parameter(help="Reason, shown with the process.")] = "",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Stop starting executions of a process.
+
+    Running executions continue. Accepted ones wait until you run `molecule process resume`.
+    """
+    _send_action("pause", process, non_empty(environment=environment, reason=reason), shared)
+
+
+@app.command
+def freeze(
+    process: _Process,
+    *,
+    environment: Annotated[str, Parameter(help=_ENVIRONMENT_HELP)] = "",
+    reason: Annotated[str, Parameter(help="Reason, shown with the process.")] = "",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Pause a process and also suspend its running executions before their next step.
+
+    `molecule process resume` continues each execution from that point.
+    """
+    _send_action("freeze", process, non_empty(environment=environment, reason=reason), shared)
+
+
+@app.command
+def stop(
+    process: _Process,
+    *,
+    now: Annotated[
+        bool,
+        Parameter(
+            help=(
+                "Interrupt steps that are in progress. Without --now or --cancel, this is the "
+                "same as `freeze`."
+            )
+        ),
+    ] = False,
+    cancel: Annotated[
+        bool,
+        Parameter(
+            help=(
+                "End running executions as CANCELLED, instead of keeping their position for "
+                "`resume`."
+            )
+        ),
+    ] = False,
+    environment: Annotated[str, Parameter(help=_ENVIRONMENT_HELP)] = "",
+    reason: Annotated[str, Parameter(help="Reason, shown with the process.")] = "",
+    yes: Annotated[bool, Parameter(help="Skip the confirmation prompt.")] = False,
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Stop all running executions of a process.
+
+    An effect that is interrupted becomes in doubt, and is not repeated automatically.
+    """
+    confirm(f"Stop {process}? Requests in progress become in-doubt effects.", assume_yes=yes)
+    body: dict[str, Any] = non_empty(environment=environment, reason=reason)
+    _send_action("stop" if now or cancel else "freeze", process, body | {"cancel": cancel}, shared)
+
+
+@app.command
+def resume(
+    process: _Process,
+    *,
+    environment: Annotated[str, Parameter(help=_ENVIRONMENT_HELP)] = "",
+    reason: Annotated[str, Parameter(help="Reason, shown by `molecule cluster changes`.")] = "",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Resume a paused, frozen or stopped process."""
+    _send_action("resume", process, non_empty(environment=environment, reason=reason), shared)
+
+
+@app.command
+def log_level(
+    process: _Process,
+    level: Annotated[
+        Literal["debug", "info", "warning", "error", "off"],
+        Parameter(
+            help="Lowest level to log. `debug` logs every step, and `off` removes the override."
+        ),
+    ],
+    *,
+    for_: Annotated[
+        str,
+        Parameter(name="--for", help="How long the override lasts, at most one day. Default: 10m."),
+    ] = "10m",
+    environment: Annotated[str, Parameter(help=_ENVIRONMENT_HELP)] = "",
+    reason: Annotated[str, Parameter(help="Reason, shown by `molecule cluster changes`.")] = "",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Temporarily change the log level of a process on all nodes."""
+    body = {"level": level, "for_ms": parse_duration_ms(for_, "--for")}
+    _send_action(
+        "log-level", process, body | non_empty(environment=environment, reason=reason), shared
+    )
+
+
+@app.command
+def settle_key(
+    process: _Process,
+    key: Annotated[
+        str, Parameter(help="The concurrency key, as shown by `molecule process show`.")
+    ],
+    *,
+    environment: Annotated[str, Parameter(help=_ENVIRONMENT_HELP)] = "",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Release a concurrency key that is held for dead letters, once they are resolved."""
+    _send_action(
+        "settle-key", process, non_empty(concurrency_key=key, environment=environment), shared
+    )
+
+
+def _send_action(verb: str, process: str, body: dict[str, Any], shared: CommonOptions) -> None:
+    """Send a process action. Table output shows only the fields that the action changes."""
+    call = ApiRequest(
+        f"{verb} {process}",
+        "POST",
+        f"{_PATH}/{process}/{verb}",
+        body=body,
+        is_repeatable=verb not in ("settle-key", "stop"),
+    )
+    with shared.cluster() as cluster:
+        result = cluster.request(call).value
+    if shared.output == "table" and result.get("deployments"):
+        output.print_table(
+            result["deployments"], _LOG_LEVEL_COLUMNS if verb == "log-level" else _PAUSE_COLUMNS
+        )
+    else:
+        output.show(result, form=shared.output)

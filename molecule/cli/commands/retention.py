@@ -1,0 +1,111 @@
+"""The `molecule retention` commands: show storage use and purge old data."""
+
+from collections.abc import Mapping
+from typing import Annotated, Any, Final
+
+from cyclopts import App, Parameter
+
+from molecule.cli.client import output
+from molecule.cli.client.api_client import ApiRequest
+from molecule.cli.client.cluster_probe import ClusterSnapshot, probe
+from molecule.cli.client.options import (
+    SHARED,
+    CommonOptions,
+    checked_filters,
+    confirm,
+    parse_duration_ms,
+)
+
+app = App(name="retention", help="Show storage use and purge the data of finished executions.")
+
+_PATH: Final = "/api/v1/retention"
+_CLASS_COLUMNS: Final = ("class", "kept_ms", "bytes_max", "rows", "bytes", "horizon_at_ms")
+_DISK_COLUMNS: Final = (
+    "node",
+    "used_percent",
+    "available_bytes",
+    "total_bytes",
+    "reserve_held_bytes",
+)
+_PLAN_COLUMNS: Final = ("class", "before_at_ms", "executions")
+
+
+@app.command
+def show(*, shared: CommonOptions = SHARED) -> None:
+    """Show the limits and size of each retention class, and each node's disk usage.
+
+    Sizes are those on the node that responds.
+    """
+    with shared.cluster() as cluster:
+        answer = cluster.request(ApiRequest("show retention", "GET", _PATH)).value
+        answer["disks"] = merge_disk_reports(answer, probe(cluster, (), ("/readyz", _PATH)))
+    if shared.output != "table":
+        output.show(answer, form=shared.output)
+        return
+    where = f" ({answer['fullest_node']})" if answer["fullest_node"] else ""
+    output.print_status(f"disk pressure level: {answer['level']}{where}")
+    output.print_table([*answer["classes"], *answer["never_purged"]], _CLASS_COLUMNS)
+    output.print_table(answer["disks"], _DISK_COLUMNS)
+
+
+def merge_disk_reports(answer: Mapping[str, Any], snapshot: ClusterSnapshot) -> list[Any]:
+    """Merge the disk reports of all nodes, because a follower reports only its own disk."""
+    reports = [answer, *(node.response("retention") for node in snapshot.nodes)]
+    by_node = {disk["node"]: disk for report in reports for disk in report.get("disks", ())}
+    return [by_node[name] for name in sorted(by_node)]
+
+
+@app.command
+def purge(
+    *,
+    retention_class: Annotated[
+        str | None,
+        Parameter(
+            name="--class",
+            help=(
+                "Retention classes to purge (comma-separated): `completed_documents`, "
+                "`failed_documents`, `timelines`, `history`. Default: all."
+            ),
+        ),
+    ] = None,
+    older_than: Annotated[
+        str | None,
+        Parameter(
+            help=(
+                "Purge executions that finished longer ago than this, such as `7d` or `12h`. "
+                "Default: each class's retention period."
+            )
+        ),
+    ] = None,
+    plan: Annotated[
+        bool, Parameter(help="Show what would be purged, without deleting anything.")
+    ] = False,
+    yes: Annotated[bool, Parameter(help="Skip the confirmation prompt.")] = False,
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Permanently delete the data of old, finished executions.
+
+    Dead letters, and executions that are waiting for an operator, are never purged.
+    """
+    checked_filters(**{"class": retention_class, "older-than": older_than})
+    body: dict[str, Any] = {"plan": plan}
+    if retention_class:
+        body["classes"] = [name.strip() for name in retention_class.split(",")]
+    if older_than:
+        body["older_than_ms"] = parse_duration_ms(older_than, "--older-than")
+    what = retention_class or "all classes"
+    ended = (
+        f"of executions that finished more than {older_than} ago"
+        if older_than
+        else "that is past its retention period"
+    )
+    confirm(f"Permanently purge all data {ended} ({what})?", assume_yes=yes or plan)
+    with shared.cluster() as cluster:
+        answer = cluster.request(ApiRequest("purge", "POST", f"{_PATH}/purge", body=body)).value
+    if shared.output != "table":
+        output.show(answer, form=shared.output)
+        return
+    output.print_status(
+        "would be purged:" if plan else "purged; the rows are deleted in the background:"
+    )
+    output.print_table(answer["classes"], _PLAN_COLUMNS)

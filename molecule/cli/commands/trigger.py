@@ -1,0 +1,129 @@
+"""The `molecule trigger` commands: show trigger status and apply operator overrides."""
+
+from typing import Annotated, Any, Final
+
+from cyclopts import App, Parameter
+
+from molecule.cli.client.api_client import ApiRequest
+from molecule.cli.client.options import (
+    PAGE,
+    SHARED,
+    CommonOptions,
+    PageOptions,
+    non_empty,
+    resolve_relative_time,
+)
+
+app = App(name="trigger", help="Inspect, pause, fire and rewind triggers.")
+
+_PATH: Final = "/api/v1/triggers"
+_COLUMNS: Final = (
+    *("environment", "process", "state", "node", "last_success_at_ms", "lag", "failures"),
+    *("last_error", "paused_by"),
+)
+_Environment = Annotated[str, Parameter(help="Environment of the process. Default: dev.")]
+_Reason = Annotated[
+    str, Parameter(help="Reason, shown with the trigger and by `molecule cluster changes`.")
+]
+_Process = Annotated[str, Parameter(help="Name of the process that has the trigger.")]
+
+
+@app.command(name="list")
+def list_(
+    *,
+    environment: Annotated[str, Parameter(help="Show only triggers in this environment.")] = "",
+    page: PageOptions = PAGE,
+    shared: CommonOptions = SHARED,
+) -> None:
+    """List triggers with their state, node, last success and last error."""
+    query = non_empty(environment=environment) | page.query()
+    shared.request_and_print(
+        ApiRequest("list triggers", "GET", _PATH, query=query), columns=_COLUMNS
+    )
+
+
+@app.command
+def show(
+    process: _Process, *, environment: _Environment = "dev", shared: CommonOptions = SHARED
+) -> None:
+    """Show the trigger of a process."""
+    shared.request_and_print(
+        ApiRequest(f"show {process}", "GET", f"{_PATH}/{environment}/{process}")
+    )
+
+
+@app.command
+def pause(
+    process: _Process,
+    *,
+    environment: _Environment = "dev",
+    reason: _Reason = "",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Pause the trigger of a process.
+
+    The trigger stays paused across failovers and deployments until you resume it. Executions that
+    were already accepted continue.
+    """
+    _send_action("pause", process, environment, non_empty(reason=reason), shared)
+
+
+@app.command
+def resume(
+    process: _Process,
+    *,
+    environment: _Environment = "dev",
+    reason: _Reason = "",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Resume a paused trigger from the last item that it consumed.
+
+    A schedule treats the times during the pause as missed.
+    """
+    _send_action("resume", process, environment, non_empty(reason=reason), shared)
+
+
+@app.command
+def fire(
+    process: _Process,
+    *,
+    environment: _Environment = "dev",
+    reason: _Reason = "",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Fire a schedule trigger once now, without affecting its regular schedule."""
+    _send_action("fire", process, environment, non_empty(reason=reason), shared)
+
+
+@app.command
+def rewind(
+    process: _Process,
+    *,
+    to: Annotated[
+        str,
+        Parameter(
+            help=(
+                "Position to rewind to. For a schedule: `2h` (ago) or a timestamp. For "
+                "sql.watch: a watermark value, or `beginning`."
+            )
+        ),
+    ],
+    environment: _Environment = "dev",
+    reason: _Reason = "",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Rewind a trigger to an earlier position.
+
+    Everything after that position is submitted again as new executions, which repeat their effects.
+    """
+    body = {"to": resolve_relative_time(to), **non_empty(reason=reason)}
+    _send_action("rewind", process, environment, body, shared)
+
+
+def _send_action(
+    verb: str, process: str, environment: str, body: dict[str, Any], shared: CommonOptions
+) -> None:
+    path = f"{_PATH}/{environment}/{process}/{verb}"
+    is_repeatable = verb in ("pause", "resume")
+    call = ApiRequest(f"{verb} {process}", "POST", path, body=body, is_repeatable=is_repeatable)
+    shared.request_and_print(call)

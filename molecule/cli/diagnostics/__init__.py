@@ -1,0 +1,1 @@
+"""Commands that diagnose a cluster: `doctor`, `top`, `why`, `postmortem` and `support`."""

@@ -1,0 +1,107 @@
+"""The `molecule doctor` command: run health checks through every node and suggest fixes."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+from typing import Annotated, Any, Final
+from urllib.parse import quote
+
+from cyclopts import Parameter
+
+from molecule.cli.client import cluster_probe, output
+from molecule.cli.client.api_client import ApiRequest, ClusterClient
+from molecule.cli.client.cluster_probe import ClusterSnapshot
+from molecule.cli.client.doctor_finding import Finding
+from molecule.cli.client.failures import ExitCode, Failure
+from molecule.cli.client.options import SHARED, CommonOptions
+from molecule.cli.diagnostics import node_checks, storage_checks, workload_checks
+
+_LISTS: Final = (
+    *("triggers", "processes", "connections", "retention", "upgrade"),
+    "deadletters?state=open&limit=1000",
+)
+_CONCURRENCY: Final = 8
+_SEVERITY_ORDER: Final = {"fault": 0, "note": 1, "ok": 2}
+_LEVEL_LABELS: Final = {"fault": "FAULT", "note": "note", "ok": "ok"}
+
+
+def doctor(
+    *,
+    no_targets: Annotated[
+        bool,
+        Parameter(
+            help="Skip testing whether each node can reach the target system of each connection."
+        ),
+    ] = False,
+    shared: CommonOptions = SHARED,
+) -> int:
+    """Check the health of the cluster and suggest a fix for each problem."""
+    with shared.cluster() as cluster:
+        snapshot = cluster_probe.probe(cluster, _LISTS)
+        tests: Mapping[str, Sequence[Mapping[str, Any]]] = {}
+        # Both steps need workers, which have no lease while there is no leader.
+        if snapshot.leader is not None:
+            snapshot = _with_files(cluster, snapshot)
+            tests = {} if no_targets else _test_connections(cluster, snapshot)
+    findings = run_checks(snapshot, tests)
+    if shared.output == "table":
+        _print(findings)
+    else:
+        output.show({"items": [entry._asdict() for entry in findings]}, form=shared.output)
+    return ExitCode.FAILED if any(entry.level == "fault" for entry in findings) else ExitCode.DONE
+
+
+def run_checks(
+    snapshot: ClusterSnapshot, tests: Mapping[str, Sequence[Mapping[str, Any]]]
+) -> list[Finding]:
+    """Run all checks on a snapshot and return the findings, most severe first."""
+    findings = [
+        *node_checks.findings(snapshot),
+        *storage_checks.findings(snapshot),
+        *storage_checks.backup_findings(snapshot),
+        *workload_checks.findings(snapshot, tests),
+    ]
+    return sorted(findings, key=lambda entry: _SEVERITY_ORDER[entry.level])
+
+
+def _with_files(cluster: ClusterClient, snapshot: ClusterSnapshot) -> ClusterSnapshot:
+    """Add each environment's process files to the snapshot, for the missing-library check."""
+    environments = sorted({entry["environment"] for entry in snapshot.items("processes")})
+    paths = [f"environments/{quote(name)}/files" for name in environments]
+    return replace(
+        snapshot, cluster={**snapshot.cluster, **cluster_probe.fetch_more(cluster, snapshot, paths)}
+    )
+
+
+def _test_connections(
+    cluster: ClusterClient, snapshot: ClusterSnapshot
+) -> dict[str, Sequence[Mapping[str, Any]]]:
+    """Test all connections concurrently, because an unreachable target is slow to time out."""
+
+    def test(name: str) -> Sequence[Mapping[str, Any]]:
+        call = ApiRequest(f"test {name}", "POST", f"/api/v1/connections/{name}/test", body={})
+        try:
+            items: Sequence[Mapping[str, Any]] = cluster.request(call).value["items"]
+        except Failure:
+            return ()  # Another finding reports why the test could not run.
+        return items
+
+    names = [
+        f"{connection['environment']}/{connection['connection']}"
+        for connection in snapshot.items("connections")
+    ]
+    with ThreadPoolExecutor(_CONCURRENCY) as pool:
+        return {
+            name: results
+            for name, results in zip(names, pool.map(test, names), strict=True)
+            if results
+        }
+
+
+def _print(findings: Iterable[Finding]) -> None:
+    for entry in findings:
+        print(
+            f"{_LEVEL_LABELS[entry.level]:<6} {entry.about}: {output.escape_control_characters(entry.told)}"
+        )
+        if entry.then:
+            print(f"       → {entry.then}")

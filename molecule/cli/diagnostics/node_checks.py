@@ -1,0 +1,248 @@
+"""The `doctor` checks of nodes: reachability, leader, links, clocks and certificates.
+
+This module does no I/O.
+"""
+
+from collections.abc import Iterator
+from typing import Final
+
+from molecule.cli.client import output
+from molecule.cli.client.cluster_probe import ClusterSnapshot, NodeSnapshot
+from molecule.cli.client.doctor_finding import DAY_MS, Finding, Level, format_duration
+
+_CLOCK_OFFSET_MAX_S: Final = 0.5
+"""Clock offset to report. It gives early warning, as the cluster itself reacts at two seconds."""
+_EXPIRY_NOTE_MS: Final = 21 * DAY_MS
+_EXPIRY_FAULT_MS: Final = 3 * DAY_MS
+_DESCRIPTORS_FRACTION_MAX: Final = 0.8
+_LAG_ENTRIES: Final = 1_000
+_VOTERS_TOO_FEW: Final = 2
+"""A cluster with this many voters or fewer tolerates no failure, even when all are up."""
+_LEASE_EXPIRY_SIGNAL: Final = "SIGALRM"
+"""The signal that kills a worker whose lease was not renewed in time."""
+
+
+def findings(snapshot: ClusterSnapshot) -> Iterator[Finding]:
+    """Yield the findings of all node checks, most important first."""
+    yield from _leadership(snapshot)
+    yield from _reachability(snapshot)
+    yield from _links(snapshot)
+    yield from _clocks(snapshot)
+    yield from _certificates(snapshot)
+    yield from _software(snapshot)
+    yield from _machines(snapshot)
+
+
+def _reachability(snapshot: ClusterSnapshot) -> Iterator[Finding]:
+    for node in snapshot.nodes:
+        ready = node.response("/readyz")
+        name = node.id or node.url
+        if "certificate has expired" in node.fault:
+            hint = "molecule ca status --expired-certificate-ok"
+            yield Finding("fault", name, f"certificate has expired ({node.url})", hint)
+        elif node.fault:
+            hint = (
+                "on that machine, check that `molecule serve` is running and the port is "
+                "open, then read the node's log"
+            )
+            yield Finding("fault", name, f"unreachable at {node.url}: {node.fault}", hint)
+        elif not ready.get("ready"):
+            why = "; ".join(ready.get("reasons", ())) or "no response from /readyz yet"
+            is_draining = ready.get("draining", False)
+            hint = (
+                f"molecule node undrain {name}"
+                if is_draining
+                else "see the other findings and the node's log"
+            )
+            yield Finding(
+                "note" if is_draining else "fault", name, f"not accepting work: {why}", hint
+            )
+    for node in snapshot.cluster["cluster"].get("nodes", ()):
+        if node.get("drain_actor", "").startswith("watchdog:"):
+            message = "drained by the watchdog because it made no progress"
+            hint = (
+                f"molecule cluster changes --kind watchdog; then molecule node undrain {node['id']}"
+            )
+            yield Finding("fault", node["id"], message, hint)
+        if not node["up"]:
+            message = f"lost for {format_duration(snapshot.at_ms - node['lost_at_ms'])}"
+            hint = (
+                "start the node; for the failover report: molecule cluster postmortem "
+                f"{node['id']}."
+            )
+            yield Finding("fault", node["id"], message, f"{hint}{node['incarnation']}")
+
+
+def _leadership(snapshot: ClusterSnapshot) -> Iterator[Finding]:
+    cluster = snapshot.cluster["cluster"]
+    voters = cluster.get("voters", [])
+    following = [node for node in snapshot.nodes if node.metrics.sum("raft_has_leader")]
+    if not following:
+        alive = [node.id for node in snapshot.nodes if node.id in voters and not node.fault]
+        needed = len(voters) // 2 + 1
+        message = (
+            f"no leader, so no work is accepted; {len(alive)} of {len(voters)} voters are reachable"
+        )
+        hint = (
+            f"start voters until {needed} of {', '.join(voters)} are running; if their disks "
+            "are lost: "
+        )
+        hint += "molecule cluster recover --help"
+        if len(alive) >= needed:
+            hint = (
+                "wait for the election; if it does not finish, check the findings on links "
+                "and clocks"
+            )
+        yield Finding("fault", "leader", message, hint if voters else "start the nodes")
+        return
+    may_lose = cluster.get("may_lose_voters", 0)
+    because = cluster.get("may_lose_because", "")
+    lost = output.pluralize(may_lose, "voter")
+    message = f"{cluster.get('leader') or 'another node'} is the leader; can lose {lost}: {because}"
+    if may_lose:
+        yield Finding("ok", "leader", message)
+    elif len(voters) <= _VOTERS_TOO_FEW:
+        hint = "tolerating a node failure takes three voters; add more with: molecule cluster join"
+        yield Finding("note", "leader", message, hint)
+    else:
+        yield Finding("fault", "leader", message, "start the voters that are down")
+    for sample in (
+        snapshot.leader.metrics.all("raft_replica_lag_entries") if snapshot.leader else ()
+    ):
+        if sample.value > _LAG_ENTRIES:
+            peer = sample.labels["peer"]
+            message = f"{sample.value:.0f} log entries behind the leader"
+            yield Finding(
+                "note",
+                peer,
+                message,
+                "if the lag does not shrink, check the node's disk and network",
+            )
+
+
+def _links(snapshot: ClusterSnapshot) -> Iterator[Finding]:
+    members = {node["id"]: node for node in snapshot.cluster["cluster"].get("nodes", ())}
+    reporting = [node for node in snapshot.nodes if "links" in node.response("checkup")]
+    # Unreachable nodes already have a finding of their own.
+    unreachable = {node.id for node in snapshot.nodes if node.fault}
+    broken = 0
+    for node in reporting:
+        for peer, is_up in node.response("checkup")["links"].items():
+            if is_up or peer in unreachable or not members.get(peer, {}).get("up", True):
+                continue
+            broken += 1
+            at = members.get(peer, {}).get("rpc_address", "its internal port")
+            hint = (
+                f"on the machine of {node.id}, run `nc -vz {at.replace(':', ' ')}`; open the "
+                "port in both directions"
+            )
+            yield Finding("fault", f"{node.id} → {peer}", "no connection between these nodes", hint)
+    if reporting and not broken and not unreachable:
+        yield Finding(
+            "ok", "links", f"{', '.join(node.id for node in reporting)} can reach all members"
+        )
+
+
+def _clocks(snapshot: ClusterSnapshot) -> Iterator[Finding]:
+    if snapshot.leader is None:
+        return
+    offsets = {
+        sample.labels["peer"]: sample.value
+        for sample in snapshot.leader.metrics.all("raft_clock_offset_seconds")
+    }
+    for peer, offset_s in offsets.items():
+        if abs(offset_s) > _CLOCK_OFFSET_MAX_S:
+            message = f"clock is {abs(offset_s):.1f} s {'ahead' if offset_s > 0 else 'behind'}"
+            yield Finding(
+                "fault",
+                peer,
+                message,
+                "on that machine, check time synchronization with `chronyc tracking` or "
+                "`timedatectl`",
+            )
+    if offsets and max(map(abs, offsets.values())) <= _CLOCK_OFFSET_MAX_S:
+        most_ms = max(map(abs, offsets.values())) * 1_000
+        yield Finding("ok", "clocks", f"at most {most_ms:.0f} ms apart")
+
+
+def _certificates(snapshot: ClusterSnapshot) -> Iterator[Finding]:
+    remaining_ms: list[int] = []
+    for node in snapshot.nodes:
+        view = node.response("certificates")
+        if view.get("problem"):
+            yield Finding("fault", node.id, view["problem"], "molecule ca status")
+        for item in view.get("items", ()):
+            left_ms = item["expires_at_ms"] - snapshot.at_ms
+            remaining_ms.append(left_ms)
+            if left_ms < _EXPIRY_NOTE_MS:
+                message = f"the `{item['kind']}` certificate expires in {format_duration(max(0, left_ms))}"
+                level: Level = "fault" if left_ms < _EXPIRY_FAULT_MS else "note"
+                yield Finding(level, node.id, message, "molecule ca status")
+    if remaining_ms and min(remaining_ms) >= _EXPIRY_NOTE_MS:
+        yield Finding(
+            "ok", "certificates", f"the earliest expires in {format_duration(min(remaining_ms))}"
+        )
+
+
+def _software(snapshot: ClusterSnapshot) -> Iterator[Finding]:
+    upgrade = snapshot.cluster.get("upgrade")
+    if not upgrade:
+        return
+    versions = sorted({node["software"] for node in upgrade["nodes"] if node["up"]})
+    message = f"nodes run {', '.join(versions)}; the cluster uses rules version {upgrade['rules']}"
+    if len(versions) > 1 or not upgrade["final"]:
+        yield Finding(
+            "note", "software", f"{message}; an upgrade is in progress", "molecule upgrade status"
+        )
+    else:
+        yield Finding("ok", "software", message)
+
+
+def _machines(snapshot: ClusterSnapshot) -> Iterator[Finding]:
+    for node in snapshot.nodes:
+        yield from _machine(node)
+
+
+def _machine(node: NodeSnapshot) -> Iterator[Finding]:
+    if gap := node.metrics.sum("conservation_gap"):
+        count = output.pluralize(int(abs(gap)), "accepted execution")
+        message = f"unaccounted for in this node's state: {count}"
+        hint = "do not restart or purge anything; follow docs/runbooks/ConservationGap.md"
+        yield Finding("fault", node.id, message, hint)
+    allowed = node.response("checkup").get("descriptors_max", 0)
+    for sample in node.metrics.all("node_open_descriptors"):
+        if 0 < allowed * _DESCRIPTORS_FRACTION_MAX < sample.value:
+            message = (
+                f"the {sample.labels['role']} process has {sample.value:.0f} of {allowed} "
+                "allowed files open"
+            )
+            yield Finding(
+                "fault",
+                node.id,
+                message,
+                "raise LimitNOFILE in the systemd unit, then restart the node",
+            )
+    died = {
+        sample.labels["reason"]: sample.value
+        for sample in node.metrics.all("worker_restarts_total")
+        if sample.value
+    }
+    if fenced := died.pop(_LEASE_EXPIRY_SIGNAL, 0):
+        message = (
+            f"{fenced:.0f} workers stopped themselves because their lease expired before "
+            "it was renewed"
+        )
+        hint = (
+            "check `molecule cluster changes --kind leader`, and whether the machine was "
+            "overloaded or partitioned at that time"
+        )
+        yield Finding("note", node.id, message, hint)
+    if died:
+        message = "workers that died since the node started: " + ", ".join(
+            f"{count:.0f} from {reason}" for reason, count in died.items()
+        )
+        yield Finding("note", node.id, message, "molecule execution list --state QUARANTINED")
+    for sample in node.metrics.all("node_restarts_total"):
+        if sample.value:
+            message = f"the node process exited {sample.value:.0f} times: {sample.labels['reason']}"
+            yield Finding("note", node.id, message, "molecule cluster postmortem")

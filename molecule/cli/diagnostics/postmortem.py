@@ -1,0 +1,72 @@
+"""The `molecule cluster postmortem` command: show the failover report for a lost node."""
+
+from typing import Annotated, Any, Final
+
+from cyclopts import Parameter
+
+from molecule.cli.client import output
+from molecule.cli.client.api_client import ApiRequest
+from molecule.cli.client.options import SHARED, CommonOptions
+from molecule.model.runtime import reason_codes
+
+_PATH: Final = "/api/v1/cluster/postmortems"
+_COLUMNS: Final = (
+    "id",
+    "at_ms",
+    "reason",
+    "moved",
+    "steps_repeated",
+    "effects_in_doubt",
+    "late_words_refused",
+    "index",
+)
+
+
+def postmortem(
+    id_: Annotated[
+        str, Parameter(help="Report to show, as NODE.INCARNATION. Omit it to list all reports.")
+    ] = "",
+    *,
+    last: Annotated[bool, Parameter(help="Show the most recent report.")] = False,
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Show failover reports: how the loss of a node was detected and what it affected."""
+    path = f"{_PATH}/{id_}" if id_ else _PATH
+    with shared.cluster() as cluster:
+        report = cluster.request(ApiRequest("show failover reports", "GET", path)).value
+    if last and not id_:
+        if not report["items"]:
+            output.print_status("no node has been lost")
+            if shared.output != "table":
+                output.show(None, form=shared.output)
+            return
+        report = report["items"][0]
+    if shared.output != "table" or "items" in report:
+        output.show(report, form=shared.output, columns=_COLUMNS)
+        return
+    output.print_fields(_report_fields(report))
+
+
+def _report_fields(report: dict[str, Any]) -> dict[str, Any]:
+    evidence = [reason_codes.explain(report["reason"]), report["evidence"]]
+    fields = {
+        "post-mortem": report["id"],
+        "lost_at_ms": report["at_ms"],
+        "log index": report["index"],
+        "evidence": "; ".join(text for text in evidence if text),
+        "silent for": _format_ms(report["silent_for_ms"]),
+        "executions moved": report["moved"],
+        "steps repeated": report["steps_repeated"],
+        "effects in doubt": report["effects_in_doubt"],
+        "stale commands rejected": report["late_words_refused"],
+        "without leader": _format_ms(report["without_leader_ms"])
+        if report["led"]
+        else "the node was not the leader",
+    }
+    if report["executions"]:
+        fields["executions"] = report["executions"]
+    return fields
+
+
+def _format_ms(value: int) -> str:
+    return f"{value} ms" if value else "unknown"

@@ -1,0 +1,141 @@
+"""The `molecule why` command: explain an execution's state or the meaning of a code."""
+
+import textwrap
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import Annotated, Any, Final
+
+from cyclopts import Parameter
+
+from molecule.cli.client import output
+from molecule.cli.client.api_client import ApiRequest, ClusterClient
+from molecule.cli.client.failures import ExitCode, Failure
+from molecule.cli.client.options import SHARED, CommonOptions
+from molecule.model import errors
+from molecule.model.errors import MoleculeError
+from molecule.model.runtime import failure_codes, reason_codes
+from molecule.model.runtime.execution_states import TERMINAL
+
+_WIDTH: Final = 96
+
+
+def why(
+    what: Annotated[
+        str,
+        Parameter(
+            help=(
+                "An execution ID, a process name (for its latest execution), or an error or "
+                "reason code such as `too_old`."
+            )
+        ),
+    ],
+    *,
+    process: Annotated[
+        bool,
+        Parameter(help="Treat the argument as a process name, even if a code has the same name."),
+    ] = False,
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Explain why an execution is in its current state, or what an error code means."""
+    meaning = None if process else describe_code(what)
+    if meaning is not None:
+        output.show(meaning, form=shared.output)
+        output.print_status(f"if you meant a process with this name: molecule why {what} --process")
+        return
+    with shared.cluster() as cluster:
+        explanation = _fetch_explanation(cluster, what)
+    if shared.output != "table":
+        output.show(explanation, form=shared.output)
+        return
+    print(f"{explanation['execution']} is {explanation['state']}")
+    for answer in explanation["answers"]:
+        _print(answer)
+    if explanation["incomplete"]:
+        output.print_status(explanation["incomplete"])
+
+
+def _fetch_explanation(cluster: ClusterClient, what: str) -> Any:
+    call = ApiRequest(f"explain {what}", "GET", f"/api/v1/executions/{what}/why")
+    try:
+        return cluster.request(call).value
+    except Failure as failure:
+        if failure.code is ExitCode.WRONG_USAGE:
+            raise
+        if not (latest := _latest_execution(cluster, what)):
+            if failure.problem == "not_found":
+                failure.why += f", and no process named {what} has an execution"
+            raise
+    return cluster.request(replace(call, path=f"/api/v1/executions/{latest}/why")).value
+
+
+def _latest_execution(cluster: ClusterClient, process: str) -> str:
+    """Return the ID of a process's most recently accepted execution, or an empty string."""
+    call = ApiRequest(f"find {process}", "GET", "/api/v1/executions")
+    # Query twice: active executions are listed first regardless of age, and finished ones by end
+    # time.
+    queries = ({"limit": "1"}, {"limit": "20", "state": ",".join(sorted(TERMINAL))})
+    executions: list[dict[str, Any]] = []
+    try:
+        for query in queries:
+            executions += cluster.request(replace(call, query={"process": process, **query})).value[
+                "items"
+            ]
+    except Failure:
+        return ""  # The caller's original error is more useful.
+    latest = max(executions, key=lambda execution: execution["accepted_at_ms"], default=None)
+    return str(latest["id"]) if latest is not None else ""
+
+
+def _print(answer: dict[str, Any]) -> None:
+    source = "log" if answer["decided"] else "now"
+    head = f"{answer['question']:<9} {source} {answer['index']:<8} "
+    body = textwrap.fill(
+        answer["text"],
+        width=_WIDTH,
+        initial_indent=head,
+        subsequent_indent=" " * len(head),
+        break_long_words=False,
+        break_on_hyphens=False,
+    )
+    print(output.escape_control_characters(body))
+
+
+def describe_code(code: str) -> dict[str, Any] | None:
+    """Describe a request error code, step error code or reason code; return None if unknown.
+
+    If a code belongs to several of these categories, each further meaning gets its own key.
+    """
+    meaning: dict[str, Any] = {}
+    for kind in _error_classes(MoleculeError):
+        if kind.code == code:
+            meaning = {
+                "means": " ".join((kind.__doc__ or "").split()),
+                "http": kind.http,
+                "retryable": kind.retryable,
+                "definite": kind.definite,
+                "then": errors.ADVICE[_advice_code(kind)],
+            }
+            break
+    failure = failure_codes.explain(code)
+    if failure is not None and meaning:
+        meaning |= {"of_a_step": failure[0], "of_a_step_then": failure[1]}
+    elif failure is not None:
+        meaning = {"means": failure[0], "then": failure[1]}
+    if code in reason_codes.EXPLANATIONS:
+        meaning["of_a_decision" if meaning else "means"] = reason_codes.EXPLANATIONS[code]
+    return {"code": code, **meaning} if meaning else None
+
+
+def _error_classes(root: type[MoleculeError]) -> Iterator[type[MoleculeError]]:
+    yield root
+    for kind in root.__subclasses__():
+        yield from _error_classes(kind)
+
+
+def _advice_code(kind: type[MoleculeError]) -> str:
+    """Return the code of the nearest error class in the hierarchy that has advice."""
+    return next(
+        base.code
+        for base in kind.__mro__
+        if issubclass(base, MoleculeError) and base.code in errors.ADVICE
+    )

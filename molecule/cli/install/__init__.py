@@ -1,0 +1,1 @@
+"""Commands and helpers for certificates, joining, Kubernetes and offline restore."""

@@ -1,0 +1,120 @@
+"""Create a new cluster's Secrets through the Kubernetes API server.
+
+The pod that runs this may only create Secrets. It cannot read them, and never replaces one.
+
+Invariant: secret values are sent only to the API server.
+"""
+
+import base64
+import ssl
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from types import TracebackType
+from typing import Final, Self
+
+import httpx2
+
+from molecule.cli.client.failures import Failure
+from molecule.cli.local import cluster_folder
+from molecule.rpc import certificates
+
+ACCOUNT: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount")
+_TIMEOUT_S: Final = 10.0
+
+
+@dataclass(frozen=True, slots=True)
+class SecretSpec:
+    """The name and type of a Secret, and a function that generates its data."""
+
+    name: str
+    type: str
+    make: Callable[[], Mapping[str, bytes]]
+
+
+def authority(cluster: str) -> dict[str, bytes]:
+    """Generate the Secret data for a new CA: its certificate and key."""
+    pair = certificates.create_authority(cluster)
+    return {"tls.crt": pair.certificate_pem, "tls.key": pair.key_pem}
+
+
+def master_key() -> dict[str, bytes]:
+    """Generate the Secret data for a new master key."""
+    return {"master.key": cluster_folder.new_master_key().encode()}
+
+
+def admin_token() -> dict[str, bytes]:
+    """Generate the Secret data for a new admin token: the token, and its digest for the nodes."""
+    token = cluster_folder.new_token()
+    return {"token": token.encode(), "token.sha256": cluster_folder.digest_of(token).encode()}
+
+
+class KubernetesClient:
+    """A Kubernetes API client that uses the pod's service account. Use as a context manager."""
+
+    def __init__(self, url: str, *, token: str, ca: Path) -> None:
+        self._client = httpx2.Client(
+            base_url=url,
+            verify=ssl.create_default_context(cafile=str(ca)),
+            trust_env=False,
+            timeout=_TIMEOUT_S,
+            headers={"authorization": f"Bearer {token}"},
+        )
+
+    @classmethod
+    def from_pod(cls, account: Path, environ: Mapping[str, str]) -> Self:
+        """Create a client from the pod's environment. Raises `Failure` outside a pod."""
+        try:
+            host, port = environ["KUBERNETES_SERVICE_HOST"], environ["KUBERNETES_SERVICE_PORT"]
+            token = (account / "token").read_text(encoding="ascii").strip()
+            host = f"[{host}]" if ":" in host else host
+            return cls(f"https://{host}:{port}", token=token, ca=account / "ca.crt")
+        except (KeyError, OSError) as error:
+            raise Failure(
+                "not running in a Kubernetes pod with a service account",
+                why=f"{type(error).__name__}: {error}",
+                hint="this command is meant to be run by a Job of the Helm chart",
+            ) from None
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        trace: TracebackType | None,
+    ) -> None:
+        self._client.close()
+
+    def create_if_missing(self, namespace: str, spec: SecretSpec) -> bool:
+        """Create a Secret. Return False, changing nothing, if one with this name exists."""
+        content = {key: base64.b64encode(value).decode() for key, value in spec.make().items()}
+        body = {
+            "apiVersion": "v1",
+            "kind": "Secret",
+            "type": spec.type,
+            "metadata": {"name": spec.name},
+            "data": content,
+        }
+        try:
+            response = self._client.post(f"/api/v1/namespaces/{namespace}/secrets", json=body)
+        except httpx2.TransportError as error:
+            raise _creation_failure(spec.name, str(error) or type(error).__name__) from None
+        if response.status_code == httpx2.codes.CONFLICT:
+            return False
+        if not response.is_success:
+            raise _creation_failure(
+                spec.name, f"{response.status_code} {response.json().get('message', '')}"
+            )
+        return True
+
+
+def _creation_failure(name: str, why: str) -> Failure:
+    return Failure(
+        f"cannot create secret {name}",
+        why=why,
+        hint=(
+            "fix the problem, or create the Secret yourself and set its name in the chart values"
+        ),
+    )

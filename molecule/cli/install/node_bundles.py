@@ -1,0 +1,101 @@
+"""Generate the files of a new cluster whose nodes run on separate machines.
+
+Each node gets a self-contained folder to copy to its machine. Files that only operators need are
+written next to those folders.
+
+Invariant: no node's folder contains the CA key or the admin token.
+"""
+
+import errno
+import json
+import os
+import re
+import shutil
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Final
+
+import yaml
+
+from molecule.cli.client.failures import ExitCode, Failure
+from molecule.cli.local import ca_files, cluster_folder
+from molecule.cli.local.ca_files import CertificateSubject
+from molecule.cli.local.cluster_folder import CONTEXT_FILE, MASTER_KEY_FILE, write_private
+from molecule.config import NODE_NAME
+
+HTTP_PORT: Final = 7443
+RPC_PORT: Final = 7400
+CONFIG: Final = "node.yaml"
+_WILDCARD_ADDRESS: Final = "0.0.0.0"  # noqa: S104
+VOTERS: Final = (1, 3, 5, 7)
+
+
+def parse_node_host(text: str) -> tuple[str, str]:
+    """Parse `NAME=HOST` into a node name and a host, or raise a usage `Failure`."""
+    node, _, host = text.partition("=")
+    if not re.fullmatch(NODE_NAME, node) or not host or ":" in host:
+        raise Failure(
+            f"{text!r} is not in the form NAME=HOST",
+            why=(
+                "NAME may contain lower-case letters, digits and hyphens; HOST takes no "
+                "port, because the ports are fixed"
+            ),
+            hint="use a value such as n1=192.0.2.11",
+            code=ExitCode.WRONG_USAGE,
+        )
+    return node, host
+
+
+def create_bundles(
+    folder: Path, *, cluster: str, hosts: Mapping[str, str], data: str, days: int
+) -> None:
+    """Write all files into a new folder. `hosts` maps node names to host names or addresses.
+
+    The folder appears atomically. Leftovers of an interrupted run are discarded.
+    """
+    if folder.exists():
+        raise FileExistsError(errno.EEXIST, os.strerror(errno.EEXIST), str(folder))
+    staging = folder.with_name(f".{folder.name}.making")
+    shutil.rmtree(staging, ignore_errors=True)
+    staging.mkdir(parents=True, mode=0o700)
+    _write(staging, cluster=cluster, hosts=hosts, data=data, days=days)
+    staging.rename(folder)
+
+
+def _write(folder: Path, *, cluster: str, hosts: Mapping[str, str], data: str, days: int) -> None:
+    ca, key = ca_files.create_ca(cluster, folder)
+    authority = ca_files.load_ca(ca, key)
+    token = cluster_folder.new_token()
+    master_key = cluster_folder.new_master_key()
+    write_private(folder / "admin-token", f"{token}\n")
+    for node in hosts:
+        node_folder = folder / node
+        node_folder.mkdir(mode=0o700)
+        write_private(node_folder / "admin-token.sha256", cluster_folder.digest_of(token))
+        write_private(node_folder / MASTER_KEY_FILE, master_key)
+        subject = CertificateSubject(cluster, node, (hosts[node], "localhost", "127.0.0.1"))
+        ca_files.issue_new(authority, subject, node_folder, days=days)
+        ca_files.write_trust_bundle(ca.read_bytes(), node_folder / ca.name)
+        settings = {
+            "cluster": cluster,
+            "id": node,
+            "data": data,
+            "rpc": f"{hosts[node]}:{RPC_PORT}",
+            "http": f"{hosts[node]}:{HTTP_PORT}",
+            "rpc_listen": f"{_WILDCARD_ADDRESS}:{RPC_PORT}",
+            "http_listen": f"{_WILDCARD_ADDRESS}:{HTTP_PORT}",
+            "peers": [{"id": peer, "rpc": f"{at}:{RPC_PORT}"} for peer, at in hosts.items()],
+            "tls": {"ca": "ca.pem", "certificate": "node.pem", "key": "node.key"},
+            "http_tls": {"ca": "ca.pem", "certificate": "gateway.pem", "key": "gateway.key"},
+            "master_key": f"file:{MASTER_KEY_FILE}",
+            "admin_token_file": "admin-token.sha256",
+        }
+        (node_folder / CONFIG).write_text(
+            yaml.safe_dump(settings, sort_keys=False), encoding="utf-8"
+        )
+    context = {
+        "urls": [f"https://{host}:{HTTP_PORT}" for host in hosts.values()],
+        "ca": "ca.pem",
+        "token_file": "admin-token",
+    }
+    (folder / CONTEXT_FILE).write_text(json.dumps(context, indent=2) + "\n", encoding="utf-8")

@@ -1,0 +1,179 @@
+"""Obtain certificates from a cluster and write a joining node's files, for `cluster join`.
+
+Invariant: no secret is sent until the cluster's CA certificate matches the fingerprint in the join
+token. Private keys never leave this machine.
+"""
+
+import contextlib
+import hashlib
+import re
+import ssl
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Final
+
+import httpx2
+
+from molecule.cli.client import context
+from molecule.cli.client.api_client import ApiRequest, ClusterClient
+from molecule.cli.client.failures import ExitCode, Failure
+from molecule.cli.local import cluster_folder, serve
+from molecule.cli.local.cluster_folder import LocalNode
+from molecule.config import NODE_NAME
+from molecule.model.errors import InvalidConfig
+from molecule.rpc import certificate_authorities, certificate_signing
+
+_TIMEOUT_S: Final = 10.0
+_FETCH_ERRORS: Final = (
+    httpx2.TransportError,
+    httpx2.InvalidURL,
+    InvalidConfig,
+    ValueError,
+    KeyError,
+    TypeError,
+)
+_PARTS: Final = 4
+_ATTEMPTS: Final = 3
+
+
+@dataclass(frozen=True, slots=True)
+class JoinToken:
+    """The parts of a join token: cluster name, CA fingerprint and secret."""
+
+    cluster: str
+    fingerprint: str
+    secret: str
+
+    @classmethod
+    def parse(cls, text: str) -> "JoinToken":
+        """Parse a join token, or raise a usage `Failure`."""
+        parts = text.strip().split("_", _PARTS - 1)
+        if (
+            len(parts) != _PARTS
+            or parts[0] != "mjt"
+            or len(parts[2]) != hashlib.sha256().digest_size * 2
+        ):
+            raise Failure(
+                "the token is not a valid join token",
+                hint="create one with: molecule cluster token",
+                code=ExitCode.WRONG_USAGE,
+            )
+        return cls(*parts[1:])
+
+
+def enroll_node(address: str, token: JoinToken, *, node: LocalNode, folder: Path) -> None:
+    """Have the cluster sign this node's certificates, then write the node's files.
+
+    Raises `Failure` if the cluster cannot be verified or rejects the request.
+    """
+    if not re.fullmatch(NODE_NAME, node.id):
+        raise Failure(
+            f"join: {node.id!r} is not a valid node name",
+            why=(
+                "a node name has at most 63 lower-case letters, digits and hyphens, and "
+                "cannot start or end with a hyphen"
+            ),
+            hint="pass a different --id",
+            code=ExitCode.WRONG_USAGE,
+        )
+    url = address if address.startswith("https://") else f"https://{address}"
+    ca = _fetch_verified_ca(url.rstrip("/"), token)
+    _check_same_cluster(folder, ca)
+    signing_requests = {
+        kind: certificate_signing.create_request(node.id) for kind in ("node", "gateway")
+    }
+    folder.mkdir(parents=True, exist_ok=True)
+    trusted = folder / f".joining-{node.id}.pem"
+    trusted.write_text(ca, encoding="ascii")
+    body = {
+        "cluster": token.cluster,
+        "secret": token.secret,
+        "node": node.id,
+        "addresses": [node.http, node.rpc, "localhost"],
+        "node_request": signing_requests["node"].request_pem.decode(),
+        "gateway_request": signing_requests["gateway"].request_pem.decode(),
+    }
+    # If the response is lost, retry with the same request. The token cannot be reused with new
+    # keys.
+    join_context = context.Context(url, (url.rstrip("/"),) * _ATTEMPTS, trusted, None)
+    try:
+        with ClusterClient(join_context) as cluster:
+            response = cluster.request(
+                ApiRequest(f"join as {node.id}", "POST", "/api/v1/cluster/join", body=body)
+            ).value
+    finally:
+        trusted.unlink(missing_ok=True)
+    keys = {kind: request.key_pem for kind, request in signing_requests.items()}
+    cluster_folder.write_joined(folder, node, response, keys=keys)
+
+
+def folder_matches_ca(folder: Path, ca: bytes) -> bool:
+    """Return whether `folder` has no nodes, or has nodes that trust this CA.
+
+    Cluster names cannot be compared instead, because all local clusters have the same name.
+    """
+    trusted: set[object] = set()
+    for node in cluster_folder.load(folder).nodes if cluster_folder.exists(folder) else ():
+        # The node's files may have been deleted.
+        with contextlib.suppress(Failure, InvalidConfig, OSError):
+            trusted.update(
+                certificate_authorities.parse(
+                    Path(serve.load_config(node.config, {}).tls.ca).read_bytes()
+                )
+            )
+    return not trusted or not trusted.isdisjoint(certificate_authorities.parse(ca))
+
+
+def _check_same_cluster(folder: Path, ca: str) -> None:
+    """Reject a folder that holds another cluster's nodes.
+
+    Nodes in one folder share a master key and a CA key, and `down` stops them all.
+    """
+    if not folder_matches_ca(folder, ca.encode()):
+        raise Failure(
+            f"join: {folder} contains nodes of another cluster",
+            why="those nodes trust a different CA",
+            hint="pass a different --folder",
+        )
+
+
+def _fetch_verified_ca(url: str, token: JoinToken) -> str:
+    # TLS verification is off here. The returned CA is trusted only if it matches the token's
+    # fingerprint.
+    unverified = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    unverified.check_hostname = False
+    unverified.verify_mode = ssl.CERT_NONE
+    try:
+        with httpx2.Client(verify=unverified, trust_env=False, timeout=_TIMEOUT_S) as client:
+            response: Any = client.get(f"{url}/api/v1/cluster/authority").json()
+            # Keep only the entries that the fingerprint covers. OpenSSL would trust other PEM types
+            # too.
+            ca = certificate_authorities.to_pem(
+                certificate_authorities.parse(str(response["ca"]).encode())
+            ).decode()
+            cluster = str(response["cluster"])
+            fingerprint = certificate_authorities.fingerprint(ca.encode())
+    except _FETCH_ERRORS as error:
+        raise Failure(
+            f"join: {url} did not respond as a Molecule node",
+            why=str(error) or type(error).__name__,
+            hint="pass the HTTPS address of a running node",
+        ) from None
+    if cluster != token.cluster:
+        raise Failure(
+            f"join: the token is for cluster {token.cluster!r}, but {url} belongs to {cluster!r}",
+            hint="pass the address of a node in the cluster that issued the token",
+        )
+    if fingerprint != token.fingerprint:
+        raise Failure(
+            f"join: the CA of {url} does not match the token",
+            why=(
+                f"the CA's fingerprint is {fingerprint[:16]}…, but the token expects "
+                f"{token.fingerprint[:16]}…"
+            ),
+            hint=(
+                "do not trust this address, or create a new token on the cluster that you "
+                "want to join"
+            ),
+        )
+    return ca

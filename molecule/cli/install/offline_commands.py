@@ -1,0 +1,218 @@
+"""The `molecule cluster` commands that work on files without a running cluster.
+
+`inspect`, `verify-backup`, `restore` and `recover` run `molecule.offline` in a subprocess and print
+its result.
+"""
+
+import contextlib
+import os
+import subprocess
+import sys
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import Annotated, Any, Final
+
+import orjson
+from cyclopts import Parameter
+
+from molecule.cli.client import options, output
+from molecule.cli.client.failures import ExitCode, Failure
+from molecule.cli.local import serve
+from molecule.config import NodeConfig
+
+_OUTPUT_FORMAT: Final = Parameter(
+    name=["--output", "-o"], help="Output format: table (default), json or yaml."
+)
+_CONFIG: Final = Parameter(help="The node's YAML configuration file, as for `molecule serve`.")
+_KEY: Final = Parameter(
+    help=(
+        "Key that decrypts the backup, as env:NAME or file:PATH. Default: the backup key or "
+        "master key in --config."
+    )
+)
+_BackupFile = Annotated[
+    Path, Parameter(help="Path of a backup file, or the name of a stored backup.")
+]
+
+
+def inspect(
+    *,
+    data: Annotated[Path, Parameter(help="Data directory of a voter. It is not modified.")],
+    form: Annotated[output.OutputFormat, _OUTPUT_FORMAT] = "table",
+) -> None:
+    """Summarize a voter's data directory: how recent it is, its members and its active work."""
+    output.show(run_offline("inspect", {"data": str(data.resolve())}), form=form)
+
+
+def verify_backup(
+    file: _BackupFile,
+    *,
+    key: Annotated[str, _KEY] = "",
+    config: Annotated[Path | None, _CONFIG] = None,
+    form: Annotated[output.OutputFormat, _OUTPUT_FORMAT] = "table",
+) -> None:
+    """Verify that a backup and its archived log can be restored."""
+    node_config = _load_config(config) if config is not None else None
+    settings = node_config.backup if node_config is not None else None
+    request = {
+        "file": str(file.resolve()),
+        "key": _backup_key(key, node_config),
+        "backup": settings.model_dump(mode="json") if settings is not None else None,
+    }
+    result = run_offline("verify", request)
+    output.show(result, form=form)
+    until = output.format_timestamp(result["last_entry_at_ms"])
+    output.print_status(f"the backup can be restored up to {until}")
+    if result["log_ends_because"]:
+        output.print_status(f"the archived log ends there because: {result['log_ends_because']}")
+
+
+def restore(
+    file: _BackupFile,
+    *,
+    config: Annotated[Path, _CONFIG],
+    key: Annotated[str, _KEY] = "",
+    sandbox: Annotated[
+        bool, Parameter(help="Restore into a cluster with a different name, to inspect the data.")
+    ] = False,
+    until: Annotated[
+        str,
+        Parameter(
+            help="Replay the archived log up to this time, as measured by the cluster's clock."
+        ),
+    ] = "",
+    latest: Annotated[bool, Parameter(help="Replay the whole archived log.", negative="")] = False,
+    form: Annotated[output.OutputFormat, _OUTPUT_FORMAT] = "table",
+) -> None:
+    """Restore a backup into a node's empty data directory."""
+    if until and latest:
+        raise Failure("--until and --latest cannot be used together", code=ExitCode.WRONG_USAGE)
+    node_config = _load_config(config)
+    request = {
+        "file": str(file.resolve()),
+        "key": _backup_key(key, node_config),
+        "config": node_config.model_dump_json(),
+        "sandbox": sandbox,
+        "until_ms": options.parse_time_ms(until, "--until") if until else None,
+        "latest": latest,
+    }
+    result = _run_as_data_owner(node_config, lambda: run_offline("restore", request))
+    output.show(result, form=form)
+    output.print_status(
+        f"changes made after {output.format_timestamp(result['last_entry_at_ms'])} are not in the "
+        "restored data"
+    )
+    if result.get("log_ends_because"):
+        output.print_status(f"the archived log ends there because: {result['log_ends_because']}")
+    _print_next_steps(config, node_config)
+
+
+def recover(
+    *,
+    config: Annotated[Path, _CONFIG],
+    survivor: Annotated[
+        str, Parameter(help="ID of the surviving node. It must match --config, as a safety check.")
+    ],
+    lost: Annotated[
+        list[str], Parameter(help="IDs of all the other voters.", consume_multiple=True)
+    ],
+    i_know_writes_may_be_lost: Annotated[
+        bool, Parameter(help="Confirm that writes stored only on the lost voters are gone.")
+    ] = False,
+    form: Annotated[output.OutputFormat, _OUTPUT_FORMAT] = "table",
+) -> None:
+    """Rebuild the cluster from one surviving voter after losing a majority for good."""
+    node_config = _load_config(config)
+    if node_config.id != survivor:
+        raise Failure(
+            f"{config} configures node {node_config.id}, not {survivor}", code=ExitCode.WRONG_USAGE
+        )
+    if not i_know_writes_may_be_lost:
+        raise Failure(
+            "writes may be lost",
+            why=(
+                f"any write that {survivor} did not receive is lost permanently, even if it "
+                "was acknowledged"
+            ),
+            hint=(
+                "restore a majority of the voters if you can; otherwise add "
+                "--i-know-writes-may-be-lost"
+            ),
+            code=ExitCode.WRONG_USAGE,
+        )
+    request = {"config": node_config.model_dump_json(), "lost": lost}
+    output.show(_run_as_data_owner(node_config, lambda: run_offline("recover", request)), form=form)
+    _print_next_steps(config, node_config)
+
+
+def run_offline(operation: str, request: Mapping[str, Any]) -> dict[str, Any]:
+    """Run an operation in the `molecule.offline` subprocess and return its result.
+
+    Raises `Failure` if the operation fails.
+    """
+    # -P keeps modules in the working directory from shadowing Molecule's imports.
+    command = [sys.executable, "-P", "-m", "molecule.offline"]
+    payload = orjson.dumps({"do": operation, **request})
+    completed = subprocess.run(command, input=payload, stdout=subprocess.PIPE, check=False)  # noqa: S603
+    if completed.returncode != 0:
+        raise Failure(
+            f"{operation} exited with code {completed.returncode}; this is a bug in Molecule"
+        )
+    result: dict[str, Any] = orjson.loads(completed.stdout)
+    if "error" in result:
+        raise Failure(f"{operation} failed; nothing was changed", why=result["error"])
+    return result
+
+
+def _run_as_data_owner(
+    node_config: NodeConfig, work: Callable[[], dict[str, Any]]
+) -> dict[str, Any]:
+    """Run `work`, then give any files that root created to the data directory's owner."""
+    try:
+        return work()
+    finally:
+        folder = Path(node_config.data)
+        if os.geteuid() == 0 and folder.is_dir():
+            _chown_root_files(folder, folder.stat())
+
+
+def _chown_root_files(folder: Path, owner: os.stat_result) -> None:
+    if owner.st_uid == 0:
+        return  # As with a mounted volume, this does not reveal the node's user.
+    # Use directory descriptors, because the owner could swap a directory for a symlink meanwhile.
+    for _, folders, files, inside in os.fwalk(folder):
+        for name in (*folders, *files):
+            with contextlib.suppress(OSError):  # Some file systems have no owners.
+                if os.stat(name, dir_fd=inside, follow_symlinks=False).st_uid == 0:
+                    os.chown(name, owner.st_uid, owner.st_gid, dir_fd=inside, follow_symlinks=False)
+
+
+def _load_config(config: Path) -> NodeConfig:
+    return serve.load_config(config, dict(os.environ))
+
+
+def _backup_key(key_option: str, config: NodeConfig | None) -> str:
+    configured = config.backup.key if config is not None and config.backup is not None else None
+    key = key_option or configured or (config.master_key if config is not None else None)
+    if not key:
+        raise Failure(
+            "the backup is encrypted, but no key was provided",
+            hint=(
+                "pass --key file:PATH or --key env:NAME, or the --config of a node that has the key"
+            ),
+            code=ExitCode.WRONG_USAGE,
+        )
+    return key
+
+
+def _print_next_steps(config: Path, node_config: NodeConfig) -> None:
+    # Suggest systemctl first: a node run manually as root writes files that its service cannot
+    # read.
+    output.print_status(
+        f"start the node with `systemctl start molecule` or `molecule serve --config {config}`"
+    )
+    output.print_status("list the held work with: molecule cluster held")
+    output.print_status(
+        f"to add the other nodes to {node_config.id}, empty their data directories and use "
+        "`molecule cluster token` and `molecule cluster join`"
+    )

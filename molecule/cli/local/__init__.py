@@ -1,0 +1,1 @@
+"""Commands and helpers that create, start and stop nodes on this machine."""

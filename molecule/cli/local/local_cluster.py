@@ -1,0 +1,328 @@
+"""Start and stop a multi-node cluster on this machine, for `molecule up` and `down`.
+
+Each node has its own process session and data directory. Nodes start from the same configuration
+file as `molecule serve` on a server. The file is parsed here, because running that command would
+cost a third of a CPU second per node. `down` keeps all data, and `up` in the same folder resumes
+with it.
+"""
+
+import asyncio
+import contextlib
+import fcntl
+import json
+import os
+import signal
+import ssl
+from collections.abc import Callable, Collection, Iterator
+from pathlib import Path
+from typing import Final
+
+import httpx2
+
+from molecule.cli.client.polling import PollTimeout, poll_until
+from molecule.cli.local import ca_files, cluster_folder, node_log, process_sessions, serve
+from molecule.cli.local.cluster_folder import ClusterFolder, Layout, LocalNode
+from molecule.cli.local.process_sessions import ProcessIdentity
+from molecule.model.errors import InvalidConfig
+from molecule.supervisor import node_supervisor as supervisor
+
+READY_WITHIN_S: Final = 120.0
+"""Generous, to suit a busy machine. A node that cannot run at all is detected immediately."""
+STOP_WITHIN_S: Final = 25.0
+_LOGIN_RUNTIME_PREFIX: Final = "/run/user/"
+"""Folders under this path are removed at logout, along with the sockets of running nodes."""
+_LOST_WITHIN_S: Final = 20.0
+
+
+class LocalClusterError(Exception):
+    """Raised when a local cluster cannot be started or stopped. The message suggests a fix."""
+
+
+def _silent(_line: str) -> None: ...
+
+
+class LocalCluster:
+    """Starts, stops and locates the nodes of a cluster folder. All state is stored in files."""
+
+    def __init__(self, files: ClusterFolder) -> None:
+        self.files = files
+        self._log_offsets: dict[str, int] = {}
+        """The log offset of each node at the time this object started it."""
+
+    @classmethod
+    def at(cls, folder: Path, layout: Layout | None = None) -> "LocalCluster":
+        """Open the cluster in `folder`, creating it from `layout` if it does not exist."""
+        folder = folder.resolve()
+        if cluster_folder.exists(folder):
+            return cls(cluster_folder.load(folder))
+        if layout is None:
+            raise LocalClusterError(
+                f"there is no local cluster in {folder}; start one with: molecule up"
+            )
+        return cls(cluster_folder.create(folder, layout))
+
+    def node(self, node_id: str) -> LocalNode:
+        """Return the node with this ID, or raise `LocalClusterError`."""
+        for node in self.files.nodes:
+            if node.id == node_id:
+                return node
+        raise LocalClusterError(f"there is no node {node_id} in {self.files.folder}")
+
+    def running_supervisor(self, node: LocalNode) -> ProcessIdentity | None:
+        """Return the identity of a node's supervisor if any of the node's processes is running."""
+        try:
+            record = json.loads(_pid_file(node).read_text(encoding="utf-8"))
+        except (OSError, ValueError):
+            return None
+        identity = ProcessIdentity(record["pid"], record["started_ticks"])
+        return identity if process_sessions.members(identity) else None
+
+    def start(self, node: LocalNode) -> ProcessIdentity:
+        """Start a node unless it is already running, without waiting for it to be ready.
+
+        Raises `Failure` if the node's configuration is invalid.
+        """
+        with _start_lock(node):
+            return self.running_supervisor(node) or self._start(node)
+
+    def _start(self, node: LocalNode) -> ProcessIdentity:
+        config = serve.load_config(node.config, dict(os.environ))
+        # The node reports the problem at startup.
+        with contextlib.suppress(OSError, InvalidConfig):
+            ca_files.reissue_expired(config, self.files.folder / "ca.key")
+        command, environ = supervisor.supervisor_command(config.model_dump_json())
+        environ[serve.FILE_VARIABLE] = str(node.config)
+        if environ.get("XDG_RUNTIME_DIR", "").startswith(_LOGIN_RUNTIME_PREFIX):
+            del environ["XDG_RUNTIME_DIR"]
+        self._log_offsets[node.id] = node_log.size(node.log)
+        identity = process_sessions.start(command, log=node.log, environ=environ)
+        try:
+            write_pid_file(node, identity)
+        except OSError:
+            # The disk may be full. Without the PID file, the node could never be found and stopped.
+            process_sessions.signal_all(identity, signal.SIGKILL)
+            raise
+        return identity
+
+    async def stop(self, node: LocalNode) -> bool:
+        """Stop a node, gracefully if possible, and return whether it was running."""
+        identity = self.running_supervisor(node)
+        if identity is None:
+            return False
+        await process_sessions.stop(identity, grace_s=STOP_WITHIN_S)
+        if (
+            self.running_supervisor(node) is None
+        ):  # Otherwise another command has already restarted it.
+            _pid_file(node).unlink(missing_ok=True)
+        return True
+
+    async def ready(self, node: LocalNode, *, within_s: float = READY_WITHIN_S) -> None:
+        """Wait until a node accepts work, or raise `LocalClusterError` with a log excerpt."""
+        if node.role == "worker":
+            await self._wait_until_registered(node, within_s=within_s)
+            return
+        log_offset = node_log.size(node.log)
+        async with self.client() as client:
+            reasons = "the node does not respond"
+
+            async def check() -> bool | None:
+                nonlocal reasons
+                if self.running_supervisor(node) is None:
+                    raise LocalClusterError(
+                        f"node {node.id} exited during startup.\n{self._log_excerpt(node)}"
+                    )
+                if node_log.is_crash_looping(node.log, since=log_offset):
+                    raise LocalClusterError(
+                        f"node {node.id} keeps crashing.\n{self._log_excerpt(node)}"
+                    )
+                try:
+                    response = await client.get(f"{node.url}/readyz")
+                except httpx2.TransportError as error:
+                    reasons = str(error) or type(error).__name__
+                    return None
+                if response.status_code == httpx2.codes.OK:
+                    return True
+                if response.json().get("draining"):
+                    # The node is healthy, and stays drained until an operator undrains it.
+                    return True
+                reasons = ", ".join(response.json().get("reasons", ())) or response.text
+                return None
+
+            try:
+                await poll_until(check, what=f"node {node.id} to be ready", within_s=within_s)
+            except PollTimeout as error:
+                raise LocalClusterError(f"{error}: {reasons}\n{self._log_excerpt(node)}") from None
+
+    async def _wait_until_registered(self, node: LocalNode, *, within_s: float) -> None:
+        """Wait until a voter reports the worker node as up. Worker nodes have no API to ask."""
+        voters = [each for each in self.files.nodes if each.role == "voter"]
+        async with self.client() as client:
+
+            async def check() -> bool | None:
+                if self.running_supervisor(node) is None:
+                    raise LocalClusterError(
+                        f"node {node.id} exited during startup.\n{self._log_excerpt(node)}"
+                    )
+                for voter in voters:
+                    try:
+                        response = await client.get(f"{voter.url}/api/v1/nodes/{node.id}")
+                    except httpx2.TransportError:
+                        continue
+                    if response.is_success:
+                        return bool(response.json()["up"]) or None
+                return None
+
+            try:
+                await poll_until(
+                    check, what=f"worker node {node.id} to register", within_s=within_s
+                )
+            except PollTimeout as error:
+                raise LocalClusterError(f"{error}\n{self._log_excerpt(node)}") from None
+
+    async def wait_until_lost(self, node: LocalNode, *, by: LocalNode) -> None:
+        """Wait briefly for a voter to declare a node lost, which `leave --dead` requires."""
+        async with self.client() as client:
+
+            async def check() -> bool | None:
+                with contextlib.suppress(httpx2.TransportError):
+                    response = await client.get(f"{by.url}/api/v1/nodes/{node.id}")
+                    return None if response.is_success and response.json()["up"] else True
+                return None
+
+            with contextlib.suppress(PollTimeout):
+                await poll_until(
+                    check, what=f"{node.id} to be declared lost", within_s=_LOST_WITHIN_S
+                )
+
+    def _log_excerpt(self, node: LocalNode) -> str:
+        return node_log.excerpt(node.log, since=self._log_offsets.get(node.id, 0))
+
+    def client(self, *, timeout_s: float = 5.0) -> httpx2.AsyncClient:
+        """Return an HTTP client that trusts this cluster's CA and sends the admin token."""
+        context = ssl.create_default_context(cafile=str(self.files.ca))
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # See `Context.ssl_context`.
+        return httpx2.AsyncClient(
+            verify=context,
+            timeout=timeout_s,
+            trust_env=False,
+            headers={"authorization": f"Bearer {self.files.token}"} if self.files.token else {},
+        )
+
+
+@contextlib.contextmanager
+def _start_lock(node: LocalNode) -> Iterator[None]:
+    """Lock a node against concurrent starts, which would orphan the first supervisor."""
+    with (node.folder / "starting").open("w") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        yield
+
+
+def write_pid_file(node: LocalNode, identity: ProcessIdentity) -> None:
+    """Write the supervisor's identity to the node's PID file, so later commands can find it."""
+    record = {"pid": identity.pid, "started_ticks": identity.started_ticks}
+    _pid_file(node).write_text(json.dumps(record), encoding="utf-8")
+
+
+async def up(
+    folder: Path,
+    *,
+    nodes: int = 3,
+    worker_nodes: int = 0,
+    first_port: int | None = None,
+    timing_profile: str = "normal",
+    without: Collection[str] = (),
+    report: Callable[[str], None] = _silent,
+) -> LocalCluster:
+    """Start the cluster in `folder`, creating it if needed, and wait until it accepts work.
+
+    `without` lists nodes to leave stopped. The remaining voters must form a majority.
+    """
+    layout = Layout(
+        nodes=nodes,
+        worker_nodes=worker_nodes,
+        first_port=first_port,
+        timing_profile=timing_profile,
+    )
+    is_new = not cluster_folder.exists(folder)
+    cluster = LocalCluster.at(folder, layout)
+    count = len(cluster.files.nodes)
+    report(f"{'creating' if is_new else 'starting'} a {count}-node cluster in {folder}")
+    left_out = [cluster.node(node_id) for node_id in without]
+    to_start = [node for node in cluster.files.nodes if node not in left_out]
+    voters = [node for node in cluster.files.nodes if node.role == "voter"]
+    if 2 * sum(node in to_start for node in voters) <= len(voters):
+        raise LocalClusterError(
+            f"without {', '.join(without)}, the remaining voters do not form a majority"
+        )
+    for node in to_start:
+        cluster.start(node)
+    startup_error = ""
+    try:
+        async with asyncio.TaskGroup() as group:
+            for node in to_start:
+                group.create_task(cluster.ready(node))
+    except* LocalClusterError as errors:
+        # Raise it below, because an exception raised here would be wrapped in a group.
+        startup_error = str(errors.exceptions[0])
+    if startup_error:
+        await down(folder)
+        raise LocalClusterError(startup_error)
+    for node in left_out:
+        await cluster.wait_until_lost(node, by=next(voter for voter in voters if voter in to_start))
+    for node in to_start:
+        where = f"ready at {node.url}" if node.role == "voter" else "a worker node"
+        report(f"{node.id} is {where}, log {node.log}")
+    return cluster
+
+
+async def start_joined_node(
+    folder: Path, node_id: str, *, report: Callable[[str], None] = _silent
+) -> LocalCluster:
+    """Start a node that has been admitted, and wait until it is a voter and accepts work."""
+    cluster = LocalCluster.at(folder)
+    node = cluster.node(node_id)
+    cluster.start(node)
+    await cluster.ready(node)
+    report(f"{node_id} is receiving the log and the documents")
+    async with cluster.client() as client:
+
+        async def check() -> bool | None:
+            try:
+                response = await client.get(f"{node.url}/readyz")
+                return response.json().get("role") == "voter" or None
+            except (httpx2.TransportError, ValueError):
+                return None
+
+        try:
+            await poll_until(check, what=f"{node_id} to become a voter", within_s=READY_WITHIN_S)
+        except PollTimeout as error:
+            raise LocalClusterError(f"{error}\n{node_log.excerpt(node.log)}") from None
+    report(f"{node_id} is a voter at {node.url}, log {node.log}")
+    return cluster
+
+
+async def remove_node(folder: Path, node_id: str) -> bool:
+    """Stop a former member and remove it from the folder's node list, if it is listed."""
+    if not cluster_folder.exists(folder):
+        return False
+    cluster = LocalCluster.at(folder)
+    matching = [node for node in cluster.files.nodes if node.id == node_id]
+    for node in matching:
+        await cluster.stop(node)
+        cluster_folder.remove_from_node_list(folder, node_id)
+    return bool(matching)
+
+
+async def down(folder: Path, *, report: Callable[[str], None] = _silent) -> int:
+    """Stop all nodes in `folder`, keeping their data, and return how many were running."""
+    cluster = LocalCluster.at(folder)
+    report("stopping; nodes hand over their work first, which may take a few seconds")
+    async with asyncio.TaskGroup() as group:
+        stopping = [group.create_task(cluster.stop(node)) for node in cluster.files.nodes]
+    stopped = sum(task.result() for task in stopping)
+    report(f"stopped {stopped} of {len(stopping)} nodes; data is kept in {folder}")
+    return stopped
+
+
+def _pid_file(node: LocalNode) -> Path:
+    return node.folder / "supervisor.json"

@@ -1,0 +1,172 @@
+"""The `molecule serve` command: validate a node's configuration, then become its supervisor."""
+
+import os
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Annotated, Any, Final
+
+from cyclopts import Parameter
+from pydantic import ValidationError
+
+from molecule.cli.client import output
+from molecule.cli.client.failures import ExitCode, Failure
+from molecule.config import Limits, NodeConfig
+from molecule.definition.syntax import safe_yaml
+from molecule.definition.syntax.findings import Findings
+from molecule.model.errors import InvalidConfig
+from molecule.model.settings.backup_settings import BackupSettings
+from molecule.supervisor import node_supervisor as supervisor
+
+FILE_VARIABLE: Final = "MOLECULE_CONFIG_FILE"
+"""Variable with the path of the configuration file, which the node quotes in its hints."""
+_PATHS: Final = ("data", "admin_token_file")
+_TLS: Final = ("tls", "http_tls")
+_FILE: Final = "file:"
+
+
+def serve(
+    *,
+    config: Annotated[
+        Path,
+        Parameter(
+            help=(
+                "The node's YAML configuration file. MOLECULE_* environment variables override "
+                "its fields."
+            )
+        ),
+    ],
+    recovery: Annotated[
+        bool,
+        Parameter(
+            help=(
+                "Serve a stopped node's data read-only, to this machine only. The node does "
+                "not vote or run work, and needs no valid certificate."
+            ),
+        ),
+    ] = False,
+) -> None:
+    """Run one node in the foreground until it is stopped."""
+    settings = load_config(config, dict(os.environ))
+    os.environ[FILE_VARIABLE] = str(config.resolve())
+    os.environ.pop(supervisor.RECOVERY_VARIABLE, None)
+    if recovery:
+        from molecule.cli.local.recovery_mode import prepare_recovery
+
+        settings, context = prepare_recovery(settings)
+        os.environ[supervisor.RECOVERY_VARIABLE] = "1"
+        output.print_status(
+            f"serving read-only at https://{settings.http}; to query it, run for example:"
+        )
+        output.print_status(f"molecule execution list --context {context}")
+    supervisor.run(settings.model_dump_json())
+
+
+def load_config(path: Path, environ: dict[str, str]) -> NodeConfig:
+    """Load and validate a node configuration, resolving paths against the file's folder."""
+    try:
+        settings = _parse_file(path)
+        checked = node_config(settings, environ, source=str(path))
+    except InvalidConfig as error:
+        raise Failure(
+            f"cannot load the configuration {path}",
+            why=error.message,
+            hint="fix the file, or the MOLECULE_* variable that overrides the setting",
+            code=ExitCode.WRONG_USAGE,
+        ) from None
+    return _resolve_paths(checked, path.resolve().parent)
+
+
+def node_config(
+    settings: Mapping[str, object], environ: Mapping[str, str], *, source: str
+) -> NodeConfig:
+    """Build a node configuration from parsed settings and `MOLECULE_<FIELD>` overrides.
+
+    Nested fields use two underscores: `MOLECULE_TIMING__LEASE_MS=5000`. Raises one `InvalidConfig`
+    that lists every invalid field.
+    """
+    merged: dict[str, object] = dict(settings)
+    for variable, text in sorted(environ.items()):
+        if not variable.startswith("MOLECULE_"):
+            continue
+        path = variable.removeprefix("MOLECULE_").lower().split("__")
+        if path[0] not in NodeConfig.model_fields:
+            continue
+        _set_at(merged, path, text)
+    try:
+        return NodeConfig.model_validate(merged)
+    except ValidationError as error:
+        problems = "\n".join(
+            "{}: {}: {}".format(
+                source, ".".join(map(str, problem["loc"])) or "settings", problem["msg"]
+            )
+            for problem in error.errors()
+        )
+        raise InvalidConfig(problems, source=source) from None
+
+
+def _set_at(settings: dict[str, object], path: list[str], text: str) -> None:
+    for part in path[:-1]:
+        inner = settings.get(part)
+        copy = dict(inner) if isinstance(inner, Mapping) else {}
+        settings[part] = copy
+        settings = copy
+    settings[path[-1]] = text
+
+
+def _parse_file(path: Path) -> dict[str, Any]:
+    try:
+        content = path.read_bytes()
+    except OSError as error:
+        raise InvalidConfig(f"{path}: {error.strerror or error}") from None
+    limits = Limits()
+    findings = Findings(str(path), limit=limits.findings_max)
+    node = safe_yaml.load(content, findings, limits)
+    if findings.errors:
+        raise InvalidConfig("\n".join(str(finding) for finding in findings.in_order()))
+    settings = node.plain() if node is not None else {}
+    if not isinstance(settings, dict):
+        raise InvalidConfig(f"{path}:1:1 must be a mapping of settings")
+    return settings
+
+
+def _resolve_paths(config: NodeConfig, folder: Path) -> NodeConfig:
+    """Make every path absolute, because a node's processes use another working directory."""
+    absolute: dict[str, Any] = {
+        name: str((folder / getattr(config, name)).resolve()) for name in _PATHS
+    }
+    for name in _TLS:
+        files = getattr(config, name)
+        if files is not None:
+            absolute[name] = files.model_copy(
+                update={
+                    kind: str((folder / place).resolve())
+                    for kind, place in files.model_dump().items()
+                }
+            )
+    if config.ca_key is not None:
+        absolute["ca_key"] = str((folder / config.ca_key).resolve())
+    if config.master_key is not None:
+        absolute["master_key"] = _resolve_reference(config.master_key, folder)
+    if config.backup is not None:
+        absolute["backup"] = _resolve_backup_paths(config.backup, folder)
+    return config.model_copy(update=absolute)
+
+
+def _resolve_reference(text: str, folder: Path) -> str:
+    """Make the path in a `file:PATH` reference absolute, and return other values unchanged."""
+    if not text.startswith(_FILE):
+        return text
+    return f"{_FILE}{(folder / text.removeprefix(_FILE)).resolve()}"
+
+
+def _resolve_backup_paths(backup: BackupSettings, folder: Path) -> BackupSettings:
+    absolute = {
+        name: _resolve_reference(text, folder)
+        for name in ("key", "credential")
+        if (text := getattr(backup, name)) is not None
+    }
+    if "://" not in backup.to:
+        absolute["to"] = str((folder / backup.to).resolve())
+    if backup.ca is not None:
+        absolute["ca"] = str((folder / backup.ca).resolve())
+    return backup.model_copy(update=absolute)

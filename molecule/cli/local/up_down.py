@@ -1,0 +1,139 @@
+"""The `molecule up` and `molecule down` commands, implemented by `local_cluster`."""
+
+import asyncio
+from pathlib import Path
+from typing import Annotated, Final, Literal
+
+from cyclopts import Parameter
+
+from molecule.cli.client import output
+from molecule.cli.client.failures import ExitCode, Failure
+from molecule.cli.local import cluster_folder, local_cluster
+from molecule.cli.local.local_cluster import LocalClusterError
+
+FOLDER: Final = Path(".molecule")
+"""The default cluster folder, where other commands find the context automatically."""
+
+_DEFAULT_NODES: Final = 3
+_VOTER_COUNTS: Final = (1, 3, 5, 7)
+_PORTS: Final = range(1, 65_536)
+_REPLACE_NODE_HINT: Final = (
+    "\nor, if a node's data cannot be repaired, start without it: molecule up --without "
+    "NODE\nand then remove it: molecule cluster leave NODE --dead"
+)
+
+
+def up(
+    *,
+    folder: Annotated[
+        Path,
+        Parameter(
+            help=(
+                "Folder for the cluster's certificates and data. An existing cluster there "
+                "is resumed. Default: .molecule"
+            )
+        ),
+    ] = FOLDER,
+    nodes: Annotated[
+        int | None, Parameter(help="Number of voters in a new cluster: 1, 3 (default), 5 or 7.")
+    ] = None,
+    worker_nodes: Annotated[
+        int,
+        Parameter(
+            help="Number of additional non-voting worker nodes in a new cluster. Default: 0."
+        ),
+    ] = 0,
+    first_port: Annotated[
+        int | None,
+        Parameter(
+            help="First of the consecutive ports that a new cluster uses. Default: any free ports."
+        ),
+    ] = None,
+    timing_profile: Annotated[
+        Literal["normal", "relaxed"],
+        Parameter(
+            help=(
+                "Timing profile of a new cluster. `relaxed` makes all timeouts four times "
+                "longer, for slow machines."
+            )
+        ),
+    ] = "normal",
+    without: Annotated[
+        str,
+        Parameter(
+            help=(
+                "Nodes to leave stopped (comma-separated), such as `n1`. Use it to replace a "
+                "broken node."
+            )
+        ),
+    ] = "",
+) -> None:
+    """Start a local cluster in the background."""
+    _validate_options(nodes, worker_nodes, first_port)
+    if nodes is not None and cluster_folder.exists(folder):
+        output.print_status(
+            f"--nodes is ignored because a cluster already exists in {folder}; add nodes with "
+            "`molecule cluster join`"
+        )
+    if first_port is not None and cluster_folder.exists(folder):
+        output.print_status(
+            f"--first-port is ignored because a cluster already exists in {folder}; its "
+            "ports are set in each node's config.yaml"
+        )
+    try:
+        asyncio.run(
+            local_cluster.up(
+                folder,
+                nodes=nodes or _DEFAULT_NODES,
+                worker_nodes=worker_nodes,
+                first_port=first_port,
+                timing_profile=timing_profile,
+                without=tuple(filter(None, without.split(","))),
+                report=output.print_status,
+            )
+        )
+    except LocalClusterError as error:
+        more = "" if without else _REPLACE_NODE_HINT
+        raise _failure("the cluster did not start", str(error), more) from None
+    except OSError as error:
+        why = f"{error.filename or folder}: {error.strerror or error}"
+        raise _failure("the cluster did not start", why) from None
+
+
+def down(
+    *,
+    folder: Annotated[
+        Path,
+        Parameter(help="Folder of the cluster, as passed to `molecule up`. Default: .molecule"),
+    ] = FOLDER,
+) -> None:
+    """Stop the local cluster and keep its data."""
+    try:
+        asyncio.run(local_cluster.down(folder, report=output.print_status))
+    except LocalClusterError as error:
+        raise _failure("cannot stop the cluster", str(error)) from None
+
+
+def _validate_options(nodes: int | None, worker_nodes: int, first_port: int | None) -> None:
+    """Validate options before creating files, so that no misconfigured cluster is left behind."""
+    count = _DEFAULT_NODES if nodes is None else nodes
+    last_port = (first_port or 1) + 2 * (count + worker_nodes) - 1
+    if count not in _VOTER_COUNTS:
+        wrong = (
+            f"invalid value {nodes} for --nodes",
+            "use 1, 3, 5 or 7: an even number of voters adds no fault tolerance",
+        )
+    elif worker_nodes < 0:
+        wrong = f"invalid value {worker_nodes} for --worker-nodes", "use 0 or more"
+    elif first_port is not None and (first_port not in _PORTS or last_port not in _PORTS):
+        wrong = (
+            f"invalid value {first_port} for --first-port",
+            f"each node needs two ports, and all ports must be between 1 and {_PORTS[-1]}",
+        )
+    else:
+        return
+    raise Failure(wrong[0], hint=wrong[1], code=ExitCode.WRONG_USAGE)
+
+
+def _failure(what: str, why: str, more: str = "") -> Failure:
+    return Failure(what, why=why, hint=f"fix the problem and retry the command{more}")

@@ -1,0 +1,1 @@
+"""Command handlers for executions, deployments, triggers and operator overrides."""

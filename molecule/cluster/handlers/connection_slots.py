@@ -1,0 +1,74 @@
+"""Handle commands that take and release the concurrency slots of a connection (`at_once`).
+
+A request takes a slot before it is sent and releases it after the response or a timeout. If its
+worker dies or freezes, the request may still be in flight. The slot is then freed after the
+request's timeout plus one lease, as for in-doubt effects, so slots do not need to track nodes.
+
+Invariant: no more slots are taken than the connection has, and waiting executions go first.
+"""
+
+from molecule.cluster.rules import connection_gates, fencing
+from molecule.cluster.state.changes import Changes
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.replicated_limits import clamp_duration, clamp_instant
+from molecule.model.naming.ids import ExecutionId
+from molecule.model.runtime.execution_states import WaitReason
+from molecule.wire.v1 import commands_pb2 as wire
+
+
+def take_place(state: ClusterState, command: wire.TakePlace, changes: Changes) -> Outcome:
+    """Take a slot for a request, or reject it with the reason its execution must wait.
+
+    Without an admission pass, an execution overtakes waiting ones only if it was accepted before
+    them. Requesting the same slot again is idempotent.
+    """
+    execution = state.executions.get(ExecutionId(command.execution))
+    if execution is None or not fencing.may_take_slot(execution, command.token):
+        return fencing.reject_stale(state, command.execution, command.token, changes, word="place")
+    connection = state.connections.get((command.environment, command.connection))
+    if connection is None or not connection.policy.at_once:
+        return Applied()
+    name = _slot_name(command)
+    if name in connection.places:
+        return Applied()
+    has_pass = execution.id in connection.passes
+    if connection_gates.requires_pass(connection) and not has_pass:
+        return Rejected(connection_gates.restriction_reason(connection).value)
+    released_slot = _slot_name(command, number=command.gives)
+    taken = connection_gates.in_flight(
+        state, connection, time_ms=state.time_ms, excluding=released_slot
+    )
+    free = connection.policy.at_once - taken
+    if not has_pass:
+        free -= connection_gates.outstanding_passes(connection, time_ms=state.time_ms)
+        if connection_gates.has_earlier_waiter(
+            state, connection, (execution.accepted_serial, execution.id)
+        ):
+            free = 0
+    if free <= 0:
+        return Rejected(WaitReason.AT_ONCE.value)
+
+    connection_gates.mark_dirty(changes, connection.key)
+    connection_gates.expire_slots(state, connection)
+    connection.places.pop(released_slot, None)
+    connection.places[name] = clamp_instant(state.time_ms + clamp_duration(command.under_way_ms))
+    if not connection_gates.requires_pass(connection) and not connection.policy.has_rate:
+        # Otherwise the pass is consumed when the call gets its permit or reports its result.
+        connection_gates.use_pass(state, connection, execution.id, changes)
+    return Applied()
+
+
+def give_place(state: ClusterState, command: wire.GivePlace, changes: Changes) -> Outcome:
+    """Release the slot of a finished request; harmless if repeated or if the execution ended."""
+    connection = state.connections.get((command.environment, command.connection))
+    if connection is None or _slot_name(command) not in connection.places:
+        return Applied()
+    connection_gates.mark_dirty(changes, connection.key)
+    del connection.places[_slot_name(command)]
+    changes.gate_opened = changes.gate_opened or bool(connection.waiting)
+    return Applied()
+
+
+def _slot_name(command: wire.TakePlace | wire.GivePlace, *, number: int = 0) -> str:
+    return f"{command.execution}/{command.token}/{number or command.number}"

@@ -1,0 +1,309 @@
+"""Handle commands that store versions and environments, activate versions and pause processes.
+
+Process definitions are validated before the command is proposed.
+
+Invariant: a version never changes, and every active version exists.
+"""
+
+from dataclasses import replace
+from typing import Final
+
+from molecule.cluster.lifecycle import deadline_breaches, subscriptions
+from molecule.cluster.rules import (
+    connection_gates,
+    document_refs,
+    listener_routes,
+    retention,
+    run_queues,
+    step_records,
+)
+from molecule.cluster.rules.overlap import ON_PARK, OVERLAPS
+from molecule.cluster.state import operator_controls, row_codec
+from molecule.cluster.state.changes import Changes
+from molecule.cluster.state.cluster_state import (
+    ClusterState,
+    Deployment,
+    Environment,
+    FormerVersion,
+    Pause,
+    Version,
+)
+from molecule.cluster.state.concurrency_key import KeyName
+from molecule.cluster.state.outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.replicated_limits import clamp_duration
+from molecule.model.naming.ids import ProcessName, VersionId
+from molecule.wire.v1 import commands_pb2 as wire
+
+FAILOVERS: Final = ("resume", "restart", "hold", "fail")
+CRASH_BUDGET: Final = 3
+"""Default number of dedicated workers that may crash while running one execution."""
+
+HOLD_FOR_MS: Final = 600_000
+"""Default time that failover `hold` waits for the node."""
+ISOLATIONS: Final = ("shared", "process")
+
+PAUSE_MODES: Final = ("", "freeze", "stop")
+
+DURABILITIES: Final = ("durable", "volatile")
+
+FORMER_MAX: Final = 10
+"""Maximum number of rollback targets that a deployment remembers."""
+
+_ROLLBACK_RULES: Final = 3
+"""First rules version in which deployments remember previously active versions."""
+
+_ON_DEAD_LETTER: Final = ("", "continue", "hold_key")
+_SPREADS: Final = ("", "node", "zone")
+
+
+def put_version(state: ClusterState, command: wire.PutVersion, changes: Changes) -> Outcome:
+    """Store a version; storing the same version again changes nothing."""
+    options = command.options
+    if not _is_name(command.process):
+        return Rejected("invalid", {"field": "process"})
+    if not _is_name(command.version):
+        return Rejected("invalid", {"field": "version"})
+    if options.failover not in ("", *FAILOVERS):
+        return Rejected("invalid", {"field": "failover"})
+    if options.isolation not in ("", *ISOLATIONS):
+        return Rejected("invalid", {"field": "isolation"})
+    if options.on_dead_letter not in _ON_DEAD_LETTER:
+        return Rejected("invalid", {"field": "on_dead_letter"})
+    if options.on_park not in ("", *ON_PARK):
+        return Rejected("invalid", {"field": "on_park"})
+    if (invalid_field := _invalid_option(state, options)) is not None:
+        return Rejected("invalid", {"field": invalid_field})
+    name = (ProcessName(command.process), VersionId(command.version))
+    if name in state.versions:
+        return Applied(0, {"repeated": True})
+
+    row = "/".join(name)
+    changes.dirty.mark("versions", row)
+    state.versions[name] = Version(
+        process=name[0],
+        id=name[1],
+        failover=options.failover or "resume",
+        keyed=options.keyed,
+        concurrency_limit=max(options.concurrency_limit, 1),
+        timeout_ms=clamp_duration(options.timeout_ms),
+        expires_ms=clamp_duration(options.expires_ms),
+        dedup_window_ms=clamp_duration(options.dedup_window_ms),
+        gates=tuple(row_codec.decode_gate(policy) for policy in options.gates),
+        crash_budget=max(options.crash_budget, 0) or CRASH_BUDGET,
+        priority=options.priority,
+        require=dict(sorted(options.require.items())),
+        prefer=dict(sorted(options.prefer.items())),
+        has_trigger=options.has_trigger,
+        on_dead_letter=options.on_dead_letter or "continue",
+        tracked=options.tracked,
+        hold_for_ms=clamp_duration(options.hold_for_ms) or HOLD_FOR_MS,
+        isolation=options.isolation or "shared",
+        overlap=options.overlap or ("queue" if options.keyed else "allow"),
+        on_park=options.on_park or "block",
+        share=min(max(options.share, 1), run_queues.SHARE_MAX),
+        zone=options.zone,
+        spread=options.spread,
+        package=document_refs.store_payload(
+            state, changes, f"version/{row}", slot="package", payload=command.package
+        ),
+        put_at_ms=state.time_ms,
+        actor=actor_text(command.actor),
+        listener=listener_routes.decode(options.listener) if options.HasField("listener") else None,
+        durability=options.durability or "durable",
+        hearing=subscriptions.decode(options.hearing, rules_version=state.rules_version),
+        retain_ms=retention.retain_ms(state, options),
+        deadline=deadline_breaches.decode_deadline(
+            options.deadline, rules_version=state.rules_version
+        ),
+    )
+    return Applied()
+
+
+def _invalid_option(state: ClusterState, options: wire.VersionOptions) -> str | None:
+    if options.overlap not in ("", *OVERLAPS):
+        return "overlap"
+    if options.spread not in _SPREADS:
+        return "spread"
+    if options.HasField("listener") and not listener_routes.is_valid(
+        options.listener, rules_version=state.rules_version
+    ):
+        return "listener"
+    if options.durability not in ("", *DURABILITIES):
+        return "durability"
+    return None if all(_is_name(policy.connection) for policy in options.gates) else "gates"
+
+
+def put_environment(state: ClusterState, command: wire.PutEnvironment, changes: Changes) -> Outcome:
+    """Set an environment's values and restart the triggers that may read them."""
+    if not _is_name(command.environment):
+        return Rejected("invalid", {"field": "environment"})
+    existing = state.environments.get(command.environment)
+    if existing is not None and existing.digest == command.digest:
+        return Applied(0, {"repeated": True})
+
+    owner = f"environment/{command.environment}"
+    changes.dirty.mark("environments", command.environment)
+    settings = document_refs.store_payload(
+        state, changes, owner, slot="settings", payload=command.settings
+    )
+    if existing is not None:
+        document_refs.release(state, changes, existing.settings.digests)
+    state.environments[command.environment] = Environment(
+        name=command.environment,
+        digest=command.digest,
+        settings=settings,
+        put_at_ms=state.time_ms,
+        actor=actor_text(command.actor),
+    )
+    changes.deployments_changed = True
+    for name in [name for name in state.triggers if name[0] == command.environment]:
+        unassign_trigger(state, changes, name)
+    return Applied()
+
+
+def activate_version(
+    state: ClusterState, command: wire.ActivateVersion, changes: Changes
+) -> Outcome:
+    """Make a version active for new executions, and enable or disable its trigger."""
+    name = (command.environment, ProcessName(command.process))
+    version = state.versions.get((name[1], VersionId(command.version)))
+    if command.environment not in state.environments:
+        return Rejected("unknown_environment")
+    if version is None:
+        return Rejected("unknown_version")
+    current = state.deployments.get(name)
+    wanted = (version.id, command.trigger_on)
+    if current is not None and (current.version, current.trigger_on) == wanted:
+        return Applied(0, {"repeated": True})
+    if _has_version_conflict(state, current, command):
+        return Rejected("overtaken", {"active": current.version if current is not None else ""})
+    if command.trigger_on and version.listener is not None:
+        route_process = listener_routes.route_owner(state, command.environment, version.listener)
+        if route_process not in (None, name[1]):
+            path = f"{version.listener.method} {version.listener.path}"
+            return Rejected("path_taken", {"process": route_process, "path": path})
+
+    changes.dirty.mark("deployments", "/".join(name))
+    state.deployments[name] = Deployment(
+        environment=command.environment,
+        process=name[1],
+        version=version.id,
+        trigger_on=command.trigger_on,
+        activated_at_ms=state.time_ms,
+        actor=actor_text(command.actor),
+        pause=current.pause if current is not None else None,
+        trigger_since_ms=_trigger_since_ms(state, current, command),
+        replaced=_replaced_version(state, current, version.id),
+        former=_rollback_targets(state, current, version.id),
+        purged_before_ms=current.purged_before_ms if current is not None else 0,
+        breaches=current.breaches if current is not None else (),
+        held=current.held if current is not None else None,
+        repeats=current.repeats if current is not None else 0,
+    )
+    state.subscribers = subscriptions.build_index(state)
+    connection_gates.configure(state, command.environment, version.gates, changes)
+    changes.deployments_changed = True
+    if name in state.triggers:
+        unassign_trigger(state, changes, name)
+    return Applied()
+
+
+def pause_process(state: ClusterState, command: wire.PauseProcess, changes: Changes) -> Outcome:
+    """Pause or resume a process.
+
+    Running executions continue, unless the pause mode makes their owners return them.
+    """
+    name = (command.environment, ProcessName(command.process))
+    current = state.deployments.get(name)
+    if current is None:
+        return Rejected("unknown_process")
+    mode = command.mode if command.paused and state.rules_version >= operator_controls.RULES else ""
+    if mode not in PAUSE_MODES:
+        return Rejected("invalid", {"field": "mode"})
+    if (command.paused, mode) == (
+        current.pause is not None,
+        current.pause.mode if current.pause else "",
+    ):
+        return Applied(0, {"repeated": True})
+
+    changes.dirty.mark("deployments", "/".join(name))
+    reason = step_records.truncate(state, command.reason)
+    pause = None
+    if command.paused:
+        pause = Pause(state.time_ms, actor_text(command.actor), reason, state.index, mode)
+    if mode:
+        changes.frozen.append(name)
+    state.deployments[name] = replace(current, pause=pause)
+    return Applied()
+
+
+def settle_key(state: ClusterState, command: wire.SettleKey, changes: Changes) -> Outcome:
+    """Release a concurrency key that dead letters block, so that the next execution can start."""
+    process = ProcessName(command.process)
+    key = KeyName(command.environment, process, command.concurrency_key)
+    if key not in state.key_holds:
+        return Rejected("key_not_held")
+
+    changes.dirty.mark("key_holds", row_codec.join_row_key(key))
+    del state.key_holds[key]
+    run_queues.wake_key_holders(state, key, changes)
+    return Applied()
+
+
+def _trigger_since_ms(
+    state: ClusterState, current: Deployment | None, command: wire.ActivateVersion
+) -> int:
+    if not command.trigger_on:
+        return 0
+    # A new version continues where the previous one was; only a disabled trigger starts from now.
+    return current.trigger_since_ms if current is not None and current.trigger_on else state.time_ms
+
+
+def _has_version_conflict(
+    state: ClusterState, current: Deployment | None, command: wire.ActivateVersion
+) -> bool:
+    """Return whether the active version differs from the one the caller expected to replace."""
+    if state.rules_version < _ROLLBACK_RULES or not command.replaces:
+        return False
+    return current is None or current.version != command.replaces
+
+
+def _replaced_version(state: ClusterState, current: Deployment | None, version: VersionId) -> str:
+    if state.rules_version < _ROLLBACK_RULES or current is None:
+        return ""
+    return current.replaced if current.version == version else current.version
+
+
+def _rollback_targets(
+    state: ClusterState, current: Deployment | None, version: VersionId
+) -> tuple[FormerVersion, ...]:
+    """Return the rollback targets after activating `version`.
+
+    After a rollback, the versions that were rolled back are no longer targets.
+    """
+    if state.rules_version < _ROLLBACK_RULES or current is None:
+        return ()
+    if current.version == version:
+        return current.former
+    for position, target in enumerate(current.former):
+        if target.version == version:
+            return current.former[position + 1 :]
+    outgoing = FormerVersion(current.version, current.activated_at_ms, current.actor)
+    return (outgoing, *current.former)[:FORMER_MAX]
+
+
+def unassign_trigger(state: ClusterState, changes: Changes, name: tuple[str, ProcessName]) -> None:
+    """Unassign a trigger; the planner assigns it again with a new fencing token."""
+    changes.dirty.mark("triggers", "/".join(name))
+    changes.triggers[name] = None
+    del state.triggers[name]
+
+
+def actor_text(actor: wire.Actor) -> str:
+    """Format an actor as one string, such as `user:anna`."""
+    return f"{actor.kind}:{actor.name}" if actor.kind or actor.name else ""
+
+
+def _is_name(text: str) -> bool:
+    # Row keys join names with a slash.
+    return bool(text) and "/" not in text

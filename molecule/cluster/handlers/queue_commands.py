@@ -1,0 +1,121 @@
+"""Handle queue commands from the owner of an execution or from a trigger.
+
+`item_queues.py` makes the changes.
+
+Invariant: a repeated command adds its item only once, and an effect gets the same items again until
+its execution has finished.
+"""
+
+from collections.abc import Iterable
+from typing import Final
+
+from molecule.cluster.handlers import table_commands
+from molecule.cluster.rules import data_loss_window, fencing, item_queues
+from molecule.cluster.state.changes import Changes
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.execution import CachedResult, Execution, ensure_progress
+from molecule.cluster.state.hashing import fingerprint
+from molecule.cluster.state.outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.queue_item import Item, QueueName
+from molecule.cluster.state.replicated_limits import clamp_duration
+from molecule.model.naming import queue_names
+from molecule.model.naming.ids import ExecutionId, ProcessName
+from molecule.wire.v1 import commands_pb2 as wire
+
+PUT: Final = "put"
+_TAKEN_MAX: Final = 1_000
+_TAKEN_BYTES_MAX: Final = 1024 * 1024
+"""Maximum size of the values in one response, unless the first value alone is larger."""
+
+
+def put_item(state: ClusterState, command: wire.PutItem, changes: Changes) -> Outcome:
+    """Add a value to a queue for an effect, unless that effect has already added it."""
+    execution = state.executions.get(ExecutionId(command.execution))
+    if execution is None or not fencing.may_use_queues(execution, command.token):
+        return fencing.reject_stale(state, command.execution, command.token, changes, word="queue")
+    early_outcome = table_commands.check_repeat(
+        state, execution, command.effect_key, command.sequence
+    )
+    if early_outcome is not None:
+        return early_outcome
+    for field, is_bad in (
+        ("queue", not queue_names.NAME.match(command.queue)),
+        ("value", not command.value),
+    ):
+        if is_bad:
+            return Rejected("invalid", {"field": field})
+    size_bytes = len(command.value.encode()) + len(command.key.encode())
+    if size_bytes > state.bounds.queue_item_bytes_max:
+        return Rejected("limit", {"limit": "queue_item_bytes_max"})
+    name = QueueName(execution.environment, command.queue)
+    limit = item_queues.limit_reached(state, name, size_bytes, by=execution)
+    if limit:
+        return Rejected("queue_full", {"limit": limit})
+
+    delay_ms = clamp_duration(command.delay_ms)
+    item = item_queues.add(
+        state,
+        name,
+        changes,
+        value=command.value,
+        key=command.key,
+        delay_ms=delay_ms,
+        put_at_ms=data_loss_window.put_at_ms(state, execution),
+    )
+    answer = CachedResult(PUT, str(item.serial))
+    return table_commands.cache_result(execution, command.effect_key, answer, changes)
+
+
+def take_items(state: ClusterState, command: wire.TakeItems, changes: Changes) -> Outcome:
+    """Give the next items of a queue to an effect, or return the items it took before."""
+    execution = state.executions.get(ExecutionId(command.execution))
+    if execution is None or not fencing.may_use_queues(execution, command.token):
+        return fencing.reject_stale(state, command.execution, command.token, changes, word="queue")
+    name, effect = QueueName(execution.environment, command.queue), fingerprint(command.effect_key)
+    early_outcome = table_commands.check_repeat(
+        state, execution, command.effect_key, command.sequence
+    )
+    if isinstance(early_outcome, Rejected):
+        return early_outcome
+    taken = item_queues.taken_by_effect(execution, effect, state, name)
+    if early_outcome is not None:
+        return _taken_outcome(execution, taken)
+    if not queue_names.NAME.match(command.queue):
+        return Rejected("invalid", {"field": "queue"})
+
+    ensure_progress(execution)
+    if not taken:
+        count = min(max(command.count, 1), _TAKEN_MAX)
+        taken = item_queues.available(state, name, count=count, bytes_max=_TAKEN_BYTES_MAX)
+        for item in taken:
+            tries_max = max(command.tries, 1)
+            item_queues.take(
+                state, execution, name, item, changes, effect=effect, tries_max=tries_max
+            )
+        data_loss_window.flag_item_consumer(state, execution, taken)
+    table_commands.cache_result(
+        execution, command.effect_key, CachedResult(queue_names.TAKEN), changes
+    )
+    return _taken_outcome(execution, taken)
+
+
+def set_item_aside(state: ClusterState, command: wire.SetItemAside, changes: Changes) -> Outcome:
+    """Move an item that a trigger cannot submit to the failed queue."""
+    process = (command.environment, ProcessName(command.process))
+    if not fencing.may_fire(state, process, command.trigger_token):
+        trigger = state.triggers.get(process)
+        state.totals["late_words"] += 1
+        return Rejected("stale_token", {"current": trigger.token if trigger is not None else 0})
+    name = QueueName(command.environment, command.item.queue)
+    item = item_queues.find(state, name, command.item.serial)
+    if item is None or item.holder:
+        return Applied(0, {"repeated": True})
+    item_queues.move_to_failed(state, name, item, changes)
+    return Applied()
+
+
+def _taken_outcome(execution: Execution, taken: Iterable[Item]) -> Applied:
+    values = ",".join(item.value for item in taken)
+    needs_verification = execution.progress is not None and execution.progress.assume
+    answer = queue_names.TAKEN_OLDER if needs_verification else queue_names.TAKEN
+    return Applied(0, {"answer": answer, "value": f"[{values}]"})

@@ -1,0 +1,1 @@
+"""Slow consistency checks that recount the state."""

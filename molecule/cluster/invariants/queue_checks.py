@@ -1,0 +1,48 @@
+"""Check the invariants of queues, collections and subscriptions for `state_checks.py`."""
+
+from collections import Counter
+from collections.abc import Iterator
+
+from molecule.cluster.lifecycle import subscriptions
+from molecule.cluster.state import collection_timers
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.queue_item import ItemQueue
+
+
+def violations(state: ClusterState) -> Iterator[str]:
+    """Yield violations: queue indexes, taken items and sizes must match a recount."""
+    count: Counter[str] = Counter()
+    taken = []
+    for name, queue in state.item_queues.items():
+        if not queue.items:
+            yield f"the queue {name} is empty"
+        rebuilt = ItemQueue()
+        for serial in sorted(queue.items):
+            rebuilt.add(queue.items[serial])
+            count[name.environment] += queue.items[serial].size_bytes
+        if rebuilt != queue:
+            yield f"available items of {name}: indexed {queue.ready}, recounted {rebuilt.ready}"
+        taken += [(entry.holder, entry.serial) for entry in queue.items.values() if entry.holder]
+    listed = [
+        (execution.id, serial)
+        for execution in state.executions.values()
+        for serial in (execution.progress.items if execution.progress else ())
+    ]
+    if sorted(taken) != sorted(listed):
+        yield (
+            f"items listed by executions and taken items differ: {sorted(listed)}, {sorted(taken)}"
+        )
+    if count != state.items_bytes:
+        yield f"bytes of queues: counted {state.items_bytes}, recounted {count}"
+    if state.subscribers != subscriptions.build_index(state):
+        yield f"subscribers: indexed {state.subscribers}, recounted {subscriptions.build_index(state)}"
+    collected = sorted(
+        name for name in state.item_queues if collection_timers.is_collection_queue(name)
+    )
+    if collected != sorted(state.collections):
+        yield (
+            f"collection queues and collections differ: {collected}, {sorted(state.collections)}"
+        )
+    ends = sorted((entry.until_ms, name) for name, entry in state.collections.items())
+    if ends != state.collection_ends:
+        yield f"collection timeouts: indexed {state.collection_ends}, recounted {ends}"

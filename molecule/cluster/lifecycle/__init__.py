@@ -1,0 +1,1 @@
+"""State transitions of executions, including failover, compensation and completion."""

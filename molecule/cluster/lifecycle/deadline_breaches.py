@@ -1,0 +1,186 @@
+"""Report breaches of a process's `deadline`: lateness, unexpected document counts, missed runs.
+
+A finishing execution is checked in the log entry that finishes it. Running executions and schedules
+that did not fire are checked when the leader reports that their time is up.
+
+Invariant: each breach is reported once, and a breach never stops an execution.
+"""
+
+import re
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import Any, Final
+
+from molecule.cluster.rules import notification_outbox
+from molecule.cluster.state.changes import Changes
+from molecule.cluster.state.cluster_state import ClusterState, Deployment, DeploymentName
+from molecule.cluster.state.execution import Execution
+from molecule.cluster.state.outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.replicated_limits import clamp_duration, clamp_instant
+from molecule.model.alerting.deadline import DOCUMENTS, LATE, NEVER_RAN, Breaches, Deadline
+from molecule.model.naming import part_ids
+from molecule.model.naming.ids import ExecutionId, GroupId, ProcessName
+from molecule.wire.v1 import commands_pb2 as wire
+from molecule.wire.v1 import state_pb2
+
+RULES: Final = 5
+"""First rules version in which a version can have a deadline."""
+_EARLIER_DUE_RULES: Final = 6
+"""First rules version in which the next due time may move earlier."""
+_TIME_OF_DAY: Final = re.compile(r"([01][0-9]|2[0-3]):[0-5][0-9]")
+
+
+def decode_deadline(message: wire.Deadline, *, rules_version: int = RULES) -> Deadline | None:
+    """Decode a deadline; return None if it sets no limit or the rules version ignores it."""
+    decoded = Deadline(
+        message.at if _TIME_OF_DAY.fullmatch(message.at) else "",
+        message.zone,
+        clamp_duration(message.within_ms),
+        max(message.documents_min, 0),
+        max(message.documents_max, 0),
+        message.notify,
+    )
+    has_limit = decoded.at or decoded.within_ms or decoded.documents_max
+    return decoded if has_limit and rules_version >= RULES else None
+
+
+def encode_deadline(configured: Deadline | None) -> wire.Deadline | None:
+    """Encode a deadline for a row."""
+    if configured is None:
+        return None
+    return wire.Deadline(
+        at=configured.at,
+        zone=configured.zone,
+        within_ms=configured.within_ms,
+        documents_min=configured.documents_min,
+        documents_max=configured.documents_max,
+        notify=configured.notify,
+    )
+
+
+def decode_breaches(rows: state_pb2.DeploymentRow) -> tuple[Breaches, ...]:
+    """Decode the breach counters from a deployment row."""
+    return tuple(
+        Breaches(counter.kind, counter.times, counter.last_at_ms, counter.execution)
+        for counter in rows.breaches
+    )
+
+
+def deadline_of(state: ClusterState, execution: Execution) -> Deadline | None:
+    """Return the deadline of the execution's version; None for a part, whose parent is checked."""
+    if part_ids.parent_of(execution.id) is not None:
+        return None
+    return state.versions[execution.process, execution.version].deadline
+
+
+def schedule_group_id(name: DeploymentName) -> GroupId:
+    """Return the id of the group in which a `schedule` trigger stores its progress."""
+    return GroupId(f"{name[0]}/{name[1]}/schedule")
+
+
+def check_finish_time(state: ClusterState, execution: Execution, changes: Changes) -> None:
+    """Report a breach if a finishing execution is late and has not been reported yet."""
+    configured = deadline_of(state, execution)
+    if configured is None or execution.is_late:
+        return
+    if configured.within_ms:
+        is_late = execution.accepted_at_ms + configured.within_ms < state.time_ms
+    else:
+        deployment = state.deployments.get((execution.environment, execution.process))
+        is_same = deployment is not None and deployment.version == execution.version
+        due_ms = deployment.due_ms if deployment is not None and is_same else 0
+        is_late = execution.accepted_at_ms < due_ms < state.time_ms
+    if is_late:
+        _report_late(state, execution, changes)
+
+
+def check_document_count(
+    state: ClusterState, execution: Execution, documents: int, changes: Changes
+) -> None:
+    """Report a breach if a completed execution's document count is out of range."""
+    configured = deadline_of(state, execution)
+    if configured is None or not configured.documents_max:
+        return
+    if not configured.documents_min <= documents <= configured.documents_max:
+        _report_breach(state, execution, DOCUMENTS, {"documents": documents}, changes)
+
+
+def judge_deadline(state: ClusterState, command: wire.JudgeDeadline, changes: Changes) -> Outcome:
+    """Record the breaches and next due time that the leader computed in the deadline's zone.
+
+    The outcome value is the number of breaches recorded.
+    """
+    if command.epoch != state.epoch:
+        return Rejected("stale_epoch", {"current": state.epoch})
+    name = (command.environment, ProcessName(command.process))
+    deployment = state.deployments.get(name)
+    if deployment is None or state.rules_version < RULES:
+        return Rejected("unknown_deployment")
+
+    reported = 0
+    for execution_id in command.late:
+        execution = state.executions.get(ExecutionId(execution_id))
+        is_same_process = (
+            execution is not None and (execution.environment, execution.process) == name
+        )
+        if (
+            execution is None
+            or not is_same_process
+            or execution.is_late
+            or deadline_of(state, execution) is None
+        ):
+            continue
+        _report_late(state, execution, changes)
+        reported += 1
+    group = state.groups.get(schedule_group_id(name))
+    if group is not None and 0 < group.next_ms == command.never_ran_ms <= state.time_ms:
+        changes.dirty.mark("groups", group.id)
+        group.next_ms = 0
+        _count_breach(state, name, NEVER_RAN, "", changes)
+        reported += 1
+    if is_new_due_time(state, deployment, due_ms=command.due_ms):
+        changes.dirty.mark("deployments", "/".join(name))
+        due_ms = clamp_instant(command.due_ms)
+        state.deployments[name] = replace(state.deployments[name], due_ms=due_ms)
+    return Applied(reported)
+
+
+def is_new_due_time(state: ClusterState, deployment: Deployment, *, due_ms: int) -> bool:
+    """Return whether `due_ms` is a new due time; a new version may make it earlier."""
+    if state.rules_version < _EARLIER_DUE_RULES:
+        return due_ms > deployment.due_ms
+    return due_ms not in (0, deployment.due_ms)
+
+
+def _report_late(state: ClusterState, execution: Execution, changes: Changes) -> None:
+    changes.touch(execution)
+    execution.is_late = True
+    after_ms = state.time_ms - execution.accepted_at_ms
+    _report_breach(state, execution, LATE, {"after_ms": after_ms}, changes)
+
+
+def _report_breach(
+    state: ClusterState,
+    execution: Execution,
+    kind: str,
+    facts: Mapping[str, Any],
+    changes: Changes,
+) -> None:
+    changes.add_event(state, execution, "deadline_breached", {"breach": kind, **facts}, always=True)
+    _count_breach(state, (execution.environment, execution.process), kind, execution.id, changes)
+
+
+def _count_breach(
+    state: ClusterState, name: DeploymentName, kind: str, execution: str, changes: Changes
+) -> None:
+    changes.breaches.append((name[1], kind))
+    notification_outbox.notify_breach(state, name, kind, execution, changes)
+    deployment = state.deployments.get(name)
+    if deployment is None:
+        return  # the execution named its version explicitly, and no version is active
+    changes.dirty.mark("deployments", "/".join(name))
+    by_kind = {breach_kind.kind: breach_kind for breach_kind in deployment.breaches}
+    times = by_kind[kind].times + 1 if kind in by_kind else 1
+    by_kind[kind] = Breaches(kind, times, state.time_ms, execution)
+    counters = tuple(by_kind[breach_kind] for breach_kind in sorted(by_kind))
+    state.deployments[name] = replace(deployment, breaches=counters)

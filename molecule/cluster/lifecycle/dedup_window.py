@@ -1,0 +1,129 @@
+"""Remember the idempotency keys of finished executions for each process's dedup window.
+
+The total number of keys is limited. A timestamped key is rejected once it may have been forgotten.
+
+Invariant: a remembered key always returns the original execution, and a forgotten timestamped key
+is never accepted as new.
+"""
+
+from collections import OrderedDict
+from typing import Final
+
+from molecule.cluster.rules import baselines, child_executions, item_queues, key_claims
+from molecule.cluster.state.changes import Changes, DirtyMarks
+from molecule.cluster.state.cluster_state import ClusterState, DeploymentName, Version
+from molecule.cluster.state.execution import EndedExecution, Execution
+from molecule.model.naming import part_ids
+from molecule.model.naming.idempotency_keys import created_at_ms
+from molecule.model.naming.ids import ExecutionId, ProcessName
+
+_RENEWAL_RULES: Final = 6
+"""First rules version in which a trigger's resubmission extends the window of a key."""
+_EXPIRED_PER_ENTRY: Final = 64
+"""Finished executions removed per entry, plus two per command so that removal keeps pace."""
+
+
+def window_ms(state: ClusterState, version: Version) -> int:
+    """Return how long this version's idempotency keys are remembered after completion."""
+    return version.dedup_window_ms or state.bounds.dedup_window_ms
+
+
+def is_too_old(
+    state: ClusterState, name: DeploymentName, version: Version, created_ms: int
+) -> bool:
+    """Return whether a key is so old that it may have been used and then forgotten."""
+    forgotten_ms = state.keys_forgotten.get(name, 0)
+    return created_ms <= max(forgotten_ms, state.time_ms - window_ms(state, version))
+
+
+def remember(state: ClusterState, execution: Execution, version: Version, changes: Changes) -> None:
+    """Finalize a finished execution's claims, items and baselines, and store its dedup record."""
+    is_part = part_ids.parent_of(execution.id) is not None
+    key_claims.finish(state, execution, changes)
+    item_queues.finish(state, execution, changes)
+    baselines.finish(state, execution, changes)
+    state.serial_last += 1
+    changes.dirty.mark("ended", execution.id)
+    put(
+        state,
+        EndedExecution(
+            id=execution.id,
+            state=execution.state,
+            environment=execution.environment,
+            process=execution.process,
+            window_ms=child_executions.WINDOW_MS if is_part else version.dedup_window_ms,
+            idempotency_key=execution.idempotency_key,
+            body_digest=execution.body_digest,
+            token=execution.token,
+            token_ended=execution.token_ended,
+            ended_at_ms=state.time_ms,
+            serial=state.serial_last,
+            signals=tuple(signal.body_digest for signal in execution.signals.values()),
+        ),
+    )
+
+
+def put(state: ClusterState, ended: EndedExecution) -> None:
+    """Insert a record into the table and its window's list; call in completion order."""
+    state.ended[ended.id] = ended
+    state.windows.setdefault(ended.window_ms, OrderedDict())[ended.id] = None
+
+
+def renew(state: ClusterState, execution: ExecutionId, changes: Changes) -> None:
+    """Restart the window of a key that a trigger submitted again.
+
+    Some sources do not record what was consumed, so without this every event would run again after
+    each window. To avoid a row write per resubmission, the window restarts at most once per half
+    window.
+    """
+    ended = state.ended.get(execution)
+    # Do not renew a straggler: stragglers are ordered by when they finished.
+    if ended is None or execution in state.stragglers or state.rules_version < _RENEWAL_RULES:
+        return
+    window = ended.window_ms
+    if state.time_ms - ended.ended_at_ms <= (window or state.bounds.dedup_window_ms) // 2:
+        return
+    changes.dirty.mark("ended", execution)
+    state.serial_last += 1
+    del state.ended[execution]
+    del state.windows[window][execution]
+    put(state, ended._replace(ended_at_ms=state.time_ms, serial=state.serial_last))
+
+
+def expire(state: ClusterState, dirty: DirtyMarks, *, commands_now: int) -> None:
+    """Remove a batch of expired keys, and the oldest keys if there are too many."""
+    left = 2 * commands_now + _EXPIRED_PER_ENTRY
+    # Sort so that every replica removes the same keys, whatever its dictionary order.
+    for window in sorted(state.windows):
+        window_ids = state.windows[window]
+        allowed_ms = window or state.bounds.dedup_window_ms
+        while window_ids and left:
+            oldest = state.ended[next(iter(window_ids))]
+            if oldest.ended_at_ms + allowed_ms >= state.time_ms or not _try_remove(
+                state, dirty, oldest
+            ):
+                break
+            left -= 1
+        if not window_ids:
+            del state.windows[window]
+    while left and len(state.ended) > state.bounds.dedup_keys_max:
+        if not _try_remove(state, dirty, next(iter(state.ended.values()))):
+            return
+        left -= 1
+
+
+def _try_remove(state: ClusterState, dirty: DirtyMarks, oldest: EndedExecution) -> bool:
+    created_ms = created_at_ms(oldest.idempotency_key) or 0
+    # Removing a future-dated key would make all keys created before then count as too old.
+    if created_ms > state.time_ms:
+        return False
+    dirty.mark("ended", oldest.id)
+    del state.ended[oldest.id]
+    window_ids = state.windows[oldest.window_ms]
+    del window_ids[oldest.id]
+    del state.keys[oldest.idempotency_key]
+    name = (oldest.environment, ProcessName(oldest.process))
+    if created_ms > state.keys_forgotten.get(name, 0):
+        dirty.mark("forgotten", "/".join(name))
+        state.keys_forgotten[name] = created_ms
+    return True

@@ -1,0 +1,402 @@
+"""Move executions between states. This is the only code that changes `Execution.state`.
+
+Each function keeps the indexes, counters, timeline and rows consistent. The command handler has
+already checked that the call is allowed.
+
+Invariant: every transition is listed in `model.execution.TRANSITIONS`.
+"""
+
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import Any, Final
+
+from molecule.cluster.lifecycle import (
+    deadline_breaches,
+    dedup_window,
+    failover_hold,
+    subscriptions,
+    waiting_callers,
+)
+from molecule.cluster.rules import (
+    child_executions,
+    connection_gates,
+    dead_letter_resolution,
+    document_refs,
+    retention,
+    run_queues,
+    stragglers,
+)
+from molecule.cluster.state.changes import Changes, HistoryRow, Transition
+from molecule.cluster.state.cluster_state import ClusterState, Node
+from molecule.cluster.state.execution import (
+    NO_PAYLOAD,
+    AwaitedSignal,
+    Execution,
+    PayloadSummary,
+    ensure_progress,
+)
+from molecule.cluster.state.replicated_limits import clamp_instant
+from molecule.cluster.views import core_views
+from molecule.model.errors import invariant
+from molecule.model.naming.ids import Token
+from molecule.model.runtime.execution_states import PARKED, TERMINAL, ExecutionState, can_transition
+
+_S: Final = ExecutionState
+_CHILD_BATCH_WAIT_MS: Final = 10_000
+"""How long a parent waits for further child executions after one has finished."""
+
+
+def accept(state: ClusterState, execution: Execution, changes: Changes) -> None:
+    """Add a new execution as PENDING, and make it ready unless its concurrency key is blocked."""
+    changes.touch(execution)
+    state.executions[execution.id] = execution
+    state.keys[execution.idempotency_key] = execution.id
+    state.totals["accepted"] += 1
+    state.counts[_S.PENDING] += 1
+    run_queues.share_of(state, execution).open += 1
+    execution.changed_at_ms = state.time_ms
+    if execution.deadline_at_ms:
+        state.deadlines.add(execution.deadline_at_ms, execution.id)
+    if execution.expires_at_ms:
+        state.expiries.add(execution.expires_at_ms, execution.id)
+    run_queues.join_key(state, execution)
+    if run_queues.holds_key(state, execution):
+        run_queues.make_ready(state, execution)
+    changes.transitions.append(Transition(execution.id, None, _S.PENDING, {}))
+
+
+def assign(
+    state: ClusterState,
+    execution: Execution,
+    node: Node,
+    changes: Changes,
+    *,
+    facts: Mapping[str, Any],
+) -> Token:
+    """Assign the execution to `node` and return the new fencing token."""
+    changes.touch(execution)
+    _leave_state(state, execution, changes)
+    state.token_last = Token(state.token_last + 1)
+    execution.node = node.id
+    execution.incarnation = node.incarnation
+    execution.token = state.token_last
+    execution.attempts += 1
+    execution.started_at_ms = execution.started_at_ms or state.time_ms
+    failover_hold.unpin(state, execution)
+    node.held[execution.id] = None
+    run_queues.charge_share(state, execution)
+    changes.nodes[node.id] = None
+    assignment_facts = {"node": node.id, "token": execution.token, "attempt": execution.attempts}
+    _enter_state(state, execution, _S.ASSIGNED, changes, {**assignment_facts, **facts})
+    changes.add_event(state, execution, "assigned", facts)
+    return execution.token
+
+
+def requeue(state: ClusterState, execution: Execution, changes: Changes, *, reason: str) -> None:
+    """Return the execution to PENDING, and make it ready if it holds its concurrency key."""
+    changes.touch(execution)
+    stragglers.unregister_parked(state, execution, changes)
+    _leave_state(state, execution, changes)
+    execution.reason = reason
+    _enter_state(state, execution, _S.PENDING, changes, {"reason": reason})
+    if run_queues.holds_key(state, execution):
+        run_queues.make_ready(state, execution)
+    changes.add_event(state, execution, "pending", {"reason": reason})
+
+
+def wait(
+    state: ClusterState,
+    execution: Execution,
+    changes: Changes,
+    *,
+    until_ms: int,
+    reason: str,
+    awaited: tuple[AwaitedSignal, ...] = (),
+    gate: str = "",
+) -> None:
+    """Move the execution to WAITING, without a slot, until `until_ms` or an awaited signal.
+
+    If `until_ms` is 0, only one of `awaited` or a command from the leader ends the wait.
+    """
+    changes.touch(execution)
+    _leave_state(state, execution, changes)
+    progress = ensure_progress(execution)
+    progress.wait_number += 1
+    progress.wait_until_ms = clamp_instant(until_ms)
+    progress.awaited = awaited
+    if progress.wait_until_ms:
+        state.waits.add(progress.wait_until_ms, execution.id)
+    execution.reason = reason
+    facts: dict[str, Any] = {"reason": reason}
+    if progress.wait_until_ms:
+        facts["until_ms"] = progress.wait_until_ms
+    if awaited:
+        facts["signals"] = list(dict.fromkeys(signal.name for signal in awaited))
+    if gate:
+        facts["connection"] = gate
+    _enter_state(state, execution, _S.WAITING, changes, facts)
+    connection_gates.enqueue(state, execution, gate)
+    changes.add_event(state, execution, "waiting", facts)
+
+
+def resume_if_signalled(
+    state: ClusterState, execution: Execution, changes: Changes, *, reason: str = "signal"
+) -> None:
+    """Resume a waiting execution if a signal that it awaits has arrived.
+
+    If an effect is in doubt, the execution resumes only when no request of the old owner can be in
+    flight.
+    """
+    if execution.state is not _S.WAITING:
+        return
+    if not has_awaited_signal(execution):
+        _shorten_wait_for_children(state, execution, changes)
+        return
+    not_before_ms = in_flight_until_ms(state, execution)
+    if not_before_ms <= state.time_ms:
+        requeue(state, execution, changes, reason=reason)
+        return
+    reschedule_wait(state, execution, changes, until_ms=not_before_ms)
+
+
+def _shorten_wait_for_children(state: ClusterState, execution: Execution, changes: Changes) -> None:
+    """Shorten the wait of a parent once some of its child executions have finished.
+
+    The remaining children may run indefinitely. The parent must start further ones, and must read
+    the finished results before they are purged.
+    """
+    if not _arrived_signals(execution):
+        return
+    until_ms = max(state.time_ms + _CHILD_BATCH_WAIT_MS, in_flight_until_ms(state, execution))
+    if not 0 < execution.wait_until_ms <= until_ms:
+        reschedule_wait(state, execution, changes, until_ms=until_ms)
+
+
+def reschedule_wait(
+    state: ClusterState, execution: Execution, changes: Changes, *, until_ms: int
+) -> None:
+    """Change the time at which a wait ends to `until_ms`."""
+    changes.touch(execution)
+    state.waits.remove(execution.wait_until_ms, execution.id)
+    ensure_progress(execution).wait_until_ms = clamp_instant(until_ms)
+    state.waits.add(execution.wait_until_ms, execution.id)
+
+
+def has_awaited_signal(execution: Execution) -> bool:
+    """Return whether an awaited signal has arrived and has not been consumed.
+
+    Completions of child executions count only once half of them have arrived, because each resume
+    reloads the parent's whole position.
+    """
+    arrived = _arrived_signals(execution)
+    if execution.progress is None or not arrived:
+        return False
+    if any(not child_executions.is_completion_signal(signal.name) for signal in arrived):
+        return True
+    awaited = sum(
+        child_executions.is_completion_signal(signal.name) for signal in execution.progress.awaited
+    )
+    return 2 * len(arrived) >= awaited
+
+
+def _arrived_signals(execution: Execution) -> list[AwaitedSignal]:
+    """Return the awaited signals that have arrived and have not been consumed."""
+    unconsumed = {signal.awaited for signal in execution.signals.values() if not signal.consumed}
+    awaited = execution.progress.awaited if execution.progress is not None else ()
+    return [signal for signal in awaited if signal in unconsumed]
+
+
+def park(
+    state: ClusterState,
+    execution: Execution,
+    target: ExecutionState,
+    changes: Changes,
+    *,
+    reason: str,
+    facts: Mapping[str, Any],
+) -> None:
+    """Move the execution to a PARKED state, where it waits for an operator or a rule."""
+    if target not in (_S.IN_DOUBT, _S.COMPENSATION_FAILED) and execution.state is not _S.PENDING:
+        requeue(state, execution, changes, reason=reason)
+    changes.touch(execution)
+    _leave_state(state, execution, changes)
+    execution.reason = reason
+    state.parked[execution.id] = None
+    if execution.deadline_at_ms:
+        state.deadlines.remove(execution.deadline_at_ms, execution.id)
+    _enter_state(state, execution, target, changes, {"reason": reason, **facts})
+    changes.add_event(state, execution, target.value.lower(), {"reason": reason, **facts})
+    if not run_queues.is_queued_for_key(state, execution):
+        in_doubt_until_ms = in_flight_until_ms(state, execution)
+        stragglers.register_parked(state, execution, changes, in_doubt_until_ms=in_doubt_until_ms)
+        run_queues.leave_key(state, execution, changes)
+
+
+def in_flight_until_ms(state: ClusterState, execution: Execution) -> int:
+    """Return when no request of an in-doubt effect can be in flight; 0 if none is in doubt."""
+    deadlines = [
+        intent.deadline_at_ms for intent in execution.intents.values() if intent.is_in_doubt
+    ]
+    return clamp_instant(max(deadlines) + state.lease_hold_ms) if deadlines else 0
+
+
+def drop_checkpoint(state: ClusterState, execution: Execution, changes: Changes) -> None:
+    """Drop the checkpoint so that the next owner starts over; keep the sequence and intents."""
+    progress = execution.progress
+    if progress is not None:
+        document_refs.delete_payload(
+            state, changes, execution.id, slot="position", mark=progress.position
+        )
+        progress.position = NO_PAYLOAD
+        for name, signal in list(progress.signals.items()):
+            progress.signals[name] = replace(signal, consumed=False)
+
+
+def end(
+    state: ClusterState,
+    execution: Execution,
+    target: ExecutionState,
+    changes: Changes,
+    *,
+    reason: str,
+    error_code: str = "",
+    error: str = "",
+    step: str = "",
+    result: PayloadSummary = NO_PAYLOAD,
+) -> None:
+    """Move the execution to a final state and into history; its idempotency key is remembered."""
+    invariant(target in TERMINAL, "the target of `end` must be a terminal state", target=target)
+    changes.touch(execution)
+    deadline_breaches.check_finish_time(state, execution, changes)
+    for part in child_executions.unfinished(state, execution):
+        part.callers = ()  # the waiting parent is finishing too
+        end(state, part, _S.CANCELLED, changes, reason="whole_ended")
+    if child_executions.parent_or_self(state, execution).concurrency_key:
+        in_doubt_until_ms = in_flight_until_ms(state, execution)
+        stragglers.register(state, execution, changes, in_doubt_until_ms=in_doubt_until_ms)
+    _leave_state(state, execution, changes)
+    execution.reason = reason
+    _enter_state(state, execution, target, changes, {"reason": reason} if reason else {})
+    outcome = {"error_code": error_code, "error": error, "step": step}
+    error_facts = {name: text for name, text in outcome.items() if text}
+    changes.add_event(
+        state, execution, "ended", {"state": target.value, "reason": reason, **error_facts}
+    )
+    view = {**core_views.execution_view(state, execution), **outcome}
+    changes.history.append(
+        HistoryRow(
+            execution=execution.id,
+            index=state.index,
+            environment=execution.environment,
+            process=execution.process,
+            version=execution.version,
+            group=execution.group,
+            state=target,
+            accepted_at_ms=execution.accepted_at_ms,
+            ended_at_ms=state.time_ms,
+            view=view,
+        )
+    )
+    subscriptions.publish_completion(state, execution, changes, outcome=outcome)
+    _remove_finished(state, execution, changes, result=result)
+    has_result = bool(result.size_bytes)
+    for caller in waiting_callers.signal_completion(
+        state, execution, changes, outcome=outcome, has_result=has_result
+    ):
+        resume_if_signalled(state, caller, changes, reason="dispatched_ended")
+
+
+def _remove_finished(
+    state: ClusterState, execution: Execution, changes: Changes, *, result: PayloadSummary
+) -> None:
+    """Remove a finished execution; its input and result stay referenced until purged."""
+    drop_checkpoint(state, execution, changes)
+    failover_hold.unpin(state, execution)
+    for signal in execution.signals.values():
+        slot = document_refs.signal_slot(signal.id)
+        document_refs.delete_payload(state, changes, execution.id, slot=slot, mark=signal.payload)
+    for intent in execution.intents.values():
+        if intent.request_digest:
+            document_refs.release(state, changes, (intent.request_digest,))
+    if execution.deadline_at_ms:
+        state.deadlines.remove(execution.deadline_at_ms, execution.id)
+    dead_letter_resolution.hold_key(state, execution, changes)
+    run_queues.leave_key(state, execution, changes)
+    child_executions.detach(state, execution, changes)
+    del state.executions[execution.id]
+    run_queues.share_of(state, execution).open -= 1
+    dedup_window.remember(state, execution, run_queues.version_of(state, execution), changes)
+    retention.retain(state, execution, changes, result=result, serial=state.serial_last)
+    group = state.groups.get(execution.group)
+    if group is not None:
+        changes.dirty.mark("groups", group.id)
+        changes.groups[group.id] = None
+        group.open -= 1
+        group.completed += execution.state is _S.COMPLETED
+        group.failed += execution.state is _S.FAILED
+        group.cancelled += execution.state is _S.CANCELLED
+        group.dead_letters += execution.progress.dead_letters if execution.progress else 0
+
+
+def _leave_state(state: ClusterState, execution: Execution, changes: Changes) -> None:
+    """Remove the execution from the indexes of its current state."""
+    match execution.state:
+        case _S.PENDING:
+            run_queues.leave_lane(state, execution)
+            # An execution that has started can no longer expire.
+            state.expiries.remove(execution.expires_at_ms, execution.id)
+        case _S.ASSIGNED:
+            node = state.nodes[execution.node]
+            del node.held[execution.id]
+            run_queues.release_share(state, execution)
+            changes.nodes[node.id] = None
+        case _S.WAITING:
+            state.waits.remove(execution.wait_until_ms, execution.id)
+            ensure_progress(execution).awaited = ()
+            connection_gates.dequeue(state, execution, changes)
+        case _S.IN_DOUBT | _S.QUARANTINED | _S.HELD | _S.COMPENSATION_FAILED:
+            del state.parked[execution.id]
+            _resume_deadline(state, execution, changes)
+            if execution.concurrency_key and not run_queues.is_queued_for_key(state, execution):
+                state.serial_last += 1
+                ensure_progress(execution).key_serial = state.serial_last
+                run_queues.join_key(state, execution)
+        case _S.COMPLETED | _S.FAILED | _S.CANCELLED:
+            invariant(False, "an execution cannot leave a terminal state", execution=execution.id)
+
+
+def _resume_deadline(state: ClusterState, execution: Execution, changes: Changes) -> None:
+    """Extend the deadline by the time spent parked, because an operator may be slow to act.
+
+    The deadline of a child execution's parent is extended too.
+    """
+    if execution.deadline_at_ms:
+        parked_ms = state.time_ms - execution.changed_at_ms
+        execution.deadline_at_ms = clamp_instant(execution.deadline_at_ms + parked_ms)
+        state.deadlines.add(execution.deadline_at_ms, execution.id)
+        parent = child_executions.parent_or_self(state, execution)
+        if parent.deadline_at_ms < execution.deadline_at_ms:
+            changes.touch(parent)
+            if parent.state not in PARKED:
+                state.deadlines.remove(parent.deadline_at_ms, parent.id)
+                state.deadlines.add(execution.deadline_at_ms, parent.id)
+            parent.deadline_at_ms = execution.deadline_at_ms
+
+
+def _enter_state(
+    state: ClusterState,
+    execution: Execution,
+    target: ExecutionState,
+    changes: Changes,
+    facts: Mapping[str, Any],
+) -> None:
+    source = execution.state
+    invariant(
+        can_transition(source, target), "invalid state transition", source=source, target=target
+    )
+    state.counts[source] -= 1
+    state.counts[target] += 1
+    execution.state = target
+    connection_gates.revoke_pass(state, execution, changes)
+    execution.changed_at_ms = state.time_ms
+    changes.transitions.append(Transition(execution.id, source, target, facts))

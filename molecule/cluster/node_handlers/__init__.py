@@ -1,0 +1,1 @@
+"""Command handlers for leadership, nodes, membership, upgrades and restores."""

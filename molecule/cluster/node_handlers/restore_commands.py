@@ -1,0 +1,224 @@
+"""Handle commands for backups and for restoring from a backup or a single surviving node.
+
+A restore starts a new generation. Work done after the copy was taken is lost from the state, but
+its external effects remain. All active work is therefore held until an operator says, for each
+process, what to assume about those effects.
+
+Invariant: no `once` effect is repeated without that decision, and no command from the previous
+generation is accepted.
+"""
+
+from dataclasses import replace
+from typing import Final
+
+from molecule.cluster.handlers import bulk_commands, override_commands
+from molecule.cluster.handlers.deployment_commands import actor_text
+from molecule.cluster.lifecycle import failover_hold, transitions
+from molecule.cluster.node_handlers import node_commands
+from molecule.cluster.rules import notification_outbox, step_records
+from molecule.cluster.rules.failover_tracking import LossEvidence
+from molecule.cluster.state.changes import Changes
+from molecule.cluster.state.cluster_state import ClusterState, Deployment
+from molecule.cluster.state.execution import Execution, ensure_progress
+from molecule.cluster.state.generation import (
+    NOT_ARCHIVED,
+    ArchivedRange,
+    Backup,
+    Generation,
+    RestoreHold,
+)
+from molecule.cluster.state.outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.replicated_limits import INSTANT_MS_MAX
+from molecule.model.naming.ids import Epoch, Incarnation, ProcessName, Token
+from molecule.model.runtime.execution_states import ACTIVE, ExecutionState
+from molecule.wire.v1 import commands_pb2 as wire
+
+REASON: Final = "restored"
+ASSUMED: Final = ("done", "verify", "repeat")
+_CAUSES: Final = ("restore", "recover")
+_TOKENS_PER_MS: Final = 1_024
+"""More tokens than any cluster issues per millisecond, so a new generation's tokens exceed all
+earlier ones.
+"""
+_RESOLUTIONS: Final = {"done": "done", "repeat": "not_done"}
+
+
+def begin_generation(
+    state: ClusterState, command: wire.BeginGeneration, changes: Changes
+) -> Outcome:
+    """Hold all active work, and invalidate the previous generation's nodes, tokens and keys."""
+    if command.cause not in _CAUSES:
+        return Rejected("invalid", {"field": "cause"})
+    if command.generation > INSTANT_MS_MAX:
+        return Rejected("invalid", {"field": "generation"})
+    if command.generation <= state.generation.number:
+        return Rejected("stale_generation", {"current": state.generation.number})
+
+    changes.dirty.mark("header", "")
+    state.generation = Generation(command.generation, command.cause, state.time_ms, state.index)
+    # Start a new archive, because segments of the previous generation may have the same indexes.
+    state.archived = NOT_ARCHIVED
+    floor = command.generation * _TOKENS_PER_MS
+    state.token_last = Token(max(state.token_last, floor))
+    state.incarnation_last = Incarnation(state.incarnation_last + 1)
+    # Worker nodes may have seen later epochs, and ciphertexts may exist for later credential
+    # versions.
+    state.epoch = Epoch(max(state.epoch, command.generation))
+    state.credentials_version = max(state.credentials_version, command.generation)
+    active = [
+        candidate
+        for candidate in state.executions.values()
+        if candidate.state in ACTIVE or candidate.held_for
+    ]
+    for execution in sorted(active, key=lambda candidate: candidate.accepted_serial):
+        _hold(state, execution, changes)
+    _declare_all_nodes_lost(state, changes)
+    _cancel_operator_requests(state, changes)
+    notification_outbox.clear(state, changes)
+    for name, deployment in list(state.deployments.items()):
+        changes.dirty.mark("deployments", "/".join(name))
+        held = RestoreHold(state.time_ms, state.serial_last)
+        state.deployments[name] = replace(deployment, held=held)
+        # An idempotency key created before the restore may have been used in the data-loss window.
+        changes.dirty.mark("forgotten", "/".join(name))
+        state.keys_forgotten[name] = max(state.keys_forgotten.get(name, 0), command.generation)
+    changes.deployments_changed = True
+    return Applied(state.generation.number, {"held": len(active)})
+
+
+def _hold(state: ClusterState, execution: Execution, changes: Changes) -> None:
+    # The execution was accepted in time and must not expire because of the outage.
+    state.expiries.remove(execution.expires_at_ms, execution.id)
+    execution.expires_at_ms = 0
+    # The awaited node is permanently lost, and a new node with the same name must not resume it.
+    failover_hold.unpin(state, execution)
+    facts = {"generation": state.generation.number}
+    transitions.park(state, execution, ExecutionState.HELD, changes, reason=REASON, facts=facts)
+
+
+def _declare_all_nodes_lost(state: ClusterState, changes: Changes) -> None:
+    # Sort by name, because table order changes after a restart.
+    for node in sorted(state.nodes.values(), key=lambda node: node.id):
+        if node.is_up:
+            node_commands.declare_lost(state, node, changes, LossEvidence(REASON))
+        if node.voter:
+            # A voter may only rejoin with an empty data directory, like a new node.
+            changes.dirty.mark("nodes", node.id)
+            del state.nodes[node.id]
+
+
+def _cancel_operator_requests(state: ClusterState, changes: Changes) -> None:
+    """Cancel pending operator requests, which may have been carried out after the backup."""
+    bulk_commands.stop_all(state, changes, stopped_by=REASON)
+    override_commands.cancel_fire_orders(state, changes)
+    for digest in list(state.join_tokens):
+        changes.dirty.mark("join_tokens", digest)
+        del state.join_tokens[digest]
+
+
+def release_process(state: ClusterState, command: wire.ReleaseProcess, changes: Changes) -> Outcome:
+    """Release a process that a restore holds; do nothing if it was already released."""
+    name = (command.environment, ProcessName(command.process))
+    deployment = state.deployments.get(name)
+    if deployment is None:
+        return Rejected("unknown_process")
+    if command.assume not in ASSUMED:
+        return Rejected("invalid", {"field": "assume"})
+    held = deployment.held
+    # Choosing `repeat` also applies to input that external systems deliver again.
+    repeats = state.generation.number if command.assume == "repeat" else 0
+    if held is None or (held.trigger_only and not command.triggers):
+        if repeats == deployment.repeats:
+            return Applied(0, {"repeated": True})
+        changes.dirty.mark("deployments", "/".join(name))
+        state.deployments[name] = replace(deployment, repeats=repeats)
+        return Applied(0)
+    former = [] if held.trigger_only else _pre_restore_executions(state, deployment, held)
+    for execution in former:
+        not_before_ms = transitions.in_flight_until_ms(state, execution)
+        if command.assume != "done" and state.time_ms < not_before_ms:
+            return Rejected("too_early", {"effect": execution.id, "not_before_ms": not_before_ms})
+
+    changes.dirty.mark("deployments", "/".join(name))
+    since_ms = deployment.trigger_since_ms
+    if deployment.trigger_on and command.assume != "repeat":
+        since_ms = state.time_ms  # do not catch up on schedule times that fell into the gap
+    left = None if command.triggers else replace(held, trigger_only=True)
+    state.deployments[name] = replace(
+        deployment, held=left, trigger_since_ms=since_ms, repeats=repeats
+    )
+    changes.deployments_changed = True
+    facts = {
+        "actor": actor_text(command.actor),
+        "reason": step_records.truncate(state, command.reason),
+        "assume": command.assume,
+    }
+    for execution in former:
+        _release_execution(state, execution, changes, assume=command.assume)
+        changes.add_event(state, execution, "released", facts)
+    return Applied(len(former))
+
+
+def _pre_restore_executions(
+    state: ClusterState, deployment: Deployment, held: RestoreHold
+) -> list[Execution]:
+    """Return the process's executions from the previous generation, in acceptance order."""
+    deployment_name = (deployment.environment, deployment.process)
+    executions = [
+        execution
+        for execution in state.executions.values()
+        if (execution.environment, execution.process) == deployment_name
+        and execution.accepted_serial <= held.serial
+    ]
+    return sorted(executions, key=lambda execution: execution.accepted_serial)
+
+
+def _release_execution(
+    state: ClusterState, execution: Execution, changes: Changes, *, assume: str
+) -> None:
+    changes.touch(execution)
+    progress = ensure_progress(execution)
+    progress.assume = "" if assume == "repeat" else assume
+    # An execution that is already IN_DOUBT leaves that state only when an operator answers each
+    # effect.
+    awaits_operator = execution.state is ExecutionState.IN_DOUBT
+    resolution = None if awaits_operator else _RESOLUTIONS.get(assume)
+    for key, intent in list(progress.intents.items()):
+        if resolution is not None and intent.is_in_doubt:
+            progress.intents[key] = replace(intent, resolution=resolution)
+    if execution.state is ExecutionState.HELD and execution.reason == REASON:
+        transitions.requeue(state, execution, changes, reason="released")
+
+
+def record_backup(state: ClusterState, command: wire.RecordBackup, changes: Changes) -> Outcome:
+    """Record the latest backup, for scheduling the next one and for status reports."""
+    if not command.name:
+        return Rejected("invalid", {"field": "name"})
+    changes.dirty.mark("header", "")
+    state.backup = Backup(
+        node=command.node,
+        name=command.name,
+        index=command.index,
+        size_bytes=command.size_bytes,
+        made_at_ms=state.time_ms,
+        verified_at_ms=command.verified_at_ms or state.backup.verified_at_ms,
+    )
+    return Applied()
+
+
+def record_archived(state: ClusterState, command: wire.RecordArchived, changes: Changes) -> Outcome:
+    """Record how far the log has been archived; reject a range that would leave a gap."""
+    archived = state.archived
+    if command.index > state.index or command.above < 0:
+        return Rejected("invalid", {"field": "index"})
+    if not command.above:
+        changes.dirty.mark("header", "")
+        state.archived = ArchivedRange(state.index, state.index, state.time_ms)
+        return Applied(state.index)
+    if not archived.index or command.above > archived.index:
+        return Rejected("gap", {"archived": archived.index})
+    if command.index > archived.index:
+        changes.dirty.mark("header", "")
+        through_ms = max(archived.through_ms, min(command.through_ms, state.time_ms))
+        state.archived = ArchivedRange(archived.since_index, command.index, through_ms)
+    return Applied(state.archived.index)

@@ -1,0 +1,62 @@
+"""Finalize an upgrade by switching the state to the rules version of the new software.
+
+Invariant: only an operator finalizes an upgrade, only when every member supports the new rules
+version, and it cannot be reversed.
+
+Each upgrade writes a row. Software that predates these rows stops when it sees one, which is
+intended: it must not load this state or accept it as a snapshot.
+"""
+
+from molecule.cluster.handlers.deployment_commands import actor_text
+from molecule.cluster.rules import feature_gates, step_records
+from molecule.cluster.state.changes import Changes
+from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
+from molecule.cluster.state.outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.upgrade import Upgrade
+from molecule.wire.v1 import commands_pb2 as wire
+from molecule.wire.v1 import state_pb2
+
+
+def finalize_upgrade(
+    state: ClusterState, command: wire.FinalizeUpgrade, changes: Changes
+) -> Outcome:
+    """Switch to the requested rules version; repeating the command is harmless."""
+    if not feature_gates.FIRST_RELEASE < command.rules <= RULES_VERSION:
+        return Rejected("invalid", {"field": "rules"})
+    if command.rules <= state.rules_version:
+        return Applied(state.rules_version, {"repeated": True})
+    old = feature_gates.old_nodes(state, rules=command.rules)
+    if old:
+        return Rejected("old_nodes", {"nodes": ", ".join(old)})
+    upgrade = Upgrade(
+        state.time_ms, actor_text(command.actor), step_records.truncate(state, command.reason)
+    )
+    activate_rules(state, command.rules, upgrade, changes)
+    return Applied(state.rules_version)
+
+
+def activate_rules(state: ClusterState, rules: int, upgrade: Upgrade, changes: Changes) -> None:
+    """Activate a rules version if it is newer; that of the first release gets no row."""
+    if rules <= state.rules_version:
+        return
+    changes.dirty.mark("header", "")
+    state.rules_version = rules
+    if rules > feature_gates.FIRST_RELEASE:
+        changes.dirty.mark("upgrades", str(rules))
+        state.upgrades[rules] = upgrade
+
+
+def encode(state: ClusterState, key: str) -> bytes | None:
+    """Encode the row of one upgrade, keyed by its rules version."""
+    upgrade = state.upgrades.get(int(key))
+    if upgrade is None:
+        return None
+    return state_pb2.UpgradeRow(
+        at_ms=upgrade.at_ms, actor=upgrade.actor, reason=upgrade.reason
+    ).SerializeToString(deterministic=True)
+
+
+def restore(state: ClusterState, key: str, value: bytes) -> None:
+    """Load an upgrade from its row."""
+    row = state_pb2.UpgradeRow.FromString(value)
+    state.upgrades[int(key)] = Upgrade(row.at_ms, row.actor, row.reason)

@@ -1,0 +1,1 @@
+"""Rules that several command handlers share: fencing, queues, gates and retention."""

@@ -1,0 +1,206 @@
+"""Resolve each dead letter once, by redrive or discard, and purge resolved ones.
+
+Open dead letters exist only as rows and use no memory, unless they reference stored documents. A
+concurrency key that they block (`on_dead_letter: hold_key`) is released when the last one is
+resolved.
+
+Invariant: a resolved dead letter stays resolved, even for commands that arrive after it was purged.
+"""
+
+import re
+from dataclasses import replace
+from itertools import takewhile
+from typing import Final
+
+from molecule.cluster.rules import document_refs, retention, run_queues
+from molecule.cluster.state import row_codec
+from molecule.cluster.state.changes import Changes
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.concurrency_key import HeldFor, KeyHold, KeyName
+from molecule.cluster.state.dead_letter import DeadLetterRecord
+from molecule.cluster.state.execution import Execution
+from molecule.cluster.state.outcome import Rejected
+from molecule.model.naming.ids import Digest, ExecutionId, LetterId, ProcessName
+from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.runtime.retention_classes import RetentionClass
+from molecule.wire.v1 import commands_pb2 as wire
+
+RULES: Final = 3
+"""First rules version that tracks which dead letters reference documents and which executions block
+a key.
+"""
+RESOLVED_MAX: Final = 100_000
+"""Maximum number of resolved dead letters to remember; beyond it the oldest are purged early."""
+EDIT: Final = "edit"
+_ID: Final = re.compile(r"[1-9][0-9]{0,18}\.[0-9]{1,9}", re.ASCII)
+
+
+def payload_owner(letter: LetterId) -> str:
+    """Return the owner name under which a dead letter's payloads are stored."""
+    return f"letter/{letter}"
+
+
+def record_references(
+    state: ClusterState, letter: LetterId, digests: tuple[Digest, ...], changes: Changes
+) -> None:
+    """Record the stored documents that a new dead letter references; most reference none."""
+    if digests and state.rules_version >= RULES:
+        changes.dirty.mark("letters", letter)
+        state.letters[letter] = DeadLetterRecord(digests)
+
+
+def find_resolved(state: ClusterState, letter: str) -> DeadLetterRecord | None:
+    """Return the record of a resolved dead letter; None if it is open or purged."""
+    record = state.letters.get(LetterId(letter))
+    return record if record is not None and record.is_resolved else None
+
+
+def check_resolvable(state: ClusterState, ref: wire.LetterRef) -> Rejected | None:
+    """Return a rejection if an unresolved dead letter cannot be resolved now."""
+    if not _ID.fullmatch(ref.id):
+        return Rejected("invalid", {"field": "letter"})
+    if ref.seen_index < state.letters_purged_index:
+        # The dead letter may have been resolved and purged since the caller read it.
+        return Rejected("stale_read", {"index": state.letters_purged_index})
+    live = state.executions.get(ExecutionId(ref.execution))
+    if live is not None:
+        # An unfinished execution may process the document again: a restart starts with all
+        # documents.
+        return Rejected("wrong_state", {"state": live.state.value})
+    return None
+
+
+def reserved_position(state: ClusterState, ref: wire.LetterRef, key: KeyName | None) -> int:
+    """Return the position in the queue of `key` that is reserved for a redrive; 0 if none.
+
+    With a concurrency limit above one, later executions may already have proceeded. The redrive
+    then goes after them, so that the limit is not exceeded.
+    """
+    hold = state.key_holds.get(_key(ref))
+    if hold is None or key != _key(ref):
+        return 0
+    position = next(
+        (entry.key_serial for entry in hold.held_for if entry.execution == ref.execution), 0
+    )
+    if not position:
+        return 0
+    queue = (state.executions[name] for name in state.key_queues.get(_key(ref), ()))
+    # Stop at the first execution that never had its turn: none after it did, and the queue may be
+    # long.
+    had_turn = takewhile(lambda entry: entry.started_at_ms or _has_proceeded(entry), queue)
+    return max([position, *(entry.key_serial for entry in had_turn if _has_proceeded(entry))])
+
+
+def _has_proceeded(execution: Execution) -> bool:
+    return execution.ready_serial > 0 or execution.state is not ExecutionState.PENDING
+
+
+def held_key(state: ClusterState, execution: str) -> KeyName | None:
+    """Return the key that an execution's dead letters block, scanning all blocked keys."""
+    for key, hold in state.key_holds.items():
+        if any(blocker.execution == execution for blocker in _blockers(hold)):
+            return key
+    return None
+
+
+def resolve(
+    state: ClusterState, ref: wire.LetterRef, changes: Changes, resolution: DeadLetterRecord
+) -> None:
+    """Resolve an open dead letter, and release its concurrency key if it was the last one."""
+    letter = LetterId(ref.id)
+    changes.dirty.mark("letters", letter)
+    state.serial_last += 1
+    state.letters[letter] = replace(
+        resolution,
+        digests=state.letters.get(letter, resolution).digests,
+        settled_at_ms=state.time_ms,
+        settled_index=state.index,
+        serial=state.serial_last,
+    )
+    state.resolved_letters[letter] = None
+    _update_key_hold(state, ref, changes)
+    while len(state.resolved_letters) > RESOLVED_MAX:
+        _purge_oldest(state, changes)
+
+
+def hold_key(state: ClusterState, execution: Execution, changes: Changes) -> None:
+    """Block a finishing execution's key until its dead letters are resolved, if so configured."""
+    key = run_queues.key_of(execution)
+    open_count = execution.progress.dead_letters if execution.progress is not None else 0
+    if key is None or not open_count:
+        return
+    if run_queues.version_of(state, execution).on_dead_letter != "hold_key":
+        return
+    changes.dirty.mark("key_holds", row_codec.join_row_key(key))
+    hold = state.key_holds.get(key, KeyHold(execution.id, 0, state.time_ms))
+    held_for = hold.held_for
+    if state.rules_version >= RULES:
+        held_for = (*_blockers(hold), HeldFor(execution.id, open_count, execution.key_serial))
+    state.key_holds[key] = replace(
+        hold, dead_letters=hold.dead_letters + open_count, held_for=held_for
+    )
+
+
+def any_resolved_before(state: ClusterState, at_ms: int) -> bool:
+    """Return whether any stored dead letter was resolved before `at_ms`."""
+    first = next(iter(state.resolved_letters), None)
+    return first is not None and state.letters[first].settled_at_ms < at_ms
+
+
+def has_expired(state: ClusterState) -> bool:
+    """Return whether any resolved dead letter is past the retention cutoff."""
+    return any_resolved_before(state, retention.cutoff_ms(state, RetentionClass.FAILED_DOCUMENTS))
+
+
+def purge_expired(state: ClusterState, changes: Changes, *, at_most: int) -> int:
+    """Purge the oldest resolved dead letters past the retention cutoff; return how many."""
+    done = 0
+    while done < at_most and has_expired(state):
+        _purge_oldest(state, changes)
+        done += 1
+    return done
+
+
+def _purge_oldest(state: ClusterState, changes: Changes) -> None:
+    letter, _ = state.resolved_letters.popitem(last=False)
+    record = state.letters.pop(letter)
+    changes.dirty.mark("letters", letter)
+    changes.dirty.mark("header", "")
+    state.letters_purged_index = max(state.letters_purged_index, record.settled_index)
+    document_refs.release(state, changes, record.digests)
+    document_refs.delete_payload(state, changes, payload_owner(letter), slot=EDIT, mark=record.edit)
+    index, _, number = letter.partition(".")
+    changes.purged_dead_letters.append((int(index), int(number)))
+
+
+def _update_key_hold(state: ClusterState, ref: wire.LetterRef, changes: Changes) -> None:
+    key = _key(ref)
+    hold = state.key_holds.get(key)
+    if hold is None:
+        return
+    before = _blockers(hold)
+    left = tuple(
+        blocker._replace(dead_letters=blocker.dead_letters - (blocker.execution == ref.execution))
+        for blocker in before
+    )
+    if left == before:
+        return
+    changes.dirty.mark("key_holds", row_codec.join_row_key(key))
+    left = tuple(blocker for blocker in left if blocker.dead_letters)
+    if left:
+        count = sum(blocker.dead_letters for blocker in left)
+        state.key_holds[key] = KeyHold(left[0].execution, count, hold.held_at_ms, left)
+    else:
+        del state.key_holds[key]
+    run_queues.wake_key_holders(state, key, changes)
+
+
+def _blockers(hold: KeyHold) -> tuple[HeldFor, ...]:
+    """Return the executions that block a key; older rules versions recorded only the first."""
+    if hold.held_for or not hold.dead_letters:
+        return hold.held_for
+    return (HeldFor(hold.execution, hold.dead_letters, 0),)
+
+
+def _key(ref: wire.LetterRef) -> KeyName:
+    return KeyName(ref.environment, ProcessName(ref.process), ref.concurrency_key)

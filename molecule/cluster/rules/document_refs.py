@@ -1,0 +1,125 @@
+"""Count references to stored documents and write payload rows.
+
+The state machine only counts. Each voter decides for itself when to delete a document (no
+references, and unused for an hour).
+
+Invariant: a document that any stored record references has a count above zero.
+"""
+
+import re
+from collections.abc import Iterable, Iterator
+from typing import Final
+
+from google.protobuf.message import DecodeError, Message
+
+from molecule.cluster.rules import feature_gates
+from molecule.cluster.state.changes import Changes, PayloadRow
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.execution import PayloadSummary
+from molecule.cluster.state.retained_documents import DocumentUse
+from molecule.model.naming.ids import Digest, SignalId
+from molecule.wire.v1 import commands_pb2 as wire
+
+_RULES: Final = 6
+"""First rules version that records the log index since which a document is referenced."""
+_DIGEST: Final = re.compile(rb"[0-9a-f]{64}")
+
+
+def signal_slot(signal: SignalId) -> str:
+    """Return the payload slot of a signal; an execution's other slots hold input and position."""
+    return f"signal/{signal}"
+
+
+def store_payload(
+    state: ClusterState, changes: Changes, owner: str, *, slot: str, payload: wire.Payload
+) -> PayloadSummary:
+    """Write a payload row, count its references and return its summary."""
+    changes.payloads.append(PayloadRow(owner, slot, payload.SerializeToString(deterministic=True)))
+    return count_references(state, changes, payload)
+
+
+def replace_payload(
+    state: ClusterState,
+    changes: Changes,
+    owner: str,
+    *,
+    slot: str,
+    payload: wire.Payload,
+    of: PayloadSummary,
+) -> PayloadSummary:
+    """Store a payload in place of `previous`, keeping shared documents referenced throughout."""
+    if state.rules_version < _RULES:
+        release(state, changes, of.digests)
+        return store_payload(state, changes, owner, slot=slot, payload=payload)
+    summary = store_payload(state, changes, owner, slot=slot, payload=payload)
+    release(state, changes, of.digests)
+    return summary
+
+
+def delete_payload(
+    state: ClusterState, changes: Changes, owner: str, *, slot: str, mark: PayloadSummary
+) -> None:
+    """Delete a payload row and release its references."""
+    if not mark.size_bytes and not mark.digests:
+        return
+    changes.payloads.append(PayloadRow(owner, slot, None))
+    release(state, changes, mark.digests)
+
+
+def count_references(
+    state: ClusterState, changes: Changes, payload: wire.Payload
+) -> PayloadSummary:
+    """Count the references of a payload that is stored in another row; return its summary."""
+    stored = payload.WhichOneof("body") == "stored"
+    size = payload.stored.size_bytes if stored else len(payload.inline)
+    if not stored and not payload.refers_to:
+        return PayloadSummary(size)
+    refs = [payload.stored] if stored else []
+    refs.extend(payload.refers_to)
+    for ref in refs:
+        add_reference(state, changes, digest=ref.digest, size_bytes=ref.size_bytes)
+    return PayloadSummary(size, tuple(Digest(ref.digest) for ref in refs))
+
+
+def add_reference(state: ClusterState, changes: Changes, *, digest: str, size_bytes: int) -> None:
+    """Add one reference to a document."""
+    name = Digest(digest)
+    changes.dirty.mark("documents", name)
+    use = state.documents.get(name)
+    if use is None:
+        since_index = state.index if state.rules_version >= _RULES else 0
+        use = state.documents[name] = DocumentUse(0, size_bytes, since_index)
+    use.count += 1
+    changes.documents[name] = use.count
+
+
+def release(state: ClusterState, changes: Changes, digests: Iterable[str]) -> None:
+    """Release one reference per digest; a document without references leaves the table."""
+    for digest in digests:
+        name = Digest(digest)
+        use = state.documents[name]
+        changes.dirty.mark("documents", name)
+        use.count -= 1
+        changes.documents[name] = use.count
+        if use.count == 0:
+            del state.documents[name]
+
+
+def digests_in_entry(entry: bytes) -> Iterator[Digest]:
+    """Yield the digests of the stored documents that a log entry references, with duplicates."""
+    if _DIGEST.search(entry) is None:
+        return  # most entries reference none, and decoding is slow
+    try:
+        yield from _digests_in_message(wire.Entry.FromString(entry))
+    except DecodeError:
+        return  # a malformed entry changes no state either
+
+
+def _digests_in_message(message: Message) -> Iterator[Digest]:
+    if isinstance(message, wire.DocumentRef):
+        yield Digest(message.digest)
+        return
+    for field, value in message.ListFields():
+        if field.message_type is not None:
+            for part in feature_gates.nested_messages(field, value):
+                yield from _digests_in_message(part)

@@ -1,0 +1,177 @@
+"""Map commands, fields and components to the rules version that introduced them.
+
+Nodes of two software versions run side by side until an operator finalizes the upgrade.
+
+Invariant: both versions replay the log to the same state. A command of a newer rules version
+therefore never enters the log, because older software would stop at it. A newer field of an
+existing command is ignored by all nodes, because older software cannot see it.
+"""
+
+import re
+from collections.abc import Iterator, Mapping
+from functools import cache
+from typing import Final
+
+from google.protobuf.descriptor import Descriptor, FieldDescriptor
+from google.protobuf.message import Message
+
+from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
+from molecule.wire.v1 import commands_pb2 as wire
+
+FIRST_RELEASE: Final = 5
+"""The rules version of 0.1.0, which every released version supports."""
+
+COMMANDS: Final[dict[str, int]] = {
+    "finalize_upgrade": 6,
+    "record_alerts": 6,
+    "acknowledge_alert": 6,
+    "silence_alerts": 6,
+    "end_silence": 6,
+    "test_alert": 6,
+    "begin_generation": 6,
+    "release_process": 6,
+    "record_backup": 6,
+    "record_archived": 6,
+    "pause_trigger": 6,
+    "order_trigger": 6,
+    "pause_queue": 6,
+    "purge_queue": 6,
+    "begin_bulk": 6,
+    "work_bulk": 6,
+    "stop_bulk": 6,
+    "set_maintenance": 6,
+    "end_maintenance": 6,
+    "set_log_level": 6,
+    "note_watchdog": 6,
+    "tell_notices": 6,
+    "record_notices": 6,
+    "send_notice": 6,
+}
+"""Rules version by command kind. Kinds that are not listed existed in the first release."""
+
+FIELDS: Final[dict[str, int]] = {
+    "Listener.rate_each": 6,
+    "Listener.rate_limit": 6,
+    "Listener.rate_per_ms": 6,
+    "PauseProcess.mode": 6,
+    "PauseProcess.cancel": 6,
+    "RecordGroup.fired": 6,
+    "SubmitExecution.came_at_ms": 6,
+    "SubmitExecution.names_event": 6,
+    "SubmitExecution.trace": 6,
+    "ActivateVersion.reason": 6,
+    "DrainNode.reason": 6,
+    "UndrainNode.reason": 6,
+    "Deadline.notify": 6,
+    "Awaited.notify": 6,
+    "RegisterNode.follows": 6,
+}
+"""Rules version by `Message.field`, for fields added to existing messages. A test detects
+omissions.
+"""
+
+COMPONENTS: Final[dict[str, int]] = {"notify": 6}
+"""Rules version by step, operation or trigger type. A node without the type would fail the work."""
+
+_RULES_SUFFIX: Final = re.compile(r"\+rules\.(\d+)$")
+
+
+def software_string(version: str) -> str:
+    """Return the software string that a node registers: its version and newest rules version.
+
+    The rules version is part of the string and not a separate field, because 0.1.0 stores the
+    string verbatim but would drop an unknown field. Replicas of both versions must store the same
+    node record.
+    """
+    return f"{version}+rules.{RULES_VERSION}"
+
+
+def version_of(software_: str) -> str:
+    """Return the version in a software string, without the rules suffix."""
+    return _RULES_SUFFIX.sub("", software_)
+
+
+def rules_of(software_: str) -> int:
+    """Return the newest rules version in a software string; 0.1.0 did not include one."""
+    suffix = _RULES_SUFFIX.search(software_)
+    return int(suffix[1]) if suffix else FIRST_RELEASE
+
+
+def is_too_old(software_: str, *, rules: int) -> bool:
+    """Return whether the software lacks this rules version; False for an empty string."""
+    return bool(software_) and rules_of(software_) < rules
+
+
+def old_nodes(state: ClusterState, *, rules: int) -> tuple[str, ...]:
+    """Return the sorted names of members that do not support this rules version.
+
+    A voter counts even while it is down, because it will replay the log when it returns. A worker
+    node that is down does not count, because its registration will be rejected.
+    """
+    return tuple(
+        sorted(
+            node.id
+            for node in state.nodes.values()
+            if (node.voter or node.is_up) and is_too_old(node.software, rules=rules)
+        )
+    )
+
+
+def required_rules(command: wire.Command) -> int:
+    """Return the rules version that must be active before this command may enter the log."""
+    return COMMANDS.get(command.WhichOneof("kind") or "", 0)
+
+
+def rules_to_claim(state: ClusterState) -> int:
+    """Return the rules version for a leadership claim, which is the one already active.
+
+    A new cluster starts with the newest version. An existing one advances only through
+    `finalize_upgrade`.
+    """
+    return max(state.rules_version, FIRST_RELEASE) if state.epoch else RULES_VERSION
+
+
+def clear_newer_fields(command: wire.Command, *, rules: int) -> None:
+    """Clear all fields of a command that were introduced after rules version `rules`."""
+    kind = command.WhichOneof("kind")
+    if kind is not None and _may_have_newer(getattr(command, kind).DESCRIPTOR, rules):
+        _clear_fields(getattr(command, kind), rules)
+
+
+def _clear_fields(message: Message, rules: int) -> None:
+    for field, value in message.ListFields():
+        if _is_newer(field, rules):
+            message.ClearField(field.name)
+        elif field.message_type is not None:
+            for part in nested_messages(field, value):
+                _clear_fields(part, rules)
+
+
+def nested_messages(field: FieldDescriptor, value: object) -> Iterator[Message]:
+    """Yield the messages in a field value returned by `ListFields`."""
+    if isinstance(value, Message):
+        yield value
+    elif isinstance(value, Mapping):
+        yield from (part for part in value.values() if isinstance(part, Message))
+    elif field.message_type is not None:
+        yield from value  # type: ignore[misc]  # a repeated field of messages
+
+
+def _is_newer(field: FieldDescriptor, rules: int) -> bool:
+    owner = field.containing_type
+    return owner is not None and FIELDS.get(f"{owner.name}.{field.name}", 0) > rules
+
+
+@cache
+def _may_have_newer(top: Descriptor, rules: int) -> bool:
+    """Return whether this message type or a nested one has a field newer than `rules`."""
+    seen, to_visit = {top.full_name}, [top]
+    while to_visit:
+        for field in to_visit.pop().fields:
+            if _is_newer(field, rules):
+                return True
+            nested = field.message_type
+            if nested is not None and nested.full_name not in seen:
+                seen.add(nested.full_name)
+                to_visit.append(nested)
+    return False

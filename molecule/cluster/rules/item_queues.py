@@ -1,0 +1,192 @@
+"""Add, take and remove the items of queues that executions use.
+
+`queue_commands.py` validates the commands.
+
+Invariant: an item is either available in one queue or taken by one execution. It is deleted when
+that execution completes, and returned to its position otherwise.
+"""
+
+from dataclasses import replace
+from typing import Final
+
+from molecule.cluster.state.changes import Changes
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.execution import Execution
+from molecule.cluster.state.queue_item import NO_CONSUMER, Item, ItemQueue, QueueName
+from molecule.cluster.state.replicated_limits import clamp_instant
+from molecule.cluster.state.row_codec import join_row_key
+from molecule.model.naming import queue_names
+from molecule.model.runtime.execution_states import ExecutionState
+
+_DOUBLE_LIMIT_RULES: Final = 6
+"""First rules version in which an execution that holds items may add to full queues."""
+_BACKOFF_MS: Final = 1_000
+_BACKOFF_DOUBLINGS_MAX: Final = 6
+"""After a failure, an item is redelivered after 1 s, 2 s, 4 s and so on, up to about a minute."""
+
+
+def find(state: ClusterState, name: QueueName, serial: int) -> Item | None:
+    """Return an item by serial, whether or not it is taken."""
+    queue = state.item_queues.get(name)
+    return queue.items.get(serial) if queue is not None else None
+
+
+def limit_reached(
+    state: ClusterState, name: QueueName, size_bytes: int, *, by: Execution | None = None
+) -> str:
+    """Return the name of the limit that prevents adding an item; empty if none does.
+
+    The limits are doubled if `by` holds items itself. If it were rejected, it could not complete
+    and free its items, so the queues would stay full.
+    """
+    queue, bounds = state.item_queues.get(name), state.bounds
+    has_items = by is not None and by.progress is not None and bool(by.progress.items)
+    factor = 2 if has_items and state.rules_version >= _DOUBLE_LIMIT_RULES else 1
+    if queue is not None and len(queue.items) >= factor * bounds.queue_items_max:
+        return "queue_items_max"
+    if state.items_bytes.get(name.environment, 0) + size_bytes > factor * bounds.queues_bytes_max:
+        return "queues_bytes_max"
+    return ""
+
+
+def add(
+    state: ClusterState,
+    name: QueueName,
+    changes: Changes,
+    *,
+    value: str,
+    key: str = "",
+    delay_ms: int = 0,
+    depth: int = 0,
+    put_at_ms: int = 0,
+) -> Item:
+    """Append a value to a queue and return the item. A `put_at_ms` of 0 means now."""
+    state.serial_last += 1
+    due_at_ms = clamp_instant(state.time_ms + delay_ms)
+    put_at_ms = put_at_ms or state.time_ms
+    item = Item(state.serial_last, value, key, put_at_ms, due_at_ms, depth=depth)
+    _mark_dirty(changes, name, item.serial)
+    put(state, name, item)
+    return item
+
+
+def put(state: ClusterState, name: QueueName, item: Item) -> None:
+    """Insert an existing item into its queue; call in serial order."""
+    state.item_queues.setdefault(name, ItemQueue()).add(item)
+    count = state.items_bytes.get(name.environment, 0)
+    state.items_bytes[name.environment] = count + item.size_bytes
+
+
+def taken_by_effect(
+    execution: Execution, effect: bytes, state: ClusterState, name: QueueName
+) -> list[Item]:
+    """Return the items that this effect of the execution has already taken."""
+    taken = execution.progress.items if execution.progress is not None else {}
+    candidates = (
+        find(state, name, serial) for serial, queue in taken.items() if queue == name.queue
+    )
+    return [item for item in candidates if item is not None and item.effect == effect]
+
+
+def available(state: ClusterState, name: QueueName, *, count: int, bytes_max: int) -> list[Item]:
+    """Return up to `count` due items; none while an operator has paused the queue.
+
+    The items fit into `bytes_max`, except that the first is always included.
+    """
+    queue = state.item_queues.get(name) if name not in state.controls.queues else None
+    due_items: list[Item] = []
+    for due_at_ms, serial in queue.ready[:count] if queue is not None else ():
+        item = queue.items[serial] if queue is not None else None
+        if item is None or due_at_ms > state.time_ms:
+            break
+        bytes_max -= item.size_bytes
+        if due_items and bytes_max < 0:
+            break
+        due_items.append(item)
+    return due_items
+
+
+def take(
+    state: ClusterState,
+    execution: Execution,
+    name: QueueName,
+    item: Item,
+    changes: Changes,
+    *,
+    effect: bytes,
+    tries_max: int,
+) -> None:
+    """Give an available item to an effect of `execution`, which must have a progress record."""
+    _mark_dirty(changes, name, item.serial)
+    queue = state.item_queues[name]
+    queue.withdraw(item)
+    queue.items[item.serial] = replace(
+        item, holder=execution.id, effect=effect, tries_max=tries_max
+    )
+    if execution.progress is not None:
+        execution.progress.items[item.serial] = name.queue
+
+
+def finish(state: ClusterState, execution: Execution, changes: Changes) -> None:
+    """Delete the items of a completed execution; otherwise requeue them or mark them failed."""
+    progress = execution.progress
+    for serial, queue in (progress.items if progress is not None else {}).items():
+        name = QueueName(execution.environment, queue)
+        item = state.item_queues[name].items[serial]
+        if execution.state is ExecutionState.COMPLETED:
+            remove(state, name, item, changes)
+        elif item.tries + 1 >= item.tries_max and execution.state is ExecutionState.FAILED:
+            move_to_failed(state, name, item, changes)
+        else:
+            _requeue(state, name, item, changes, failed=execution.state is ExecutionState.FAILED)
+
+
+def remove(state: ClusterState, name: QueueName, item: Item, changes: Changes) -> None:
+    """Delete an item that has been processed."""
+    _mark_dirty(changes, name, item.serial)
+    queue = state.item_queues[name]
+    queue.remove(item)
+    if not queue.items:
+        del state.item_queues[name]
+    state.items_bytes[name.environment] -= item.size_bytes
+    if not state.items_bytes[name.environment]:
+        del state.items_bytes[name.environment]
+
+
+def move_to_failed(state: ClusterState, name: QueueName, item: Item, changes: Changes) -> None:
+    """Move an item to the failed queue, so that it no longer blocks its ordering key."""
+    remove(state, name, item, changes)
+    failed_queue = QueueName(name.environment, queue_names.failure_queue(name.queue))
+    # An item older than the restore keeps its timestamp, so that its effects are still verified.
+    put_at_ms = item.put_at_ms if item.put_at_ms <= state.generation.number else 0
+    add(
+        state,
+        failed_queue,
+        changes,
+        value=item.value,
+        key=item.key,
+        depth=item.depth,
+        put_at_ms=put_at_ms,
+    )
+
+
+def _requeue(
+    state: ClusterState, name: QueueName, item: Item, changes: Changes, *, failed: bool
+) -> None:
+    _mark_dirty(changes, name, item.serial)
+    backoff_ms = _BACKOFF_MS * 2 ** min(item.tries, _BACKOFF_DOUBLINGS_MAX) if failed else 0
+    requeued = replace(
+        item,
+        holder=NO_CONSUMER,
+        effect=b"",
+        tries_max=0,
+        tries=item.tries + failed,
+        due_at_ms=clamp_instant(state.time_ms + backoff_ms) if failed else item.due_at_ms,
+    )
+    queue = state.item_queues[name]
+    queue.items[item.serial] = requeued
+    queue.offer(requeued)
+
+
+def _mark_dirty(changes: Changes, name: QueueName, serial: int) -> None:
+    changes.dirty.mark("items", join_row_key((*name, str(serial))))

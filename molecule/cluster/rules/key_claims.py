@@ -1,0 +1,115 @@
+"""Let executions claim keys, so that a message delivered twice is processed once.
+
+A claim belongs to an effect key, which is the same in every attempt, retry and redrive.
+
+Invariant: while a claim is valid, only the effect that made it is allowed to proceed.
+"""
+
+import heapq
+from dataclasses import replace
+from typing import Final
+
+from molecule.cluster.state.changes import Changes, DirtyMarks
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.execution import Execution, ensure_progress
+from molecule.cluster.state.hashing import fingerprint
+from molecule.cluster.state.key_table import Claim
+from molecule.cluster.state.replicated_limits import clamp_instant
+from molecule.model.runtime.execution_states import ExecutionState
+
+CLAIMED: Final = "claimed"
+DUPLICATE: Final = "duplicate"
+
+_SHARING_RULES: Final = 6
+"""First rules version in which concurrent retries of the same execution share a claim."""
+_EXPIRED_PER_ENTRY: Final = 64
+"""Expired claims removed per entry, plus two per command so that removal keeps pace."""
+
+
+def claim_id(environment: str, scope: str, key: str) -> str:
+    """Return the id of a claim, which is a digest because keys can be long."""
+    return fingerprint(f"{environment}\0{scope}\0{key}").hex()
+
+
+def active_claim(state: ClusterState, name: str) -> Claim | None:
+    """Return the claim with this id, or None if there is none or it has expired."""
+    claim = state.claims.get(name)
+    if claim is None or 0 < claim.until_ms <= state.time_ms:
+        return None
+    return claim
+
+
+def take(
+    state: ClusterState,
+    execution: Execution,
+    changes: Changes,
+    *,
+    name: str,
+    effect: bytes,
+    window_ms: int,
+) -> None:
+    """Grant an unclaimed key to an effect of `execution`, which must have a progress record."""
+    changes.dirty.mark("claims", name)
+    state.claims[name] = Claim(effect, execution.id)
+    if execution.progress is not None:
+        execution.progress.claims[name] = window_ms
+
+
+def share(
+    state: ClusterState, execution: Execution, changes: Changes, *, name: str, window_ms: int
+) -> None:
+    """Share the claim of an unfinished execution with a retry; do nothing if it has it already."""
+    claim, own_claims = state.claims[name], ensure_progress(execution).claims
+    if claim.until_ms or name in own_claims or state.rules_version < _SHARING_RULES:
+        return
+    changes.dirty.mark("claims", name)
+    state.claims[name] = replace(claim, others=(*claim.others, execution.id))
+    own_claims[name] = window_ms
+
+
+def finish(state: ClusterState, execution: Execution, changes: Changes) -> None:
+    """Update the claims of a finished execution.
+
+    If the execution completed, each claim stays valid for its window. Otherwise the claim is
+    released, unless an unfinished retry shares it.
+    """
+    progress = execution.progress
+    for name, window_ms in (progress.claims if progress is not None else {}).items():
+        changes.dirty.mark("claims", name)
+        claim = state.claims[name]
+        others = [
+            execution_id
+            for execution_id in (claim.execution, *claim.others)
+            if execution_id != execution.id
+        ]
+        if execution.state is ExecutionState.COMPLETED:
+            for other in map(state.executions.__getitem__, others):
+                changes.touch(other)
+                del ensure_progress(other).claims[name]
+            until_ms = clamp_instant(state.time_ms + window_ms)
+            put(state, name, Claim(claim.effect, execution.id, until_ms))
+        elif others:
+            state.claims[name] = replace(claim, execution=others[0], others=tuple(others[1:]))
+        else:
+            del state.claims[name]
+
+
+def put(state: ClusterState, name: str, claim: Claim) -> None:
+    """Insert a claim into the table and, if it expires, into the expiry heap."""
+    state.claims[name] = claim
+    if claim.until_ms:
+        heapq.heappush(state.claim_ends, (claim.until_ms, name))
+
+
+def expire(state: ClusterState, dirty: DirtyMarks, *, commands_now: int) -> None:
+    """Remove a batch of expired claims."""
+    left = 2 * commands_now + _EXPIRED_PER_ENTRY
+    ends = state.claim_ends
+    while left and ends and ends[0][0] <= state.time_ms:
+        until_ms, name = heapq.heappop(ends)
+        claim = state.claims.get(name)
+        # Skip keys that were claimed again; other replicas may not have this leftover heap entry.
+        if claim is not None and claim.until_ms == until_ms:
+            dirty.mark("claims", name)
+            del state.claims[name]
+            left -= 1

@@ -1,0 +1,72 @@
+"""Check placement constraints and placement hints against the committed state.
+
+The scheduler chooses among the eligible nodes.
+
+Invariant: a hint is honoured only if it overtakes no waiting execution of equal or higher priority
+that could run on that node.
+"""
+
+from molecule.cluster.rules import overlap, run_queues
+from molecule.cluster.state.cluster_state import ClusterState, Node, Version
+from molecule.cluster.state.concurrency_key import KeyName
+from molecule.model.naming.ids import NodeId
+from molecule.wire.v1 import commands_pb2 as wire
+
+
+def missing_label(version: Version, node: Node) -> str:
+    """Return the first required label that the node lacks; empty if it has them all."""
+    for name, value in version.require.items():
+        if node.labels.get(name) != value:
+            return name
+    return ""
+
+
+def is_outside_zone(version: Version, node: Node) -> bool:
+    """Return whether the version is restricted to a zone that the node is not in."""
+    return version.zone not in ("", node.zone)
+
+
+def fits(version: Version, node: Node) -> bool:
+    """Return whether the node is in the version's zone and has all its required labels."""
+    if is_outside_zone(version, node):
+        return False
+    return not version.require or not missing_label(version, node)
+
+
+def hinted_node(
+    state: ClusterState, version: Version, command: wire.SubmitExecution
+) -> tuple[Node | None, str]:
+    """Return the hinted node and `valid`, or None and the reason the hint is not honoured."""
+    hint = command.hint
+    node = state.nodes.get(NodeId(hint.node))
+    if node is None or node.incarnation != hint.incarnation:
+        return None, "stale_incarnation"
+    refusal = immediate_start_blocker(state, version, command, node)
+    return (None, refusal) if refusal else (node, "valid")
+
+
+def immediate_start_blocker(
+    state: ClusterState, version: Version, command: wire.SubmitExecution, node: Node
+) -> str:
+    """Return why a submission cannot start on `node` immediately; empty if it can."""
+    if not node.is_schedulable:
+        return "not_schedulable"
+    if node.slots_free <= 0:
+        return "no_slot"
+    if not fits(version, node):
+        return "zone" if is_outside_zone(version, node) else "labels"
+    if run_queues.is_paused(state, command.environment, version.process):
+        return "paused"
+    key = overlap.effective_key(version, command)
+    if key:
+        # A key is known to be free only if no execution holds or awaits it.
+        name = KeyName(command.environment, version.process, key)
+        if name in state.key_queues or name in state.key_holds or name in state.key_stragglers:
+            return "key_held"
+    priority = overlap.priority_of(version, command)
+    for lane in state.lanes:
+        if lane.priority < priority or run_queues.is_paused(state, lane.environment, lane.process):
+            continue
+        if fits(state.versions[lane.process, lane.version], node):
+            return "others_wait"
+    return ""

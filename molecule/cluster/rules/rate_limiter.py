@@ -1,0 +1,63 @@
+"""Compute when calls on a rate-limited connection may be sent, in cluster time.
+
+The only state is one number: the time at which the next call is due if calls are evenly spaced.
+
+Invariant: calls sent within `permit_us` of their permitted times never exceed `rate_limit +
+rate_burst` in any `rate_per_ms`, across all nodes and leader changes.
+"""
+
+from typing import Final
+
+from molecule.model.settings.gate_policy import GatePolicy
+
+LOOKAHEAD_US: Final = 2_000_000
+"""How far ahead permits are granted. An execution that must wait longer releases its worker
+slot.
+"""
+
+
+def permit_us(policy: GatePolicy) -> int:
+    """Return how long after its time a permit may still be used."""
+    return min(max(policy.rate_per_ms // 10, 10), 1_000) * 1_000
+
+
+def interval_us(policy: GatePolicy) -> int:
+    """Return the interval between evenly spaced calls.
+
+    A call may be up to `permit_us` late, so the calls in one period can come from permits that span
+    the period plus `permit_us`. The interval is wide enough that this span holds no more than the
+    limit.
+    """
+    return (policy.rate_per_ms * 1_000 + permit_us(policy)) // policy.rate_limit + 1
+
+
+def grant(
+    policy: GatePolicy, *, next_us: int, now_us: int, earliest_us: int, count: int
+) -> tuple[list[int], int]:
+    """Return the times for up to `count` calls within the look-ahead, and the new `next_us`.
+
+    A burst lets calls go earlier than even spacing would, and delays later calls to compensate.
+    """
+    interval = interval_us(policy)
+    instants: list[int] = []
+    for _ in range(count):
+        instant = max(earliest_us, next_us - policy.rate_burst * interval)
+        if instant > now_us + LOOKAHEAD_US:
+            break
+        instants.append(instant)
+        next_us = max(next_us, instant) + interval
+    return instants, next_us
+
+
+def available_permits(policy: GatePolicy, *, next_us: int, now_us: int) -> int:
+    """Return how many permits `grant` could issue now."""
+    interval = interval_us(policy)
+    left = now_us + LOOKAHEAD_US + policy.rate_burst * interval - max(next_us, now_us)
+    return left // interval + 1 if left >= 0 else 0
+
+
+def estimated_turn_us(policy: GatePolicy, *, next_us: int, now_us: int, before: int) -> int:
+    """Return when a call may be sent if the `before` calls ahead of it all use their permits."""
+    interval = interval_us(policy)
+    booked_us = max(next_us, now_us) + before * interval
+    return max(now_us, booked_us - policy.rate_burst * interval)

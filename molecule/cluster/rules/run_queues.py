@@ -1,0 +1,201 @@
+"""Maintain the scheduling indexes: lanes of assignable executions and concurrency key queues.
+
+State transitions call this module when an execution enters or leaves a state.
+
+Invariant: a pending execution is in exactly one lane, unless earlier executions or dead letters
+block its concurrency key.
+"""
+
+from collections import OrderedDict
+from itertools import islice, takewhile
+from typing import Final
+
+from molecule.cluster.state.changes import Changes
+from molecule.cluster.state.cluster_state import ClusterState, Lane, Share, Version
+from molecule.cluster.state.concurrency_key import KeyName
+from molecule.cluster.state.execution import Execution
+from molecule.model.naming import part_ids
+from molecule.model.naming.ids import ExecutionId, ProcessName
+from molecule.model.runtime.execution_states import PARKED, ExecutionState
+
+TURN: Final = 1_000_000
+"""Virtual time that one turn costs a process of weight 1; divided by the weight for others."""
+SHARE_MAX: Final = 100
+
+
+def lane_of(execution: Execution) -> Lane:
+    """Return the lane in which the execution waits for a node."""
+    return Lane(
+        execution.priority,
+        # A child execution continues work that has already started.
+        execution.attempts > 0 or part_ids.parent_of(execution.id) is not None,
+        execution.environment,
+        execution.process,
+        execution.version,
+    )
+
+
+def key_of(execution: Execution) -> KeyName | None:
+    """Return the execution's scoped concurrency key, or None if it has none."""
+    if not execution.concurrency_key:
+        return None
+    return KeyName(execution.environment, execution.process, execution.concurrency_key)
+
+
+def version_of(state: ClusterState, execution: Execution) -> Version:
+    """Return the execution's version; a version is never removed while it has executions."""
+    return state.versions[execution.process, execution.version]
+
+
+def key_limit(version: Version) -> int:
+    """Return how many executions may hold one concurrency key at the same time."""
+    return max(version.concurrency_limit, 1)
+
+
+def holds_key(state: ClusterState, execution: Execution) -> bool:
+    """Return whether the execution holds its concurrency key or has none."""
+    key = key_of(execution)
+    return key is None or execution.id in key_holders(state, key)
+
+
+def is_queued_for_key(state: ClusterState, execution: Execution) -> bool:
+    """Return whether the execution belongs in the queue of its concurrency key.
+
+    With `on_park: pass`, a parked execution does not.
+    """
+    if not execution.concurrency_key:
+        return False
+    return execution.state not in PARKED or version_of(state, execution).on_park != "pass"
+
+
+def join_key(state: ClusterState, execution: Execution) -> None:
+    """Add the execution to its key's queue, at the end or at its reserved position."""
+    key = key_of(execution)
+    if key is None:
+        return
+    queue = state.key_queues.setdefault(key, OrderedDict())
+    last = next(reversed(queue), None)
+    queue[execution.id] = None
+    position = execution.key_serial
+    if last is not None and state.executions[last].key_serial > position:
+        # Move the few executions ahead of it, not the possibly hundreds of thousands after it.
+        before = takewhile(lambda id_: state.executions[id_].key_serial <= position, queue)
+        for first in (execution.id, *reversed(list(before))):
+            queue.move_to_end(first, last=False)
+
+
+def leave_key(state: ClusterState, execution: Execution, changes: Changes) -> None:
+    """Remove the execution from its key's queue and make the new key holders ready."""
+    key = key_of(execution)
+    if key is None:
+        return
+    queue = state.key_queues[key]
+    del queue[execution.id]
+    if not queue:
+        del state.key_queues[key]
+        return
+    wake_key_holders(state, key, changes)
+
+
+def wake_key_holders(state: ClusterState, key: KeyName, changes: Changes) -> None:
+    """Make the pending executions that now hold the key ready."""
+    for successor_id in key_holders(state, key):
+        successor = state.executions[successor_id]
+        if successor.state is ExecutionState.PENDING and not successor.ready_serial:
+            changes.touch(successor)
+            make_ready(state, successor)
+
+
+def key_holders(state: ClusterState, key: KeyName) -> list[ExecutionId]:
+    """Return the executions that hold the key, using the limit of the first one's version.
+
+    While dead letters block the key, only executions at or before the blocked position qualify.
+    These are redrives, which inherit the position of the failed execution. A straggler counts
+    against the limit while it may still be running (`stragglers.py`).
+
+    An execution that is already ready stays ready if a later version lowers the limit, because
+    `limit` only restricts starts.
+    """
+    queue = state.key_queues.get(key)
+    if not queue:
+        return []
+    first = next(iter(queue))
+    limit = key_limit(version_of(state, state.executions[first]))
+    candidates = list(islice(queue, max(limit - len(state.key_stragglers.get(key, ())), 0)))
+    hold = state.key_holds.get(key)
+    if hold is None:
+        return candidates
+    return [id_ for id_ in candidates if state.executions[id_].key_serial <= hold.key_serial]
+
+
+def make_ready(state: ClusterState, execution: Execution) -> None:
+    """Make the execution assignable by appending it to its lane."""
+    state.serial_last += 1
+    execution.ready_serial = state.serial_last
+    put_in_lane(state, execution)
+
+
+def put_in_lane(state: ClusterState, execution: Execution) -> None:
+    """Append the execution to its lane."""
+    state.lanes.setdefault(lane_of(execution), OrderedDict())[execution.id] = None
+
+
+def share_of(state: ClusterState, execution: Execution) -> Share:
+    """Return the fair-share counters of the execution's process, creating them if necessary."""
+    return state.shares.setdefault((execution.environment, execution.process), Share())
+
+
+def charge_share(state: ClusterState, execution: Execution) -> None:
+    """Charge one slot and one turn to the execution's process."""
+    share = share_of(state, execution)
+    share.held += 1
+    share.token_last = max(share.token_last, execution.token)
+    # An idle process resumes at the current virtual time, so idling earns no credit.
+    state.turn = max(share.virtual_time, state.turn)
+    share.virtual_time = state.turn + TURN // weight_of(
+        state, execution.environment, execution.process
+    )
+
+
+def weight_of(state: ClusterState, environment: str, process: ProcessName) -> int:
+    """Return the active version's weight among processes of the same priority."""
+    deployment = state.deployments.get((environment, process))
+    version = state.versions.get((process, deployment.version)) if deployment else None
+    return version.share if version is not None else 1
+
+
+def is_paused(state: ClusterState, environment: str, process: ProcessName) -> bool:
+    """Return whether a pause, a restore hold or maintenance keeps the process from starting."""
+    if state.controls.maintenance is not None:
+        return True
+    deployment = state.deployments.get((environment, process))
+    if deployment is None:
+        return False
+    is_held = deployment.held is not None and not deployment.held.trigger_only
+    return is_held or deployment.pause is not None
+
+
+def is_held_by_restore(state: ClusterState, execution: Execution) -> bool:
+    """Return whether the execution predates a restore that still holds its process."""
+    deployment = state.deployments.get((execution.environment, execution.process))
+    held = deployment.held if deployment is not None else None
+    if held is None or held.trigger_only:
+        return False
+    return execution.accepted_serial <= held.serial
+
+
+def release_share(state: ClusterState, execution: Execution) -> None:
+    """Release the slot that was charged to the execution's process."""
+    state.shares[execution.environment, execution.process].held -= 1
+
+
+def leave_lane(state: ClusterState, execution: Execution) -> None:
+    """Remove the execution from its lane, if it is in one."""
+    if not execution.ready_serial:
+        return
+    lane = lane_of(execution)
+    ids = state.lanes[lane]
+    del ids[execution.id]
+    if not ids:
+        del state.lanes[lane]
+    execution.ready_serial = 0

@@ -1,0 +1,139 @@
+"""Record the finished steps and dead letters that an owner reports with a command.
+
+Both are written to rows; the state keeps only their counts.
+
+Invariant: a dead letter is written together with the command that reports it, so repeating the
+command does not create a duplicate.
+"""
+
+from collections.abc import Sequence
+from typing import Any
+
+from molecule.cluster.rules import (
+    child_executions,
+    dead_letter_resolution,
+    document_refs,
+    failover_tracking,
+)
+from molecule.cluster.state.changes import Changes, DeadLetterRow
+from molecule.cluster.state.cluster_state import ClusterState, Group
+from molecule.cluster.state.execution import Execution, ensure_progress
+from molecule.model.effect import TAKES_BACK
+from molecule.model.naming.ids import LetterId
+from molecule.wire.v1 import commands_pb2 as wire
+
+_STEP_FIELDS = ("type", "started_at_ms", "duration_us", "documents_in", "documents_out", "retries")
+_STEP_TEXTS = ("error", "error_code", "detail")
+
+
+def truncate(state: ClusterState, value: str) -> str:
+    """Truncate a display string to the timeline's length limit."""
+    return value[: state.bounds.timeline_text_length_max]
+
+
+def record_steps(
+    state: ClusterState, execution: Execution, steps: Sequence[wire.StepRecord], changes: Changes
+) -> None:
+    """Add a timeline event for each finished step."""
+    if steps and execution.progress is not None and execution.progress.lost_with:
+        failover_tracking.record_resumed(state, execution, changes)
+    for step in steps:
+        ensure_progress(execution).steps += 1
+        # Always record compensations: a retry looks them up here so that it does not repeat them.
+        is_compensation = step.detail.startswith(TAKES_BACK)
+        changes.add_event(state, execution, "step", step_facts(state, step), always=is_compensation)
+        if is_compensation and execution.origin:
+            compensated_step = step.detail.partition("\n")[0].removeprefix(TAKES_BACK)
+            origin_facts = {"execution": execution.id, "step": truncate(state, compensated_step)}
+            changes.add_event_to_origin(state, execution, "taken_back", origin_facts)
+
+
+def step_facts(state: ClusterState, step: wire.StepRecord) -> dict[str, Any]:
+    """Return the facts of a step's timeline event."""
+    event_facts: dict[str, Any] = {"step": step.step}
+    event_facts.update((name, getattr(step, name)) for name in _STEP_FIELDS)
+    for name in _STEP_TEXTS:
+        value = getattr(step, name)
+        if value:
+            event_facts[name] = truncate(state, value)
+    return event_facts
+
+
+def dead_letters_fit(
+    state: ClusterState, execution: Execution, dead_letters: Sequence[wire.DeadLetter]
+) -> bool:
+    """Return whether these dead letters fit within the per-execution limit.
+
+    Concurrent child executions may together exceed the limit. The engine counts those when it
+    combines their results, and they never block a command of the parent.
+    """
+    progress = execution.progress
+    existing = progress.dead_letters if progress is not None and not progress.parts_begun else 0
+    return existing + len(dead_letters) <= state.bounds.dead_letters_per_execution_max
+
+
+def store_dead_letters(
+    state: ClusterState,
+    execution: Execution,
+    dead_letters: Sequence[wire.DeadLetter],
+    changes: Changes,
+) -> None:
+    """Write an execution's dead letters; those of a child execution belong to its parent."""
+    part, execution = execution, child_executions.parent_or_self(state, execution)
+    if dead_letters:
+        changes.touch(execution)
+    for letter in dead_letters:
+        ensure_progress(execution).dead_letters += 1
+        if part is not execution:
+            ensure_progress(part).dead_letters += 1
+        _store_dead_letter(
+            state,
+            letter,
+            changes,
+            environment=execution.environment,
+            process=execution.process,
+            version=execution.version,
+            execution=execution.id,
+            group=execution.group,
+        )
+
+
+def store_bad_records(
+    state: ClusterState, group: Group, letters: Sequence[wire.DeadLetter], changes: Changes
+) -> None:
+    """Write dead letters for the records of a trigger event that could not become executions."""
+    for letter in letters:
+        _store_dead_letter(
+            state,
+            letter,
+            changes,
+            environment=group.environment,
+            process=group.process,
+            version="",
+            execution="",
+            group=group.id,
+        )
+
+
+def _store_dead_letter(
+    state: ClusterState, letter: wire.DeadLetter, changes: Changes, **origin: str
+) -> None:
+    summary = document_refs.count_references(state, changes, letter.payload)
+    name = LetterId(f"{changes.index}.{len(changes.dead_letters)}")
+    dead_letter_resolution.record_references(state, name, summary.digests, changes)
+    state.totals["dead_letters"] += 1
+    changes.dead_letters.append(
+        DeadLetterRow(
+            index=changes.index,
+            number=len(changes.dead_letters),
+            at_ms=changes.at_ms,
+            document=letter.document,
+            step=letter.step,
+            error_class=letter.error_class,
+            error_code=letter.error_code,
+            error=truncate(state, letter.error),
+            payload=letter.payload.SerializeToString(deterministic=True),
+            stood_at=letter.stood_at,
+            **origin,
+        )
+    )

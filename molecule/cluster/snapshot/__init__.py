@@ -1,0 +1,1 @@
+"""Encode the state as snapshot rows and load it again."""

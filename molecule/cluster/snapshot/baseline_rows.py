@@ -1,0 +1,55 @@
+"""Encode and decode the snapshot rows of baselines: the document sets that steps compare with."""
+
+from collections.abc import Iterable, Mapping
+
+from molecule.cluster.state import row_codec
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.execution import SetComparison, StoredSet
+from molecule.model.naming.ids import Digest, ProcessName
+from molecule.wire.v1 import commands_pb2, state_pb2
+
+
+def encode(state: ClusterState, key: str) -> bytes | None:
+    """Encode the baseline of a step; return None if it has none."""
+    environment, process, step = row_codec.split_row_key(key)
+    baseline = state.baselines.get((environment, ProcessName(process), step))
+    if baseline is None:
+        return None
+    return state_pb2.BaselineRow(set=_encode_set(baseline)).SerializeToString(deterministic=True)
+
+
+def restore(state: ClusterState, key: str, value: bytes) -> None:
+    """Load a baseline from its row."""
+    environment, process, step = row_codec.split_row_key(key)
+    row = state_pb2.BaselineRow.FromString(value)
+    state.baselines[environment, ProcessName(process), step] = _decode_set(row.set)
+
+
+def encode_comparisons(compared: Mapping[str, SetComparison]) -> list[state_pb2.ComparedRow]:
+    """Encode an execution's set comparisons for its row."""
+    return [
+        state_pb2.ComparedRow(
+            step=step,
+            set=_encode_set(comparison.submitted),
+            before=_encode_set(comparison.before) if comparison.before is not None else None,
+        )
+        for step, comparison in sorted(compared.items())
+    ]
+
+
+def decode_comparisons(rows: Iterable[state_pb2.ComparedRow]) -> dict[str, SetComparison]:
+    """Decode an execution's set comparisons."""
+    return {
+        row.step: SetComparison(
+            _decode_set(row.set), _decode_set(row.before) if row.HasField("before") else None
+        )
+        for row in rows
+    }
+
+
+def _encode_set(stored_set: StoredSet) -> commands_pb2.DocumentRef:
+    return commands_pb2.DocumentRef(digest=stored_set.digest, size_bytes=stored_set.size_bytes)
+
+
+def _decode_set(row: commands_pb2.DocumentRef) -> StoredSet:
+    return StoredSet(Digest(row.digest), row.size_bytes)

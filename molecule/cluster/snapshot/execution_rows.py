@@ -1,0 +1,345 @@
+"""Encode and decode the snapshot rows of live and finished executions.
+
+`state_encoder.py` and `state_decoder.py` list the tables, and the latter rebuilds the indexes.
+"""
+
+import sys
+from typing import Final
+
+from molecule.cluster.snapshot import baseline_rows
+from molecule.cluster.state import row_codec
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.execution import (
+    AwaitedSignal,
+    CachedResult,
+    EndedExecution,
+    Execution,
+    Intent,
+    Progress,
+    Signal,
+    WorkerCrash,
+)
+from molecule.model.effect import Effect
+from molecule.model.naming.ids import (
+    EffectKey,
+    ExecutionId,
+    GroupId,
+    IdempotencyKey,
+    Incarnation,
+    NodeId,
+    ProcessName,
+    SignalId,
+    Token,
+    VersionId,
+)
+from molecule.model.runtime.execution_states import ExecutionState
+from molecule.wire.v1 import commands_pb2, state_pb2
+
+_S: Final = ExecutionState
+
+
+def encode(state: ClusterState, key: str) -> bytes | None:
+    """Encode a live execution; return None if it does not exist."""
+    execution = state.executions.get(ExecutionId(key))
+    if execution is None:
+        return None
+    return execution_row(execution).SerializeToString(deterministic=True)
+
+
+def _intent_row(intent: Intent) -> state_pb2.IntentRow:
+    return state_pb2.IntentRow(
+        effect_key=intent.effect_key,
+        step=intent.step,
+        document=intent.document,
+        effect=intent.effect.value,
+        target=intent.target,
+        request_digest=intent.request_digest,
+        request_size_bytes=intent.request_size_bytes,
+        verifiable=intent.verifiable,
+        token=intent.token,
+        recorded_at_ms=intent.recorded_at_ms,
+        deadline_at_ms=intent.deadline_at_ms,
+        resolution=intent.resolution,
+    )
+
+
+def _progress_row(progress: Progress) -> state_pb2.ProgressRow:
+    return state_pb2.ProgressRow(
+        sequence=progress.sequence,
+        position=row_codec.encode_summary(progress.position),
+        intents=[_intent_row(intent) for intent in progress.intents.values()],
+        steps=progress.steps,
+        dead_letters=progress.dead_letters,
+        documents_failed=progress.documents_failed,
+        crashes=progress.crashes,
+        wait_number=progress.wait_number,
+        wait_until_ms=progress.wait_until_ms,
+        held_for=progress.held_for,
+        held_until_ms=progress.held_until_ms,
+        key_serial=progress.key_serial,
+        lost_with=progress.lost_with,
+        gate=progress.gate,
+        answered=progress.answered,
+        undo=progress.undo,
+        cancelled=progress.cancelled,
+        cancelled_token=progress.cancelled_token,
+        is_marked=progress.is_marked,
+        once_begun=progress.once_begun,
+        last_death=_crash_row(progress.last_death) if progress.last_death is not None else None,
+        awaited=[
+            commands_pb2.Awaited(name=entry.name, correlation=entry.correlation)
+            for entry in progress.awaited
+        ],
+        signals=[_signal_row(signal) for signal in progress.signals.values()],
+        answers=[
+            state_pb2.AnswerRow(
+                effect_key=key, answer=entry.answer, detail=entry.detail, confirmed=entry.confirmed
+            )
+            for key, entry in progress.answers.items()
+        ],
+        claims=[
+            state_pb2.HeldClaimRow(claim=name, window_ms=window_ms)
+            for name, window_ms in progress.claims.items()
+        ],
+        items=[
+            commands_pb2.QueueItem(queue=queue, serial=serial)
+            for serial, queue in progress.items.items()
+        ],
+        compared=baseline_rows.encode_comparisons(progress.compared),
+        assume=progress.assume,
+        is_unheard=progress.is_unheard,
+        parts_begun=progress.parts_begun,
+        parts_open=progress.parts_open,
+    )
+
+
+def _crash_row(death: WorkerCrash) -> state_pb2.DeathRow:
+    return state_pb2.DeathRow(
+        node=death.node,
+        worker=death.worker,
+        step=death.step,
+        evidence=death.evidence,
+        cause=death.cause,
+        memory_bytes=death.memory_bytes,
+        at_ms=death.at_ms,
+        alone=death.alone,
+    )
+
+
+def _signal_row(signal: Signal) -> state_pb2.SignalRow:
+    return state_pb2.SignalRow(
+        id=signal.id,
+        name=signal.awaited.name,
+        correlation=signal.awaited.correlation,
+        body_digest=signal.body_digest,
+        payload=row_codec.encode_summary(signal.payload),
+        arrived_at_ms=signal.arrived_at_ms,
+        consumed=signal.consumed,
+        choice=signal.choice,
+        actor=signal.actor,
+    )
+
+
+def execution_row(execution: Execution) -> state_pb2.ExecutionRow:
+    """Return the protobuf row of an execution."""
+    return state_pb2.ExecutionRow(
+        id=execution.id,
+        environment=execution.environment,
+        process=execution.process,
+        version=execution.version,
+        idempotency_key=execution.idempotency_key,
+        body_digest=execution.body_digest,
+        concurrency_key=execution.concurrency_key,
+        group=execution.group,
+        origin=execution.origin,
+        actor=execution.actor,
+        track=row_codec.encode_labels(execution.track),
+        input=row_codec.encode_summary(execution.input),
+        priority=execution.priority,
+        accepted_at_ms=execution.accepted_at_ms,
+        deadline_at_ms=execution.deadline_at_ms,
+        expires_at_ms=execution.expires_at_ms,
+        is_late=execution.is_late,
+        trace=execution.trace,
+        begins_at=execution.begins_at,
+        accepted_serial=execution.accepted_serial,
+        state=execution.state.value,
+        ready_serial=execution.ready_serial,
+        node=execution.node,
+        incarnation=execution.incarnation,
+        token=execution.token,
+        token_ended=execution.token_ended,
+        attempts=execution.attempts,
+        changed_at_ms=execution.changed_at_ms,
+        started_at_ms=execution.started_at_ms,
+        timeline_rows=execution.timeline_rows,
+        reason=execution.reason,
+        depth=execution.depth,
+        callers=execution.callers,
+        progress=_progress_row(execution.progress) if execution.progress is not None else None,
+    )
+
+
+def encode_ended(state: ClusterState, key: str) -> bytes | None:
+    """Encode the record of a finished execution; return None if it has expired."""
+    ended = state.ended.get(ExecutionId(key))
+    if ended is None:
+        return None
+    return state_pb2.EndedRow(
+        id=ended.id,
+        state=ended.state.value,
+        environment=ended.environment,
+        process=ended.process,
+        window_ms=ended.window_ms,
+        idempotency_key=ended.idempotency_key,
+        body_digest=ended.body_digest,
+        token=ended.token,
+        token_ended=ended.token_ended,
+        ended_at_ms=ended.ended_at_ms,
+        serial=ended.serial,
+        late_words=ended.late_words,
+        signals=ended.signals,
+    ).SerializeToString(deterministic=True)
+
+
+def _decode_intent(row: state_pb2.IntentRow) -> Intent:
+    return Intent(
+        effect_key=EffectKey(row.effect_key),
+        step=row.step,
+        document=row.document,
+        effect=Effect(row.effect),
+        target=row.target,
+        request_digest=row.request_digest,
+        request_size_bytes=row.request_size_bytes,
+        verifiable=row.verifiable,
+        token=Token(row.token),
+        recorded_at_ms=row.recorded_at_ms,
+        deadline_at_ms=row.deadline_at_ms,
+        resolution=row.resolution,
+    )
+
+
+def _decode_progress(row: state_pb2.ProgressRow) -> Progress:
+    return Progress(
+        sequence=row.sequence,
+        position=row_codec.decode_summary(row.position),
+        intents={EffectKey(intent.effect_key): _decode_intent(intent) for intent in row.intents},
+        steps=row.steps,
+        dead_letters=row.dead_letters,
+        documents_failed=row.documents_failed,
+        crashes=row.crashes,
+        wait_number=row.wait_number,
+        wait_until_ms=row.wait_until_ms,
+        held_for=NodeId(row.held_for),
+        held_until_ms=row.held_until_ms,
+        key_serial=row.key_serial,
+        lost_with=row.lost_with,
+        gate=row.gate,
+        answered=row.answered,
+        undo=row.undo,
+        cancelled=row.cancelled,
+        cancelled_token=Token(row.cancelled_token),
+        is_marked=row.is_marked,
+        once_begun=row.once_begun,
+        last_death=_decode_crash(row.last_death) if row.HasField("last_death") else None,
+        awaited=tuple(AwaitedSignal(entry.name, entry.correlation) for entry in row.awaited),
+        signals={SignalId(signal.id): _decode_signal(signal) for signal in row.signals},
+        answers={
+            EffectKey(entry.effect_key): CachedResult(entry.answer, entry.detail, entry.confirmed)
+            for entry in row.answers
+        },
+        claims={entry.claim: entry.window_ms for entry in row.claims},
+        items={entry.serial: entry.queue for entry in row.items},
+        compared=baseline_rows.decode_comparisons(row.compared),
+        assume=row.assume,
+        is_unheard=row.is_unheard,
+        parts_begun=row.parts_begun,
+        parts_open=tuple(row.parts_open),
+    )
+
+
+def _decode_crash(row: state_pb2.DeathRow) -> WorkerCrash:
+    return WorkerCrash(
+        node=NodeId(row.node),
+        worker=row.worker,
+        step=row.step,
+        evidence=row.evidence,
+        cause=row.cause,
+        memory_bytes=row.memory_bytes,
+        at_ms=row.at_ms,
+        alone=row.alone,
+    )
+
+
+def _decode_signal(row: state_pb2.SignalRow) -> Signal:
+    return Signal(
+        id=SignalId(row.id),
+        awaited=AwaitedSignal(row.name, row.correlation),
+        body_digest=row.body_digest,
+        payload=row_codec.decode_summary(row.payload),
+        arrived_at_ms=row.arrived_at_ms,
+        consumed=row.consumed,
+        choice=row.choice,
+        actor=row.actor,
+    )
+
+
+def restore(state: ClusterState, key: str, value: bytes) -> None:
+    """Load a live execution from its row."""
+    row = state_pb2.ExecutionRow.FromString(value)
+    state.executions[ExecutionId(key)] = Execution(
+        id=ExecutionId(key),
+        environment=row.environment,
+        process=ProcessName(row.process),
+        version=VersionId(row.version),
+        idempotency_key=IdempotencyKey(row.idempotency_key),
+        body_digest=row.body_digest,
+        concurrency_key=sys.intern(row.concurrency_key),
+        group=GroupId(row.group),
+        origin=row.origin,
+        actor=sys.intern(row.actor),
+        track=tuple((sys.intern(pair.name), pair.value) for pair in row.track),
+        input=row_codec.decode_summary(row.input),
+        priority=row.priority,
+        accepted_at_ms=row.accepted_at_ms,
+        deadline_at_ms=row.deadline_at_ms,
+        expires_at_ms=row.expires_at_ms,
+        is_late=row.is_late,
+        trace=row.trace,
+        begins_at=sys.intern(row.begins_at),
+        accepted_serial=row.accepted_serial,
+        state=_S(row.state),
+        ready_serial=row.ready_serial,
+        node=NodeId(row.node),
+        incarnation=Incarnation(row.incarnation),
+        token=Token(row.token),
+        token_ended=Token(row.token_ended),
+        attempts=row.attempts,
+        changed_at_ms=row.changed_at_ms,
+        started_at_ms=row.started_at_ms,
+        timeline_rows=row.timeline_rows,
+        reason=row.reason,
+        depth=row.depth,
+        callers=tuple(ExecutionId(caller_id) for caller_id in row.callers),
+        progress=_decode_progress(row.progress) if row.HasField("progress") else None,
+    )
+
+
+def restore_ended(state: ClusterState, key: str, value: bytes) -> None:
+    """Load the record of a finished execution from its row."""
+    row = state_pb2.EndedRow.FromString(value)
+    state.ended[ExecutionId(key)] = EndedExecution(
+        id=ExecutionId(key),
+        state=_S(row.state),
+        environment=row.environment,
+        process=ProcessName(row.process),
+        window_ms=row.window_ms,
+        idempotency_key=IdempotencyKey(row.idempotency_key),
+        body_digest=row.body_digest,
+        token=Token(row.token),
+        token_ended=Token(row.token_ended),
+        ended_at_ms=row.ended_at_ms,
+        serial=row.serial,
+        late_words=row.late_words,
+        signals=tuple(row.signals),
+    )

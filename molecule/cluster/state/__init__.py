@@ -1,0 +1,1 @@
+"""The replicated state, its records and the encoders that they share."""

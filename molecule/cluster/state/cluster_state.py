@@ -1,0 +1,410 @@
+"""The replicated state in each voter's memory: nodes, deployments, executions and triggers.
+
+Payloads are stored elsewhere. Only the state machine changes this state; all other code reads it.
+The indexes at the end of `ClusterState` are rebuilt from the tables and are never part of a
+snapshot.
+"""
+
+from collections import OrderedDict
+from dataclasses import dataclass, field
+from typing import Final, NamedTuple
+
+from molecule.cluster.state.alert import Alerts
+from molecule.cluster.state.collection import Collection
+from molecule.cluster.state.concurrency_key import KeyHold, KeyName, Straggler
+from molecule.cluster.state.connection import Connection
+from molecule.cluster.state.credential import Credential, CredentialName
+from molecule.cluster.state.dead_letter import DeadLetterRecord
+from molecule.cluster.state.due_times import DueTimes
+from molecule.cluster.state.execution import (
+    NO_EPOCH,
+    NO_INCARNATION,
+    NO_NODE,
+    NO_TOKEN,
+    EndedExecution,
+    Execution,
+    PayloadSummary,
+    StoredSet,
+)
+from molecule.cluster.state.failover_report import FailoverReport
+from molecule.cluster.state.generation import (
+    FIRST_GENERATION,
+    NO_BACKUP,
+    NOT_ARCHIVED,
+    ArchivedRange,
+    Backup,
+    Generation,
+    RestoreHold,
+)
+from molecule.cluster.state.key_table import Claim, KeyTable, TableName
+from molecule.cluster.state.listener import Listener
+from molecule.cluster.state.node_admission import Admission, JoinToken
+from molecule.cluster.state.operator_controls import OperatorControls
+from molecule.cluster.state.queue_item import ItemQueue, QueueName
+from molecule.cluster.state.replicated_limits import Bounds
+from molecule.cluster.state.retained_documents import DocumentUse, RetainedExecution
+from molecule.cluster.state.upgrade import Upgrade
+from molecule.model.alerting.deadline import Breaches, Deadline
+from molecule.model.naming.ids import (
+    Digest,
+    Epoch,
+    ExecutionId,
+    GroupId,
+    IdempotencyKey,
+    Incarnation,
+    LetterId,
+    NodeId,
+    ProcessName,
+    Token,
+    VersionId,
+)
+from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.runtime.retention_classes import DOCUMENT_CLASSES, RetentionClass
+from molecule.model.settings.gate_policy import GatePolicy
+
+RULES_VERSION: Final = 6
+"""The newest rules version that this software supports. A changed rule keeps its old branch.
+
+A state follows the rules version recorded in its log, so that older journals replay unchanged.
+"""
+_FIRST_RULES: Final = 1
+TOTALS: Final = ("accepted", "moved", "late_words", "quarantined", "dead_letters", "in_doubt")
+"""Cumulative counters for metrics. `accepted` is one side of the conservation check."""
+
+Labels = dict[str, str]
+
+
+@dataclass(slots=True)
+class Node:
+    """A registered cluster member. Only the state machine changes it."""
+
+    id: NodeId
+    life: str
+    incarnation: Incarnation
+    labels: Labels
+    zone: str
+    slots: int
+    rpc_address: str
+    http_address: str
+    software: str
+    voter: bool
+    registered_at_ms: int
+    signs: bool = False
+    """True if the node has the private key of the cluster's certificate authority."""
+    is_up: bool = True
+    is_draining: bool = False
+    lost_at_ms: int = 0
+    lost_reason: str = ""
+    past_lives: tuple[str, ...] = ()
+    drain_life: str = ""
+    """While draining for a shutdown, the id of the stopping run. Empty if an operator started the
+    drain.
+    """
+    drain_at_ms: int = 0
+    drain_until_ms: int = 0
+    drain_actor: str = ""
+    drain_index: int = 0
+    """Log index of the command that started the drain; 0 if the node is not draining."""
+    held: dict[ExecutionId, None] = field(default_factory=dict)
+    """Executions assigned to the node, in token order; rebuilt when a snapshot is loaded."""
+
+    @property
+    def is_schedulable(self) -> bool:
+        """True if the node may be assigned work."""
+        return self.is_up and not self.is_draining
+
+    @property
+    def slots_free(self) -> int:
+        """The number of additional executions that the node can take now."""
+        return self.slots - len(self.held) if self.is_schedulable else 0
+
+
+DeploymentName = tuple[str, ProcessName]
+
+
+class Subscription(NamedTuple):
+    """A `process` trigger's subscription: the watched process and its final states, sorted."""
+
+    process: ProcessName
+    states: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Version:
+    """An immutable deployed copy of a process, as far as the state machine and planner need it."""
+
+    process: ProcessName
+    id: VersionId
+    failover: str
+    keyed: bool
+    concurrency_limit: int
+    timeout_ms: int
+    crash_budget: int
+    priority: int
+    require: Labels
+    prefer: Labels
+    has_trigger: bool
+    on_dead_letter: str
+    tracked: bool
+    hold_for_ms: int
+    isolation: str
+    """`shared`, or `process` to give each attempt a dedicated worker."""
+    overlap: str
+    """`allow`, `queue`, `skip` or `replace`: how a submission treats an unfinished execution."""
+    on_park: str
+    """`block` or `pass`: whether a parked execution keeps its concurrency key."""
+    share: int
+    zone: str
+    spread: str
+    package: PayloadSummary
+    put_at_ms: int
+    actor: str
+    expires_ms: int = 0
+    """Executions that have not started this long after acceptance expire; 0 means no limit."""
+    dedup_window_ms: int = 0
+    """How long idempotency keys are remembered after completion; 0 means the cluster default."""
+    listener: Listener | None = None
+    gates: tuple[GatePolicy, ...] = ()  # one per connection that the version uses
+    durability: str = "durable"  # or `volatile`: executions bypass the log
+    hearing: Subscription | None = None
+    retain_ms: int = 0  # after completion; 0: only cluster-wide retention applies
+    deadline: Deadline | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Environment:
+    """An environment that holds deployments; its settings are stored as a payload."""
+
+    name: str
+    digest: str
+    settings: PayloadSummary
+    put_at_ms: int
+    actor: str
+
+
+@dataclass(frozen=True, slots=True)
+class Pause:
+    """An operator's pause of a process: no execution starts until it is resumed."""
+
+    at_ms: int
+    actor: str
+    reason: str
+    index: int = 0  # log index of the pause command
+    mode: str = ""  # `freeze` or `stop`; empty: running executions continue
+
+
+@dataclass(frozen=True, slots=True)
+class FormerVersion:
+    """A previously active version, with when and by whom it was activated."""
+
+    version: VersionId
+    activated_at_ms: int
+    actor: str
+
+
+@dataclass(frozen=True, slots=True)
+class Deployment:
+    """The active version of a process in an environment."""
+
+    environment: str
+    process: ProcessName
+    version: VersionId
+    trigger_on: bool
+    activated_at_ms: int
+    actor: str
+    pause: Pause | None = None
+    trigger_since_ms: int = 0  # continuously enabled since this time; 0: disabled
+    replaced: str = ""  # the version that was active immediately before this one
+    former: tuple[FormerVersion, ...] = ()
+    """Rollback targets, newest first."""
+    purged_before_ms: int = 0  # this process's own retention cutoff (option `retain`)
+    due_ms: int = 0  # next time-of-day deadline, as computed by the leader; 0: none
+    breaches: tuple[Breaches, ...] = ()
+    held: RestoreHold | None = None  # set by a restore
+    repeats: int = 0  # the generation for which an operator allowed effects to repeat
+
+
+@dataclass(frozen=True, slots=True)
+class TriggerAssignment:
+    """The node that runs a deployment's trigger, and the fencing token of that assignment."""
+
+    environment: str
+    process: ProcessName
+    version: VersionId
+    node: NodeId
+    incarnation: Incarnation
+    token: Token
+    assigned_at_ms: int
+
+
+@dataclass(slots=True)
+class Group:
+    """The executions created by one trigger event. Only the state machine changes it."""
+
+    id: GroupId
+    environment: str
+    process: ProcessName
+    name: str = ""
+    through: int = 0
+    closed: bool = False
+    rejected: int = 0
+    accepted: int = 0
+    open: int = 0
+    completed: int = 0
+    failed: int = 0
+    cancelled: int = 0
+    dead_letters: int = 0
+    next_ms: int = 0  # for a schedule, the next time it fires
+
+    @property
+    def is_done(self) -> bool:
+        """True once the event has been read completely and all its executions have finished."""
+        return self.closed and self.open == 0
+
+
+class Lane(NamedTuple):
+    """The key of a FIFO queue of assignable executions that the same nodes can run."""
+
+    priority: int
+    returned: bool
+    """True for executions resuming after a failover or wait; they precede new ones of their
+    process.
+    """
+    environment: str
+    process: ProcessName
+    version: VersionId
+
+
+@dataclass(slots=True)
+class Share:
+    """A process's fair-share accounting: slots in use, and turns since this replica started."""
+
+    open: int = 0  # unfinished executions
+    held: int = 0
+    token_last: Token = NO_TOKEN
+    virtual_time: int = 0
+    """Virtual time: each turn adds the inverse of the process's weight. The lowest goes first."""
+
+
+VersionName = tuple[ProcessName, VersionId]
+Ids = OrderedDict[ExecutionId, None]
+
+
+@dataclass(slots=True)
+class ClusterState:
+    """The whole replicated state at one log index. Only the state machine may change it."""
+
+    index: int = 0
+    time_ms: int = 0  # cluster time: the timestamp of the last entry, never decreasing
+    set_forward_ms: int = 0
+    """How far this epoch's leader has stepped cluster time forward beyond elapsed time."""
+    rules_version: int = _FIRST_RULES
+    generation: Generation = FIRST_GENERATION
+    backup: Backup = NO_BACKUP
+    archived: ArchivedRange = NOT_ARCHIVED
+    upgrades: dict[int, Upgrade] = field(default_factory=dict)  # by rules version
+    alerts: Alerts = field(default_factory=Alerts)
+    epoch: Epoch = NO_EPOCH
+    leader: NodeId = NO_NODE
+    bounds: Bounds = field(default_factory=Bounds)
+    claim_former: NodeId = NO_NODE
+    """The leader before the latest claim. The next two fields hold the time of that claim and how
+    long the cluster had no leader.
+    """
+    claim_at_ms: int = 0
+    claim_leaderless_ms: int = 0
+    lease_hold_ms: int = 0
+    """The longest lease plus margin that is being granted or may still be valid."""
+    former_leases: tuple[tuple[int, int], ...] = ()
+    """Leases of earlier leaders: (lease plus margin, cluster time until which one may be valid)."""
+    token_last: Token = NO_TOKEN
+    incarnation_last: Incarnation = NO_INCARNATION
+    serial_last: int = 0
+
+    totals: dict[str, int] = field(default_factory=lambda: dict.fromkeys(TOTALS, 0))
+    counts: dict[ExecutionState, int] = field(
+        default_factory=lambda: dict.fromkeys(ExecutionState, 0)
+    )
+    """Number of executions in each state. Counts of final states are cumulative."""
+
+    nodes: dict[NodeId, Node] = field(default_factory=dict)
+    join_tokens: dict[str, JoinToken] = field(default_factory=dict)
+    admissions: dict[NodeId, Admission] = field(default_factory=dict)
+    versions: dict[VersionName, Version] = field(default_factory=dict)
+    environments: dict[str, Environment] = field(default_factory=dict)
+    deployments: dict[DeploymentName, Deployment] = field(default_factory=dict)
+    triggers: dict[DeploymentName, TriggerAssignment] = field(default_factory=dict)
+    executions: dict[ExecutionId, Execution] = field(default_factory=dict)
+    ended: OrderedDict[ExecutionId, EndedExecution] = field(default_factory=OrderedDict)
+    groups: dict[GroupId, Group] = field(default_factory=dict)
+    documents: dict[Digest, DocumentUse] = field(default_factory=dict)
+    losses: dict[str, FailoverReport] = field(default_factory=dict)
+    """Failover reports of lost node incarnations, oldest first."""
+    key_holds: dict[KeyName, KeyHold] = field(default_factory=dict)
+    """Concurrency keys that are blocked until their dead letters are resolved."""
+    stragglers: dict[ExecutionId, Straggler] = field(default_factory=dict)
+    retained: dict[RetentionClass, OrderedDict[ExecutionId, RetainedExecution]] = field(
+        default_factory=lambda: {name: OrderedDict() for name in DOCUMENT_CLASSES}
+    )
+    """Finished executions that reference documents, by retention class, in completion order."""
+    retained_of: dict[DeploymentName, Ids] = field(default_factory=dict)
+    """The retained executions that have a per-process cutoff, by process, in completion order."""
+    horizons: dict[RetentionClass, int] = field(
+        default_factory=lambda: dict.fromkeys(RetentionClass, 0)
+    )
+    """Retention cutoffs: data of executions that finished before this cluster time is purged."""
+    letters: dict[LetterId, DeadLetterRecord] = field(default_factory=dict)
+    """Resolved dead letters, and open ones that reference stored documents."""
+    controls: OperatorControls = field(default_factory=OperatorControls)
+    letters_purged_index: int = 0
+    """The highest log index at which a since-purged dead letter was resolved."""
+
+    connections: dict[tuple[str, str], Connection] = field(default_factory=dict)
+    """Connections by environment and name."""
+
+    credentials: dict[CredentialName, Credential] = field(default_factory=dict)
+    credentials_version: int = 0
+    """Counter of credential changes. The next credential that is set gets the next number."""
+
+    keys_forgotten: dict[DeploymentName, int] = field(default_factory=dict)
+    """Timestamped idempotency keys created up to this time may have been forgotten and are rejected
+    as too old.
+    """
+
+    keys: dict[IdempotencyKey, ExecutionId] = field(default_factory=dict)
+    lanes: dict[Lane, Ids] = field(default_factory=dict)
+    key_queues: dict[KeyName, Ids] = field(default_factory=dict)
+    """Executions that hold or await each concurrency key, in commit order. The first ones
+    hold it.
+    """
+    key_stragglers: dict[KeyName, dict[ExecutionId, None]] = field(default_factory=dict)
+    """Stragglers by concurrency key. Each counts against the key's concurrency limit."""
+    straggler_ends: DueTimes = field(default_factory=DueTimes)
+    """For stragglers without a node, the time at which no request can still be in flight."""
+    shares: dict[DeploymentName, Share] = field(default_factory=dict)
+    turn: int = 0
+    """Virtual time of the last scheduled process, so that idle processes cannot save up turns."""
+    parked: Ids = field(default_factory=OrderedDict)
+    waits: DueTimes = field(default_factory=DueTimes)
+    deadlines: DueTimes = field(default_factory=DueTimes)
+    holds: DueTimes = field(default_factory=DueTimes)
+    """Executions that wait for a specific node (failover `hold`), by the end of the hold."""
+    expiries: DueTimes = field(default_factory=DueTimes)  # executions that have not started
+    key_tables: dict[TableName, KeyTable] = field(default_factory=dict)
+    claims: dict[str, Claim] = field(default_factory=dict)
+    tables_bytes: dict[str, int] = field(default_factory=dict)
+    claim_ends: list[tuple[int, str]] = field(default_factory=list)
+    subscribers: dict[DeploymentName, tuple[DeploymentName, ...]] = field(default_factory=dict)
+    """Subscribers of each process, as computed by `subscriptions.build_index`."""
+    item_queues: dict[QueueName, ItemQueue] = field(default_factory=dict)
+    items_bytes: dict[str, int] = field(default_factory=dict)
+    """Total size of all queues, by environment."""
+    baselines: dict[tuple[str, ProcessName, str], StoredSet] = field(default_factory=dict)
+    """The last complete set of documents, by environment, process and step."""
+    collections: dict[QueueName, Collection] = field(default_factory=dict)
+    collection_ends: list[tuple[int, QueueName]] = field(default_factory=list)
+    """Sorted timeouts of the collections."""
+    resolved_letters: OrderedDict[LetterId, None] = field(default_factory=OrderedDict)
+    """Resolved dead letters, in order of resolution."""
+    windows: dict[int, Ids] = field(default_factory=dict)
+    """Finished executions by the deduplication window of their version, in completion order."""

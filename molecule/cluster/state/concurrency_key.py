@@ -1,0 +1,60 @@
+"""Replicated records of concurrency keys that are blocked by dead letters or stragglers.
+
+`run_queues.py` decides which execution gets a key next. `stragglers.py` decides how long a key
+stays blocked after its execution has finished.
+"""
+
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from molecule.model.naming.ids import ExecutionId, NodeId, ProcessName, Token
+
+
+class KeyName(NamedTuple):
+    """A concurrency key, scoped to an environment and a process."""
+
+    environment: str
+    process: ProcessName
+    key: str
+
+
+class HeldFor(NamedTuple):
+    """A finished execution whose open dead letters block its concurrency key."""
+
+    execution: ExecutionId
+    dead_letters: int
+    key_serial: int
+    """The execution's position in the key's queue, which redrives of its dead letters inherit; 0 if
+    unknown.
+    """
+
+
+@dataclass(frozen=True, slots=True)
+class KeyHold:
+    """A concurrency key blocked by open dead letters; `execution` is the first that left any."""
+
+    execution: ExecutionId
+    dead_letters: int
+    held_at_ms: int
+    held_for: tuple[HeldFor, ...] = ()
+    """The blocking executions in the order they finished; empty under older rules versions."""
+
+    @property
+    def key_serial(self) -> int:
+        """The earliest reserved queue position; executions after it must wait."""
+        return min((blocker.key_serial for blocker in self.held_for), default=0)
+
+
+@dataclass(frozen=True, slots=True)
+class Straggler:
+    """A finished execution whose last owner or last request may still be running."""
+
+    execution: ExecutionId
+    key: KeyName
+    token: Token
+    """Fencing token of the last assignment."""
+    node: NodeId
+    """The node that has not yet confirmed that it stopped; empty if only `until_ms` is awaited."""
+    until_ms: int
+    """Cluster time at which the last in-doubt effect can no longer be in flight; 0 if none."""
+    ended_at_ms: int

@@ -1,0 +1,71 @@
+"""The replicated record of a connection: its policy and the state of its gate.
+
+A connection gate combines a circuit breaker, a rate limit and a concurrency limit.
+"""
+
+from dataclasses import dataclass, field
+
+from molecule.model.naming.ids import ExecutionId, ProcessName
+from molecule.model.settings.gate_policy import GatePolicy
+
+
+@dataclass(frozen=True, slots=True)
+class Override:
+    """An operator override: when it was set, by whom, why, and at which log index."""
+
+    at_ms: int
+    actor: str
+    reason: str
+    index: int
+
+
+@dataclass(slots=True)
+class Connection:
+    """A connection in an environment and its gate state. Only the state machine changes it."""
+
+    environment: str
+    policy: GatePolicy
+    failures: tuple[tuple[int, int], ...] = ()
+    """Failures within the circuit breaker's window, as (time, count)."""
+    opened_at_ms: int = 0
+    opened_index: int = 0
+    """Log index of the command that last opened the breaker, at `opened_at_ms`."""
+    open_until_ms: int = 0
+    """No calls are allowed before this time, and only calls with a pass after it. 0 if the breaker
+    is closed.
+    """
+    trips: int = 0
+    successes: int = 0
+    """Successful probe calls since the breaker opened."""
+    passes: dict[ExecutionId, int] = field(default_factory=dict)
+    """Executions that were admitted but have not called yet, with the time of admission."""
+    next_permit_us: int = 0
+    places: dict[str, int] = field(default_factory=dict)
+    """Occupied concurrency slots, each with the latest time its request can be in flight."""
+    levers: dict[str, Override] = field(default_factory=dict)
+    """Active operator overrides by name: `pause`, `trip` or `limit`."""
+    written: GatePolicy | None = None
+    """The configured policy, saved while a `limit` override replaces `policy`."""
+    waited_ms: int = 0
+    """Total time that executions have waited at this gate."""
+    waiting: list[tuple[int, ExecutionId]] = field(default_factory=list)
+    """Executions waiting at the gate, in acceptance order; rebuilt when a snapshot is loaded."""
+    waiting_by_process: dict[ProcessName, list[tuple[int, ExecutionId]]] = field(
+        default_factory=dict
+    )
+    """`waiting` grouped by process, so that a paused process does not hide the others."""
+
+    @property
+    def key(self) -> tuple[str, str]:
+        """The (environment, name) pair that identifies the connection in the cluster."""
+        return (self.environment, self.policy.connection)
+
+    @property
+    def is_blocked(self) -> bool:
+        """True while a `pause` or `trip` override blocks all calls."""
+        return "pause" in self.levers or "trip" in self.levers
+
+    @property
+    def is_overridden_or_open(self) -> bool:
+        """True while calls must check the gate even if the configuration sets no limits."""
+        return bool(self.levers) or self.open_until_ms > 0

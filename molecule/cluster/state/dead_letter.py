@@ -1,0 +1,37 @@
+"""The in-memory record of a dead letter; its document and error are stored in a row.
+
+`dead_letter_resolution.py` resolves and purges dead letters.
+"""
+
+from dataclasses import dataclass
+from typing import Final
+
+from molecule.cluster.state.execution import NO_PAYLOAD, PayloadSummary
+from molecule.model.naming.ids import Digest, ExecutionId
+
+NO_EXECUTION: Final = ExecutionId("")
+
+
+@dataclass(frozen=True, slots=True)
+class DeadLetterRecord:
+    """A dead letter that is resolved, or that is open and references stored documents."""
+
+    digests: tuple[Digest, ...] = ()
+    settled_at_ms: int = 0
+    settled_index: int = 0
+    """Log index of the command that resolved the dead letter; 0 while it is open."""
+    serial: int = 0
+    """Position in the order of resolution."""
+    execution: ExecutionId = NO_EXECUTION
+    """The execution created by the redrive; empty if the dead letter is open or discarded."""
+    body_digest: bytes = b""
+    """Fingerprint of the redrive request. A later request with a different body is rejected."""
+    actor: str = ""
+    reason: str = ""
+    edit: PayloadSummary = NO_PAYLOAD
+    """The edited document used for the redrive, if it differs from the one that failed."""
+
+    @property
+    def is_resolved(self) -> bool:
+        """True once the dead letter has been redriven or discarded."""
+        return self.settled_index > 0

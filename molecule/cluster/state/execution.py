@@ -1,0 +1,353 @@
+"""The replicated record of an execution: its metadata, progress and effects, without payloads.
+
+The tables and indexes are in `cluster_state.py`. `transitions.py` and the command handlers change
+these records.
+"""
+
+from dataclasses import dataclass, field
+from typing import Final, NamedTuple
+
+from molecule.model.effect import Effect
+from molecule.model.naming.ids import (
+    Digest,
+    EffectKey,
+    Epoch,
+    ExecutionId,
+    GroupId,
+    IdempotencyKey,
+    Incarnation,
+    NodeId,
+    ProcessName,
+    SignalId,
+    Token,
+    VersionId,
+)
+from molecule.model.runtime.execution_states import ExecutionState
+
+NO_NODE: Final = NodeId("")
+
+
+NO_GROUP: Final = GroupId("")
+
+
+NO_TOKEN: Final = Token(0)
+
+
+NO_INCARNATION: Final = Incarnation(0)
+
+
+NO_EPOCH: Final = Epoch(0)
+
+
+class PayloadSummary(NamedTuple):
+    """A summary of a payload: its size and the stored documents that it references."""
+
+    size_bytes: int
+    digests: tuple[Digest, ...] = ()
+
+
+NO_PAYLOAD: Final = PayloadSummary(0)
+
+
+@dataclass(frozen=True, slots=True)
+class Intent:
+    """An effect that was announced before it was sent, and what is known about its result.
+
+    `resolution` is empty while the result is unknown, `ask` if `verify` should be called again, and
+    `done`, `not_done` or `fail` once resolved. A resolved intent is stored until the next
+    checkpoint.
+    """
+
+    effect_key: EffectKey
+    step: str
+    document: str
+    effect: Effect
+    target: str
+    request_digest: str
+    request_size_bytes: int
+    verifiable: bool
+    token: Token
+    recorded_at_ms: int
+    deadline_at_ms: int
+    resolution: str = ""
+
+    @property
+    def is_open(self) -> bool:
+        """True while it is unknown whether the effect happened."""
+        return self.resolution in ("", "ask")
+
+    @property
+    def is_in_doubt(self) -> bool:
+        """True while it is unknown whether an effect of class `once` happened."""
+        return self.effect is Effect.ONCE and self.is_open
+
+
+@dataclass(frozen=True, slots=True)
+class WorkerCrash:
+    """A worker crash attributed to an execution, with the evidence shown to operators.
+
+    `alone` means the worker ran only this execution, so no other can have caused the crash. `step`
+    is the step that was running.
+    """
+
+    node: NodeId
+    worker: str
+    step: str
+    evidence: str
+    cause: str
+    memory_bytes: int
+    at_ms: int
+    alone: bool
+
+
+class AwaitedSignal(NamedTuple):
+    """The name and correlation of a signal that an execution waits for."""
+
+    name: str
+    correlation: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class Signal:
+    """A signal sent to an execution.
+
+    The payload is stored until `await` consumes it, and the id until the execution finishes.
+    `body_digest` distinguishes a repeat from a different signal with the same id.
+    """
+
+    id: SignalId
+    awaited: AwaitedSignal
+    body_digest: bytes
+    payload: PayloadSummary
+    arrived_at_ms: int
+    consumed: bool = False
+    choice: str = ""
+    """The chosen option if this is an approval decision; empty for a plain signal."""
+    actor: str = ""
+    """The actor who made the approval decision."""
+
+
+@dataclass(frozen=True, slots=True)
+class CachedResult:
+    """The cached result of a table write or claim, returned again if the command is repeated.
+
+    The result is stored until the owner has confirmed it and a checkpoint includes it.
+    """
+
+    answer: str
+    detail: str = ""
+    confirmed: bool = False
+
+
+class StoredSet(NamedTuple):
+    """A reference to a complete set of documents in the document store."""
+
+    digest: Digest
+    size_bytes: int
+
+
+class SetComparison(NamedTuple):
+    """The set that an execution submitted at a step, and the baseline it is compared with."""
+
+    submitted: StoredSet
+    before: StoredSet | None
+
+
+@dataclass(slots=True)
+class Progress:
+    """The state an execution gains once assigned; most pending executions have none."""
+
+    sequence: int = 0
+    position: PayloadSummary = NO_PAYLOAD
+    intents: dict[EffectKey, Intent] = field(default_factory=dict)
+    steps: int = 0
+    dead_letters: int = 0
+    documents_failed: int = 0
+    crashes: int = 0
+    """Crashes of workers that ran only this execution. Only these count against the crash
+    budget.
+    """
+    is_marked: bool = False
+    """True if a worker died during one of its steps; each attempt then gets a dedicated worker."""
+    last_death: WorkerCrash | None = None
+    once_begun: bool = False
+    """True once a `once` effect has started; the execution is then never restarted from the top."""
+    wait_number: int = 0
+    wait_until_ms: int = 0
+    """Cluster time at which WAITING ends; 0 if only a signal or the leader ends it."""
+    awaited: tuple[AwaitedSignal, ...] = ()
+    """Signals that end the WAITING state."""
+    signals: dict[SignalId, Signal] = field(default_factory=dict)
+    answers: dict[EffectKey, CachedResult] = field(default_factory=dict)
+    claims: dict[str, int] = field(default_factory=dict)
+    """Claimed keys, each with how long the claim stays valid after the execution completes."""
+    items: dict[int, str] = field(default_factory=dict)
+    """Queue items taken by the execution: item serial -> queue name."""
+    compared: dict[str, SetComparison] = field(default_factory=dict)
+    """Compared sets by step; they become the baselines when the execution completes."""
+    held_for: NodeId = NO_NODE
+    """With failover `hold`, the node that the execution waits for and must run on."""
+    held_until_ms: int = 0
+    """Cluster time from which the execution may run on any node."""
+    key_serial: int = 0
+    """Position in the concurrency key's queue after rejoining it; 0 means the acceptance order."""
+    undo: str = ""
+    """Compensation status: `registered` if a failure requires it, `running` while in progress."""
+    cancelled: str = ""
+    """The cancellation reason. The execution ends as CANCELLED once compensation finishes."""
+    cancelled_token: Token = NO_TOKEN
+    """Fencing token of the owner at the time of cancellation, which must return the execution."""
+    answered: bool = False
+    """True once the HTTP caller's response is stored, even if steps remain."""
+    lost_with: str = ""
+    """Id of the failover report of the last owner, until the next attempt reports a step."""
+    gate: str = ""
+    """The connection at whose gate the execution waits or holds an unused pass."""
+    assume: str = ""
+    """What to assume about `once` effects that may have happened before a restore."""
+    is_unheard: bool = False
+    """True if an owner may have sent requests after its last checkpoint; see
+    `unrecorded_requests.py`.
+    """
+    parts_begun: int = 0
+    parts_open: tuple[int, ...] = ()
+    """Numbers of the unfinished child executions; see `child_executions.py`."""
+
+
+@dataclass(slots=True)
+class Execution:
+    """An accepted execution that has not finished. Only the state machine changes it."""
+
+    id: ExecutionId
+    environment: str
+    process: ProcessName
+    version: VersionId
+    idempotency_key: IdempotencyKey
+    body_digest: bytes
+    concurrency_key: str
+    group: GroupId
+    origin: str
+    actor: str
+    track: tuple[tuple[str, str], ...]
+    input: PayloadSummary
+    priority: int
+    accepted_at_ms: int
+    deadline_at_ms: int
+    """Cluster time after which the execution times out; 0 means never."""
+    accepted_serial: int
+    """Commit order, which is also the order in which concurrency keys are granted."""
+
+    expires_at_ms: int = 0
+    """Cluster time after which the execution may no longer start; 0 means no expiry."""
+    begins_at: str = ""
+    """The step that receives the input; empty for the first step."""
+    state: ExecutionState = ExecutionState.PENDING
+    ready_serial: int = 0
+    """Position in its lane while assignable; 0 if blocked by its concurrency key or not pending."""
+    node: NodeId = NO_NODE
+    incarnation: Incarnation = NO_INCARNATION
+    token: Token = NO_TOKEN
+    """Fencing token of the current or last assignment."""
+    token_ended: Token = NO_TOKEN
+    """Fencing token of the last attempt ended by its owner, used to recognise a repeated report."""
+    attempts: int = 0
+    changed_at_ms: int = 0
+    started_at_ms: int = 0
+    timeline_rows: int = 0
+    reason: str = ""
+    depth: int = 0
+    """Length of the chain of executions that led to this one; 0 for an external submission."""
+    callers: tuple[ExecutionId, ...] = ()
+    """Executions that wait for this one to finish."""
+    is_late: bool = False
+    """True once a breach of the process deadline has been reported."""
+    trace: bytes = b""
+    """The packed trace context of the parent span; see `model/encoding/trace_context.py`."""
+    progress: Progress | None = None
+
+    @property
+    def intents(self) -> dict[EffectKey, Intent]:
+        """Effects started since the last checkpoint. Read-only."""
+        return self.progress.intents if self.progress is not None else {}
+
+    @property
+    def sequence(self) -> int:
+        """Number of the last checkpoint; 0 if there is none."""
+        return self.progress.sequence if self.progress is not None else 0
+
+    @property
+    def key_serial(self) -> int:
+        """Position of the execution in the queue of its concurrency key."""
+        rejoined_serial = self.progress.key_serial if self.progress is not None else 0
+        return rejoined_serial or self.accepted_serial
+
+    @property
+    def signals(self) -> dict[SignalId, Signal]:
+        """Signals received, in order of arrival. Read-only."""
+        return self.progress.signals if self.progress is not None else {}
+
+    @property
+    def answers(self) -> dict[EffectKey, CachedResult]:
+        """Cached results of writes and claims that may be requested again. Read-only."""
+        return self.progress.answers if self.progress is not None else {}
+
+    @property
+    def undo(self) -> str:
+        """Compensation status; if set, compensation must run before the execution can fail."""
+        return self.progress.undo if self.progress is not None else ""
+
+    @property
+    def is_cancelled(self) -> bool:
+        """True if the execution was cancelled and only compensation remains."""
+        return self.progress is not None and bool(self.progress.cancelled)
+
+    @property
+    def is_cancel_pending(self) -> bool:
+        """True while the current owner does not know that the execution was cancelled."""
+        return self.progress is not None and 0 < self.token == self.progress.cancelled_token
+
+    @property
+    def wait_until_ms(self) -> int:
+        """Cluster time at which WAITING ends; 0 if the wait has no time limit."""
+        return self.progress.wait_until_ms if self.progress is not None else 0
+
+    @property
+    def is_isolated(self) -> bool:
+        """True if a worker died running the execution, so attempts get a dedicated worker."""
+        return self.progress is not None and self.progress.is_marked
+
+    @property
+    def held_for(self) -> NodeId:
+        """The only node allowed to run the execution (failover `hold`); empty for any node."""
+        return self.progress.held_for if self.progress is not None else NO_NODE
+
+
+class EndedExecution(NamedTuple):
+    """The record of a finished execution, stored while its idempotency key is remembered.
+
+    `window_ms` is the deduplication window of its version; 0 means the cluster default.
+    """
+
+    id: ExecutionId
+    state: ExecutionState
+    environment: str
+    process: ProcessName
+    window_ms: int
+    idempotency_key: IdempotencyKey
+    body_digest: bytes
+    token: Token
+    token_ended: Token
+    ended_at_ms: int
+    """When the execution finished, or when `dedup_window.renew` last extended its window."""
+    serial: int
+    late_words: int = 0
+    """Number of stale commands recorded in the timeline; limited so that it cannot grow forever."""
+    signals: tuple[bytes, ...] = ()
+    """Fingerprints of the signals received, so that a repeated signal gets the same result."""
+
+
+def ensure_progress(execution: Execution) -> Progress:
+    """Return the progress record of an execution, creating it if necessary."""
+    if execution.progress is None:
+        execution.progress = Progress()
+    return execution.progress

@@ -1,0 +1,118 @@
+"""Replicated records of restores, backups and the log archive.
+
+Each restore starts a new generation of the cluster. `restore_commands.py` changes these records. A
+cluster that was never restored has the default values.
+"""
+
+from dataclasses import asdict, dataclass
+from typing import Final
+
+from molecule.wire.v1 import state_pb2
+
+
+@dataclass(frozen=True, slots=True)
+class Generation:
+    """The period since a restore. `number` is its start time and exceeds all earlier numbers."""
+
+    number: int = 0
+    cause: str = ""
+    from_ms: int = 0
+    """Cluster time of the last entry before the restore; anything later is unknown."""
+    from_index: int = 0
+
+
+@dataclass(frozen=True, slots=True)
+class RestoreHold:
+    """The hold that a restore puts on a deployment until an operator releases it."""
+
+    from_ms: int
+    serial: int
+    """Executions with an acceptance serial up to this one belong to the previous generation."""
+    trigger_only: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Backup:
+    """The most recent complete backup."""
+
+    node: str = ""
+    name: str = ""
+    index: int = 0
+    size_bytes: int = 0
+    made_at_ms: int = 0
+    verified_at_ms: int = 0
+
+
+@dataclass(frozen=True, slots=True)
+class ArchivedRange:
+    """The gap-free range of the log that is archived next to the backups.
+
+    A backup taken at `since_index` or later can be rolled forward up to `index`.
+    """
+
+    since_index: int = 0
+    index: int = 0
+    through_ms: int = 0
+    """Cluster time of the entry at `index`."""
+
+
+FIRST_GENERATION: Final = Generation()
+NO_BACKUP: Final = Backup()
+NOT_ARCHIVED: Final = ArchivedRange()
+
+
+def generation_row(generation: Generation) -> state_pb2.GenerationRow | None:
+    """Encode a generation; return None if the cluster was never restored.
+
+    The rows of such a cluster are then identical to those of earlier releases.
+    """
+    return state_pb2.GenerationRow(**asdict(generation)) if generation.number else None
+
+
+def generation_from_row(row: state_pb2.HeaderRow) -> Generation:
+    """Decode the generation from the header row."""
+    generation = row.generation
+    return Generation(
+        generation.number, generation.cause, generation.from_ms, generation.from_index
+    )
+
+
+def backup_row(backup: Backup) -> state_pb2.BackupRow | None:
+    """Encode the latest backup; return None if there is none."""
+    return state_pb2.BackupRow(**asdict(backup)) if backup.name else None
+
+
+def backup_from_row(row: state_pb2.HeaderRow) -> Backup:
+    """Decode the latest backup from the header row."""
+    backup = row.backup
+    return Backup(
+        backup.node,
+        backup.name,
+        backup.index,
+        backup.size_bytes,
+        backup.made_at_ms,
+        backup.verified_at_ms,
+    )
+
+
+def archived_row(archived: ArchivedRange) -> state_pb2.ArchivedRow | None:
+    """Encode the archived range; return None if the log is not archived."""
+    return state_pb2.ArchivedRow(**asdict(archived)) if archived.index else None
+
+
+def archived_from_row(row: state_pb2.HeaderRow) -> ArchivedRange:
+    """Decode the archived range from the header row."""
+    archived = row.archived
+    return ArchivedRange(archived.since_index, archived.index, archived.through_ms)
+
+
+def hold_row(held: RestoreHold | None) -> state_pb2.HeldRow | None:
+    """Encode a restore hold; return None if there is none."""
+    return state_pb2.HeldRow(**asdict(held)) if held is not None else None
+
+
+def hold_from_row(row: state_pb2.DeploymentRow) -> RestoreHold | None:
+    """Decode the restore hold from a deployment row, if it has one."""
+    if not row.HasField("held"):
+        return None
+    return RestoreHold(row.held.from_ms, row.held.serial, row.held.trigger_only)

@@ -1,0 +1,54 @@
+"""In-memory key tables and key claims, which are small rows with a total size limit.
+
+`table_changes.py` and `key_claims.py` change them.
+
+Invariant: the indexes of a table match its rows.
+"""
+
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from molecule.model.naming.ids import ExecutionId
+
+
+class TableName(NamedTuple):
+    """The name of a key table, scoped to an environment."""
+
+    environment: str
+    table: str
+
+
+@dataclass(frozen=True, slots=True)
+class KeyRow:
+    """A table row: its value as JSON with sorted keys, and its secondary unique keys."""
+
+    value: str
+    unique: tuple[tuple[str, str], ...] = ()
+    changed_at_ms: int = 0
+
+    def size_bytes(self, key: str) -> int:
+        """Return the size counted against the table limits when stored under `key`."""
+        texts = (key, self.value, *(part for pair in self.unique for part in pair))
+        return sum(len(text.encode()) for text in texts)
+
+
+@dataclass(slots=True)
+class KeyTable:
+    """The rows of one table, by key. Only the state machine changes it."""
+
+    rows: dict[str, KeyRow] = field(default_factory=dict)
+    unique_index: dict[tuple[str, str], str] = field(default_factory=dict)
+    """Secondary index: (unique key name, value) -> row key."""
+
+
+@dataclass(frozen=True, slots=True)
+class Claim:
+    """A key claimed by an effect of an execution, so that no other does the same work."""
+
+    effect: bytes
+    """Fingerprint of the effect key; the same in every attempt and redrive."""
+    execution: ExecutionId
+    until_ms: int = 0
+    """Cluster time at which the claim expires; 0 while its execution is unfinished."""
+    others: tuple[ExecutionId, ...] = ()
+    """Other unfinished retries of the same execution that share the claim."""

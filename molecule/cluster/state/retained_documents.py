@@ -1,0 +1,31 @@
+"""Reference counts of stored documents, and the finished executions that still use them."""
+
+from dataclasses import dataclass
+
+from molecule.model.naming.ids import Digest, ExecutionId, ProcessName
+from molecule.model.runtime.retention_classes import RetentionClass
+
+
+@dataclass(slots=True)
+class DocumentUse:
+    """The reference count of a stored document. Only the state machine changes it."""
+
+    count: int
+    size_bytes: int
+    since_index: int = 0
+    """Log index since which the document has been referenced continuously; 0 if that predates this
+    field.
+    """
+
+
+@dataclass(frozen=True, slots=True)
+class RetainedExecution:
+    """A finished execution that references stored documents until they are purged."""
+
+    id: ExecutionId
+    retention_class: RetentionClass
+    ended_at_ms: int
+    serial: int
+    digests: tuple[Digest, ...]
+    owner: tuple[str, ProcessName] | None = None
+    """The environment and process whose own retention cutoff also applies."""

@@ -1,0 +1,1 @@
+"""Read-only JSON views of the state."""

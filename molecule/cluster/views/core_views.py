@@ -1,0 +1,347 @@
+"""Build JSON views of executions, nodes and deployments for the API, CLI and history rows.
+
+Callers add information that is not in the state, such as the current Raft leader and the age of the
+data.
+
+Invariant: an execution has the same view while it is live and in history.
+"""
+
+from collections import Counter
+from collections.abc import Mapping
+from dataclasses import asdict
+from operator import attrgetter
+from typing import Any
+
+from molecule.cluster.rules import feature_gates, listener_routes, run_queues
+from molecule.cluster.state.cluster_state import ClusterState, Deployment, Group, Node
+from molecule.cluster.state.execution import EndedExecution, Execution, Intent
+from molecule.cluster.state.failover_report import FailoverReport
+from molecule.cluster.views import override_views
+from molecule.model.encoding import trace_context
+from molecule.model.naming import approval_ids, dispatch_signals, part_ids
+from molecule.model.runtime.execution_states import ACTIVE, PARKED, ExecutionState
+
+
+def execution_view(state: ClusterState, execution: Execution) -> dict[str, Any]:
+    """Return everything that the state knows about a live execution."""
+    progress = execution.progress
+    trace_parent = trace_context.unpack(execution.trace)
+    view: dict[str, Any] = {
+        "id": execution.id,
+        "durability": "durable",
+        "state": execution.state.value,
+        "reason": execution.reason,
+        "step": "",
+        "error": "",
+        "error_code": "",
+        "environment": execution.environment,
+        "process": execution.process,
+        "version": execution.version,
+        "idempotency_key": execution.idempotency_key,
+        "concurrency_key": execution.concurrency_key,
+        "track": dict(execution.track),
+        "group": execution.group,
+        "origin": execution.origin or execution.id,
+        "actor": execution.actor,
+        "priority": execution.priority,
+        "node": execution.node,
+        "token": execution.token,
+        "attempts": execution.attempts,
+        "accepted_at_ms": execution.accepted_at_ms,
+        "started_at_ms": execution.started_at_ms,
+        "changed_at_ms": execution.changed_at_ms,
+        "deadline_at_ms": execution.deadline_at_ms,
+        "expires_at_ms": execution.expires_at_ms,
+        "begins_at": execution.begins_at,
+        "traceparent": trace_parent.header if trace_parent is not None else "",
+        "assume": progress.assume if progress else "",
+        "part_of": part_ids.parent_of(execution.id) or "",
+        "parts_begun": progress.parts_begun if progress else 0,
+        "input_size_bytes": execution.input.size_bytes,
+        "sequence": execution.sequence,
+        "position_size_bytes": progress.position.size_bytes if progress else 0,
+        "steps": progress.steps if progress else 0,
+        "dead_letters": progress.dead_letters if progress else 0,
+        "documents_failed": progress.documents_failed if progress else 0,
+        "crashes": progress.crashes if progress else 0,
+        "runs_alone": execution.is_isolated,
+        "last_death": asdict(progress.last_death) if progress and progress.last_death else None,
+        "held_for": execution.held_for,
+        "held_until_ms": progress.held_until_ms if progress else 0,
+        "doubts": in_doubt_effects(state, execution),
+    }
+    if execution.state is ExecutionState.WAITING:
+        view.update(_wait_view(execution))
+    if execution.state is ExecutionState.PENDING:
+        view["blocked_by_key"] = not execution.ready_serial
+        if run_queues.is_paused(state, execution.environment, execution.process):
+            view["reason"] = "paused"
+    return view
+
+
+def _wait_view(execution: Execution) -> dict[str, Any]:
+    """Return what ends an execution's wait: a time, signals, approvals or other executions."""
+    awaited = execution.progress.awaited if execution.progress is not None else ()
+    return {
+        "wait_until_ms": execution.wait_until_ms,
+        "awaited": [
+            {
+                "signal": signal.name,
+                "correlation": signal.correlation,
+                "callback": f"/api/v1/executions/{execution.id}/signals/{signal.name}",
+            }
+            for signal in awaited
+            if not approval_ids.step_for_signal(signal.name)
+            and not dispatch_signals.completed_execution(signal.name)
+        ],
+        "approvals": [
+            approval_ids.make_approval_id(execution.id, signal.correlation)
+            for signal in awaited
+            if approval_ids.step_for_signal(signal.name)
+        ],
+        "waits_for": [
+            ended
+            for signal in awaited
+            if (ended := dispatch_signals.completed_execution(signal.name))
+        ],
+    }
+
+
+def in_doubt_effects(state: ClusterState, execution: Execution) -> list[dict[str, Any]]:
+    """Return the in-doubt effects, each with the earliest time it may be declared not done."""
+    return [
+        {
+            **_intent_view(intent),
+            "answer_not_before_ms": intent.deadline_at_ms + state.lease_hold_ms,
+        }
+        for intent in execution.intents.values()
+        if intent.is_in_doubt
+    ]
+
+
+def _intent_view(intent: Intent) -> dict[str, Any]:
+    return {
+        "effect_key": intent.effect_key,
+        "step": intent.step,
+        "document": intent.document,
+        "target": intent.target,
+        "request_digest": intent.request_digest,
+        "verifiable": intent.verifiable,
+        "token": intent.token,
+        "sent_after_ms": intent.recorded_at_ms,
+        "deadline_at_ms": intent.deadline_at_ms,
+        "resolution": intent.resolution,
+    }
+
+
+def ended_view(ended: EndedExecution) -> dict[str, Any]:
+    """Return what the state still knows about a finished execution; history has the rest."""
+    return {
+        "id": ended.id,
+        "state": ended.state.value,
+        "token": ended.token,
+        "ended_at_ms": ended.ended_at_ms,
+    }
+
+
+def is_drained(state: ClusterState, node: Node) -> bool:
+    """Return whether a draining node has no executions or triggers left."""
+    has_trigger = any(trigger.node == node.id for trigger in state.triggers.values())
+    return node.is_draining and not node.held and not has_trigger
+
+
+def node_view(state: ClusterState, node: Node) -> dict[str, Any]:
+    """Return the registration and current load of a node."""
+    return {
+        "id": node.id,
+        "incarnation": node.incarnation,
+        "up": node.is_up,
+        "draining": node.is_draining,
+        "drained": is_drained(state, node),
+        "drain_at_ms": node.drain_at_ms,
+        "drain_until_ms": node.drain_until_ms,
+        "drain_actor": node.drain_actor,
+        "leader": node.id == state.leader,
+        "voter": node.voter,
+        "signs": node.signs,
+        "labels": dict(node.labels),
+        "zone": node.zone,
+        "slots": node.slots,
+        "held": len(node.held),
+        "triggers": sum(trigger.node == node.id for trigger in state.triggers.values()),
+        "rpc_address": node.rpc_address,
+        "http_address": node.http_address,
+        "software": feature_gates.version_of(node.software),
+        "registered_at_ms": node.registered_at_ms,
+        "lost_at_ms": node.lost_at_ms,
+        "lost_reason": node.lost_reason,
+    }
+
+
+def list_nodes(state: ClusterState) -> list[dict[str, Any]]:
+    """Return all nodes, sorted by name."""
+    return [node_view(state, state.nodes[name]) for name in sorted(state.nodes)]
+
+
+def status(state: ClusterState) -> dict[str, Any]:
+    """Return summary counts for the cluster."""
+    return {
+        "index": state.index,
+        "time_ms": state.time_ms,
+        "epoch": state.epoch,
+        "leader": state.leader,
+        "rules_version": state.rules_version,
+        "nodes": len(state.nodes),
+        "nodes_up": sum(node.is_up for node in state.nodes.values()),
+        "executions": {name.value: count for name, count in state.counts.items()},
+        "conservation": conservation(state),
+        "totals": dict(state.totals),
+        "documents": len(state.documents),
+        "groups": len(state.groups),
+    }
+
+
+def conservation(state: ClusterState) -> dict[str, int]:
+    """Return both sides of `accepted = completed + failed + cancelled + active + parked`.
+
+    The totals are maintained by state transitions; active and parked are recounted from the table.
+    """
+    # Count in one pass of C code, because this runs on the event loop and the backlog may be large.
+    states = Counter(map(attrgetter("state"), state.executions.values()))
+    recounted = {
+        "active": sum(states[name] for name in ACTIVE),
+        "parked": sum(states[name] for name in PARKED),
+    }
+    return {
+        "accepted": state.totals["accepted"],
+        "completed": state.counts[ExecutionState.COMPLETED],
+        "failed": state.counts[ExecutionState.FAILED],
+        "cancelled": state.counts[ExecutionState.CANCELLED],
+        **recounted,
+    }
+
+
+def conservation_gap(sides: Mapping[str, int]) -> int:
+    """Return the number of executions that are unaccounted for; 0 in a consistent state."""
+    return sides["accepted"] - sum(count for name, count in sides.items() if name != "accepted")
+
+
+def list_deployments(state: ClusterState) -> list[dict[str, Any]]:
+    """Return each deployment with its active version and the node that runs its trigger."""
+    views = []
+    for name in sorted(state.deployments):
+        deployment = state.deployments[name]
+        version = state.versions[deployment.process, deployment.version]
+        trigger = state.triggers.get(name)
+        views.append(
+            {
+                "environment": deployment.environment,
+                "process": deployment.process,
+                "version": deployment.version,
+                "activated_at_ms": deployment.activated_at_ms,
+                "actor": deployment.actor,
+                "replaced": deployment.replaced,
+                "former": [asdict(entry) for entry in deployment.former],
+                "has_trigger": version.has_trigger or version.listener is not None,
+                "trigger_on": deployment.trigger_on,
+                "listener": listener_routes.address(deployment.environment, version.listener),
+                "trigger_node": trigger.node if trigger else "",
+                "trigger_token": trigger.token if trigger else 0,
+                **override_views.trigger_pause_view(
+                    state, deployment.environment, deployment.process
+                ),
+                **override_views.log_level_view(state, deployment.environment, deployment.process),
+                "failover": version.failover,
+                "timeout_ms": version.timeout_ms,
+                "priority": version.priority,
+                "share": version.share,
+                "overlap": version.overlap,
+                "durability": version.durability,
+                "deadline_breaches": [entry._asdict() for entry in deployment.breaches],
+                **_pause_view(deployment),
+            }
+        )
+    return views
+
+
+def _pause_view(deployment: Deployment) -> dict[str, Any]:
+    pause = deployment.pause
+    return {
+        "paused": pause is not None,
+        "paused_at_ms": pause.at_ms if pause else 0,
+        "pause_mode": (pause.mode or "pause") if pause else "",
+        "paused_by": pause.actor if pause else "",
+        "pause_reason": pause.reason if pause else "",
+    }
+
+
+def list_held_keys(state: ClusterState) -> list[dict[str, Any]]:
+    """Return the concurrency keys blocked by dead letters, and how many executions await each."""
+    return [
+        {
+            "environment": key.environment,
+            "process": key.process,
+            "concurrency_key": key.key,
+            "execution": hold.execution,
+            "dead_letters": hold.dead_letters,
+            "held_at_ms": hold.held_at_ms,
+            "waiting": len(state.key_queues.get(key, ())),
+        }
+        for key, hold in sorted(state.key_holds.items())
+    ]
+
+
+def group_view(group: Group) -> dict[str, Any]:
+    """Return the progress of a trigger event."""
+    return {
+        "id": group.id,
+        "environment": group.environment,
+        "process": group.process,
+        "name": group.name,
+        "through": group.through,
+        "closed": group.closed,
+        "rejected": group.rejected,
+        "accepted": group.accepted,
+        "open": group.open,
+        "completed": group.completed,
+        "failed": group.failed,
+        "cancelled": group.cancelled,
+        "dead_letters": group.dead_letters,
+        "done": group.is_done,
+    }
+
+
+def failover_report_view(loss: FailoverReport) -> dict[str, Any]:
+    """Return a failover report: how a node loss was detected and what it affected."""
+    return {
+        "id": loss.id,
+        "node": loss.node,
+        "incarnation": loss.incarnation,
+        "reason": loss.reason,
+        "evidence": loss.evidence,
+        "silent_for_ms": loss.silent_for_ms,
+        "index": loss.index,
+        "at_ms": loss.at_ms,
+        "registered_at_ms": loss.registered_at_ms,
+        "epoch": loss.epoch,
+        "led": loss.led,
+        "without_leader_ms": loss.without_leader_ms,
+        "moved": loss.moved,
+        "effects_in_doubt": loss.doubts,
+        "steps_repeated": loss.repeated,
+        "late_words_refused": loss.late_words,
+        "executions": [
+            {
+                "execution": name,
+                "token": entry.token,
+                "became": entry.became,
+                "doubts": entry.doubts,
+            }
+            for name, entry in loss.executions.items()
+        ],
+    }
+
+
+def list_failover_reports(state: ClusterState) -> list[dict[str, Any]]:
+    """Return all stored failover reports, newest first."""
+    return [failover_report_view(loss) for loss in reversed(state.losses.values())]

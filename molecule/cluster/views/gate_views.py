@@ -1,0 +1,78 @@
+"""Build JSON views of connections: circuit breaker, limits, overrides and waiting executions."""
+
+from typing import Any, Final
+
+from molecule.cluster.rules import connection_gates, rate_limiter
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.connection import Connection
+
+_WAITING_LISTED_MAX: Final = 100
+"""Number of waiting executions to list, in the order they will be admitted."""
+
+
+def list_connections(state: ClusterState) -> list[dict[str, Any]]:
+    """Return every connection that a deployed process uses, by environment and name."""
+    return [connection_view(state, state.connections[key]) for key in sorted(state.connections)]
+
+
+def connection_view(state: ClusterState, gate: Connection) -> dict[str, Any]:
+    """Return the view of one connection; a breaker or limit that it lacks is None."""
+    waiting = [state.executions[execution_id] for _, execution_id in gate.waiting]
+    return {
+        "environment": gate.environment,
+        "connection": gate.policy.connection,
+        "breaker_state": connection_gates.breaker_state(gate, time_ms=state.time_ms),
+        "steered": ", ".join(gate.levers),
+        "levers": [
+            {
+                "lever": name,
+                "at_ms": override.at_ms,
+                "actor": override.actor,
+                "reason": override.reason,
+            }
+            for name, override in gate.levers.items()
+        ],
+        "breaker": _breaker_view(state, gate) if gate.policy.has_breaker else None,
+        "rate": _rate_view(state, gate) if gate.policy.has_rate else None,
+        "at_once": _concurrency_view(state, gate) if gate.policy.at_once else None,
+        "waiting": len(waiting),
+        "waiting_first": waiting[0].id if waiting else "",
+        "waiting_next": [execution.id for execution in waiting[:_WAITING_LISTED_MAX]],
+        "let_through": len(gate.passes),
+        "waited_ms": gate.waited_ms,
+    }
+
+
+def _breaker_view(state: ClusterState, gate: Connection) -> dict[str, Any]:
+    policy = gate.policy
+    since_ms = state.time_ms - policy.within_ms
+    recent = sum(count for at_ms, count in gate.failures if at_ms > since_ms)
+    return {
+        "failures": policy.failures,
+        "within_ms": policy.within_ms,
+        "open_ms": policy.open_ms,
+        "failures_now": recent,
+        "opened_at_ms": gate.opened_at_ms,
+        "open_until_ms": gate.open_until_ms,
+        "tried_with_success": gate.successes,
+        "opened_times": gate.trips,
+    }
+
+
+def _concurrency_view(state: ClusterState, gate: Connection) -> dict[str, Any]:
+    return {
+        "limit": gate.policy.at_once,
+        "under_way": connection_gates.in_flight(state, gate, time_ms=state.time_ms),
+    }
+
+
+def _rate_view(state: ClusterState, gate: Connection) -> dict[str, Any]:
+    policy = gate.policy
+    now_us = state.time_ms * 1_000
+    return {
+        "limit": policy.rate_limit,
+        "per_ms": policy.rate_per_ms,
+        "burst": policy.rate_burst,
+        "permit_ms": rate_limiter.permit_us(policy) // 1_000,
+        "booked_ms": max(0, gate.next_permit_us - now_us) // 1_000,
+    }

@@ -1,0 +1,53 @@
+"""Build JSON views of the work held after a restore, for the operator who must release it."""
+
+from typing import Any, Final
+
+from molecule.cluster.state.cluster_state import ClusterState, Deployment
+from molecule.cluster.state.execution import Execution
+from molecule.cluster.state.generation import RestoreHold
+
+_LISTED_MAX: Final = 1_000
+"""Maximum number of executions listed per process; the rest are only counted."""
+
+
+def list_held_processes(state: ClusterState) -> list[dict[str, Any]]:
+    """Return each held process with its pre-restore executions and its trigger status."""
+    by_process: dict[tuple[str, str], list[Execution]] = {}
+    for execution in state.executions.values():
+        by_process.setdefault((execution.environment, execution.process), []).append(execution)
+    return [
+        _process_view(state, deployment, deployment.held, by_process.get(name, []))
+        for name, deployment in sorted(state.deployments.items())
+        if deployment.held is not None
+    ]
+
+
+def _process_view(
+    state: ClusterState, deployment: Deployment, held: RestoreHold, executions: list[Execution]
+) -> dict[str, Any]:
+    former = [execution for execution in executions if execution.accepted_serial <= held.serial]
+    version = state.versions[deployment.process, deployment.version]
+    return {
+        "environment": deployment.environment,
+        "process": deployment.process,
+        "from_ms": held.from_ms,
+        "trigger_on": deployment.trigger_on and version.has_trigger,
+        "trigger_only": held.trigger_only,
+        "count": 0 if held.trigger_only else len(former),
+        "executions": []
+        if held.trigger_only
+        else [_execution_view(execution) for execution in former[:_LISTED_MAX]],
+    }
+
+
+def _execution_view(execution: Execution) -> dict[str, Any]:
+    """Return the view of a held execution; any work after its checkpoint may already be done."""
+    doubts = [intent for intent in execution.intents.values() if intent.is_in_doubt]
+    return {
+        "execution": execution.id,
+        "state": execution.state.value,
+        "accepted_at_ms": execution.accepted_at_ms,
+        "started_at_ms": execution.started_at_ms,
+        "checkpoint": execution.sequence,
+        "in_doubt": [{"step": doubt.step, "target": doubt.target} for doubt in doubts],
+    }

@@ -1,0 +1,24 @@
+"""Pack a list of documents into a single value, and unpack it again.
+
+An operation receives one document at a time. An operation declared with `per: list` receives a
+single document whose value is the whole packed list.
+"""
+
+from collections.abc import Iterable
+from typing import Any
+
+from molecule.model.document import Document
+from molecule.model.naming.ids import DocumentId
+
+
+def pack_documents(documents: Iterable[Document]) -> list[dict[str, Any]]:
+    """Return the values and properties of `documents` as one document value."""
+    return [{"value": document.value, "properties": document.properties} for document in documents]
+
+
+def unpack_documents(packed: Document) -> list[Document]:
+    """Return the documents packed in `packed`, each with a new ID."""
+    return [
+        Document(DocumentId(f"{packed.id}.{index}"), item["value"], properties=item["properties"])
+        for index, item in enumerate(packed.value)
+    ]

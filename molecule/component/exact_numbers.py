@@ -1,0 +1,68 @@
+"""Convert between document numbers and exact decimals.
+
+A document holds a number either as a JSON number or, if its exact digits matter, as a decimal
+string (such as "12.30" from SQL, or an integer above 2^53).
+
+Invariant: only `quotient` rounds.
+"""
+
+import re
+from collections.abc import Iterable
+from decimal import Context, Decimal, DecimalException, Inexact, InvalidOperation, Overflow
+from typing import Any, Final
+
+_DECIMAL_STRING: Final = re.compile(r"-?[0-9]{1,400}(?:\.[0-9]{1,400})?")
+_SAFE_INTEGER_MAX: Final = 2**53 - 1
+_EXACT: Final = Context(prec=2_000, traps=[Inexact, InvalidOperation, Overflow])
+"""Precise enough to add the largest and the smallest double-precision number exactly."""
+_ROUNDED: Final = Context(prec=28)
+
+
+def decimal_of(value: Any) -> Decimal | None:
+    """Return a number, or a decimal string such as `-12.30`, as a `Decimal`; otherwise None."""
+    match value:
+        case bool():
+            return None
+        case int():
+            return Decimal(value)
+        case float():
+            # `repr` gives the shortest digits for this float, which are the ones originally
+            # written.
+            return Decimal(repr(value))
+        case str() if _DECIMAL_STRING.fullmatch(value):
+            return Decimal(value)
+        case _:
+            return None
+
+
+def exact_sum(numbers: Iterable[Decimal]) -> Decimal:
+    """Return the exact sum. Raises `ValueError` if it exceeds the available precision."""
+    result = Decimal(0)
+    try:
+        for number in numbers:
+            result = _EXACT.add(result, number)
+    except DecimalException:
+        raise ValueError("the sum has too many digits to be computed exactly") from None
+    return result
+
+
+def quotient(number: Decimal, count: int, *, as_text: bool) -> int | float | str:
+    """Return `number / count` as a string of up to 28 digits, or as the nearest JSON number."""
+    result = _ROUNDED.divide(number, Decimal(count))
+    if as_text:
+        return format(result, "f")
+    return (
+        int(result) if result == int(result) and abs(result) <= _SAFE_INTEGER_MAX else float(result)
+    )
+
+
+def document_value(number: Decimal, *, as_text: bool) -> int | float | str:
+    """Return a JSON number if that is lossless and `as_text` is false; otherwise a string."""
+    if not as_text:
+        if number == number.to_integral_value(context=_EXACT):
+            integer = int(number)
+            return integer if abs(integer) <= _SAFE_INTEGER_MAX else str(integer)
+        nearest_float = float(number)
+        if Decimal(repr(nearest_float)) == number:
+            return nearest_float
+    return format(number, "f")

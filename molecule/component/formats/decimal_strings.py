@@ -1,0 +1,70 @@
+"""Parse and format decimal strings in files without floating-point rounding."""
+
+import re
+from decimal import Decimal
+from typing import Any, Final
+
+_DECIMAL: Final = re.compile(r"([+-]?)([0-9]+)(?:\.([0-9]+))?")
+_FLOAT_DIGITS_MAX: Final = 15
+"""Digits that a float represents reliably. Any further digits are rounding noise."""
+
+
+def normalize(text: str) -> str:
+    """Remove leading zeros, a plus sign and the sign of zero: `+007.50` becomes `7.50`.
+
+    Raises `ValueError` if `text` is not a number.
+    """
+    match = _DECIMAL.fullmatch(text)
+    if match is None:
+        raise ValueError(f"expected a number, got {text[:40]!r}")
+    sign, whole, fraction = match[1], match[2].lstrip("0") or "0", match[3] or ""
+    number = f"{whole}.{fraction}" if fraction else whole
+    return f"-{number}" if sign == "-" and number.strip("0.") else number
+
+
+def insert_implied_point(text: str, decimals: int) -> str:
+    """Insert the implied decimal point before the last `decimals` digits.
+
+    Raises `ValueError` if `text` is not a number or already has a decimal point.
+    """
+    number = normalize(text)
+    if not decimals:
+        return number
+    if "." in number:
+        raise ValueError(
+            f"expected digits without a decimal point because `decimals` is set, got {text[:40]!r}"
+        )
+    sign, digits = ("-", number[1:]) if number.startswith("-") else ("", number)
+    digits = digits.rjust(decimals + 1, "0")
+    return f"{sign}{digits[:-decimals]}.{digits[-decimals:]}"
+
+
+def remove_implied_point(number: str, decimals: int) -> str:
+    """Remove the decimal point, leaving exactly `decimals` implied decimal places.
+
+    Raises `ValueError` if the number has more decimal places.
+    """
+    if not decimals:
+        return number
+    whole, _, fraction = number.partition(".")
+    if len(fraction.rstrip("0")) > decimals:
+        raise ValueError(f"{number[:40]} has more than {decimals} decimal places; round it first")
+    return whole + fraction[:decimals].ljust(decimals, "0")
+
+
+def format_decimal(value: Any) -> str:
+    """Format a number or numeric string as a decimal string. Raises `ValueError` if inexact."""
+    if isinstance(value, str):
+        return normalize(value)
+    if isinstance(value, bool) or not isinstance(value, int | float):
+        # invalid data, not a programming error
+        raise ValueError(f"expected a number, got {str(value)[:40]!r}")  # noqa: TRY004
+    if isinstance(value, int):
+        return str(value)
+    number = Decimal(repr(value))
+    if not number.is_finite() or len(number.as_tuple().digits) > _FLOAT_DIGITS_MAX:
+        raise ValueError(
+            f"{value} has more than {_FLOAT_DIGITS_MAX} significant digits; round it first"
+        )
+    text = normalize(f"{number:f}")
+    return text.rstrip("0").rstrip(".") if "." in text else text

@@ -1,0 +1,92 @@
+"""The cluster clients and value types for queues, `collect` and `diff`."""
+
+from dataclasses import dataclass
+from typing import Any, Protocol
+
+from molecule.component.contract import Reply
+from molecule.model.document import Document
+from molecule.model.naming.ids import EffectKey
+
+
+@dataclass(frozen=True, slots=True)
+class QueuedItem:
+    """An item waiting in a queue, as seen by a trigger."""
+
+    serial: int
+    value: Any
+    key: str
+    put_at_ms: int
+
+
+@dataclass(frozen=True, slots=True)
+class TakenItems(Reply):
+    """The items that an execution took from a queue."""
+
+    is_older: bool = False
+    """True if a restore may have brought the items back, so they may have been processed
+    already.
+    """
+
+
+@dataclass(frozen=True, slots=True)
+class EndSubscription:
+    """A trigger's subscription to the executions of a process that end in one of `states`."""
+
+    process: str
+    states: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class CollectedDocument:
+    """A document added to a list that is collected across executions."""
+
+    document: Document
+    step: str
+    """The path of the `collect` step."""
+    key: str
+    """The grouping key. Documents with the same key go into the same list."""
+    count: int
+    """The number of documents that completes the list; 0 if unknown."""
+    is_last: bool
+    """True if this document completes the list."""
+    timeout_ms: int
+    """The time after its first document at which the list counts as complete."""
+
+
+class Queues(Protocol):
+    """The cluster client used by `queue.put` and `queue.get`.
+
+    Repeating a call with the same effect key applies it once and returns the same result. Methods
+    raise `StepError` if the cluster rejects the request.
+    """
+
+    async def put_item(
+        self, queue: str, value: str, *, key: str, delay_ms: int, effect_key: EffectKey
+    ) -> None:
+        """Append a JSON-encoded value to a queue. It becomes available after `delay_ms`."""
+        ...
+
+    async def take_items(
+        self, queue: str, *, count: int, tries: int, effect_key: EffectKey
+    ) -> TakenItems:
+        """Take up to `count` items. The result is empty if none are available now."""
+        ...
+
+
+class Collector(Protocol):
+    """The cluster client used by `collect`. It is idempotent in the same way as `Queues`."""
+
+    async def collect(self, added: CollectedDocument, *, effect_key: EffectKey) -> str:
+        """Add a document to its list. Return the execution that continues with it, if any yet."""
+        ...
+
+
+class Comparer(Protocol):
+    """The cluster client used by `diff`. It is idempotent in the same way as `Queues`."""
+
+    async def compare(self, step: str, new_set: bytes, *, effect_key: EffectKey) -> bytes:
+        """Return the step's previous set, or empty bytes if it has none.
+
+        `new_set` replaces the previous set when the execution completes.
+        """
+        ...

@@ -1,0 +1,118 @@
+"""Split a stored document into records, one batch at a time.
+
+Invariant: any worker that resumes from a cursor reads the same records, so a checkpoint only needs
+to store the cursor.
+"""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+from molecule.component.formats.records import BadRecord, ReadOptions, ReadResult, UnreadableInput
+from molecule.component.formats.resumable_reading import ChunksFrom, Mark, ResumableRecords
+from molecule.expression.expression import data_error
+from molecule.model.document import Document
+
+_BATCH_RECORDS: Final = 1_000
+_BATCH_BYTES: Final = 2 * 1024 * 1024
+"""The input bytes per batch. As documents they use about ten times as much memory."""
+
+
+@dataclass(frozen=True, slots=True)
+class Cursor:
+    """The progress of a split: the next record number and the mark to resume reading from."""
+
+    next: int = 0
+    mark: Mark = field(default_factory=Mark)
+
+
+START: Final = Cursor()
+
+
+@dataclass(frozen=True, slots=True)
+class BadPart:
+    """An unreadable record, as a document with its bytes. `reason` includes file and line."""
+
+    document: Document
+    reason: str
+
+
+@dataclass(frozen=True, slots=True)
+class Parts:
+    """A batch of records and the cursor for the next batch."""
+
+    documents: tuple[Document, ...]
+    bad: tuple[BadPart, ...]
+    cursor: Cursor
+    is_last: bool
+    """True if no more records can follow. False does not guarantee that any do."""
+
+
+def part_of(document: Document, number: int, value: Any) -> Document:
+    """Return the child document for record `number` of `document`."""
+    part = document.child(number, value)
+    kind = "text/plain" if isinstance(value, str) else "application/json"
+    return Document(part.id, value, kind, part.properties)
+
+
+class PartReader:
+    """Reads the records of one document, starting at a cursor. Not thread-safe."""
+
+    def __init__(
+        self, document: Document, options: ReadOptions, chunks: ChunksFrom, cursor: Cursor
+    ) -> None:
+        self.cursor = cursor
+        self._document = document
+        self._source = ResumableRecords(chunks, options, cursor.mark)
+        self._records = self._records_from(cursor.next)
+        self._read_error: UnreadableInput | None = None
+
+    def take(self, *, size: int, until: int = 0) -> Parts:
+        """Return the next batch: a multiple of `size` records, or all those before number `until`.
+
+        Raises `StepError` (data) when the rest of the input is unreadable.
+        """
+        documents: list[Document] = []
+        bad: list[BadPart] = []
+        taken_bytes, is_last = 0, True
+        try:
+            for record in () if self._read_error else self._records:
+                self.cursor = Cursor(record.number + 1, self._source.mark)
+                if isinstance(record, BadRecord):
+                    bad.append(self._bad_part(record))
+                else:
+                    documents.append(part_of(self._document, record.number, record.value))
+                    taken_bytes += record.size_bytes
+                is_enough = (
+                    len(documents) + len(bad) >= _BATCH_RECORDS or taken_bytes >= _BATCH_BYTES
+                )
+                if until == self.cursor.next if until else is_enough and not len(documents) % size:
+                    is_last = False
+                    break
+        except UnreadableInput as error:
+            self._read_error = error
+        if self._read_error is not None:
+            if not documents and not bad:
+                raise data_error(f"{self._name}: {self._read_error}", field="format") from None
+            is_last = False
+        return Parts(tuple(documents), tuple(bad), self.cursor, is_last)
+
+    @property
+    def _name(self) -> str:
+        return str(self._document.value.name)
+
+    def _records_from(self, number: int) -> Iterator[ReadResult]:
+        return (record for record in self._source if record.number >= number)
+
+    def _bad_part(self, record: BadRecord) -> BadPart:
+        excerpt = self._document.child(record.number, record.content)
+        excerpt = Document(
+            excerpt.id, excerpt.value, "application/octet-stream", excerpt.properties
+        )
+        return BadPart(excerpt, f"{self._name}:{record.place}: {record.reason}")
+
+
+def can_stream_split(steps: Sequence[Any], index: int) -> bool:
+    """Return True if the step can split as a stream and is directly followed by a `foreach`."""
+    following = steps[index + 1 : index + 2]
+    return steps[index].spec.streams and bool(following) and following[0].spec.per == "block:each"

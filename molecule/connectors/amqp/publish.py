@@ -1,0 +1,169 @@
+"""The `amqp.publish` operation, which sends one confirmed message per document."""
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+from molecule.component.config import Config
+from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.registry import operation
+from molecule.component.spec import Example, Field, Spec
+from molecule.connectors.amqp.connector import Amqp, Route
+from molecule.connectors.support import brokers
+from molecule.expression.expression import data_error
+from molecule.expression.names import Names
+from molecule.model.document import Document
+from molecule.model.effect import Effect
+
+_SHORT_BYTES_MAX: Final = 255
+"""The AMQP short string limit, which applies to routing keys and most properties."""
+_PRIORITY_MAX: Final = 255
+_STRING_PROPERTIES: Final = {
+    "message_type": "type",
+    "correlation_id": "correlation_id",
+    "reply_to": "reply_to",
+}
+"""Maps each field to the AMQP property that it sets."""
+
+
+@operation(
+    "amqp.publish",
+    Spec(
+        summary="Publish each document and wait for the broker's confirmation.",
+        fields={
+            "exchange": Field.template(
+                "Exchange to publish to. If empty, `routing_key` is a queue name.", default=""
+            ),
+            "routing_key": Field.template("Routing key of the message.", default=""),
+            **brokers.CONTENT,
+            "headers": Field.template(
+                "Message headers, as a map of names to strings, numbers or booleans.", default={}
+            ),
+            "message_type": Field.template("The `type` property of the message.", required=False),
+            "correlation_id": Field.template(
+                "ID that links the message to another, such as its request.", required=False
+            ),
+            "reply_to": Field.template("Queue that replies should be sent to.", required=False),
+            "priority": Field.integer(
+                "Message priority. Priority queues deliver higher values first.",
+                default=0,
+                maximum=_PRIORITY_MAX,
+            ),
+            "expires": Field.duration(
+                "How long the broker keeps the message if it is not consumed."
+            ),
+            "persistent": Field.boolean("Keep the message across broker restarts.", default=True),
+            "mandatory": Field.boolean("Fail if no queue receives the message.", default=True),
+        },
+        effect=None,
+        connection=True,
+        errors=(
+            "transient.definite: connection failure, or the broker is out of memory or "
+            "disk. transient.unknown: no confirmation, or a queue rejected the message "
+            "(it is full, or it lost its node and may have stored it). permanent: "
+            "unroutable message, exchange not found, or access denied."
+        ),
+        across_failover=(
+            "A message that may have been published is not resent. Its message ID is the "
+            "effect key, so if consumers deduplicate by ID, set `effect_key` and "
+            "`target_honours_key` to allow a retry."
+        ),
+        example=Example(
+            config="""
+                type: amqp.publish
+                connection: broker
+                exchange: orders
+                routing_key: new.${country}
+                headers: {source: shop}
+            """,
+            given=({"country": "at"},),
+            gives=(
+                (
+                    "publish to orders: new.at",
+                    {
+                        "exchange": "orders",
+                        "routing_key": "new.at",
+                        "content": b'{"country":"at"}',
+                        "headers": {"source": "shop"},
+                        "properties": {"content_type": "application/json"},
+                    },
+                ),
+            ),
+        ),
+    ),
+)
+class AmqpPublish:
+    """Publishes a message. Its effect is `once`, because the broker does not deduplicate."""
+
+    effect = Effect.ONCE
+    default_output = "keep"
+
+    def __init__(self, config: Config) -> None:
+        self._exchange = config.template("exchange")
+        self._key = config.template("routing_key")
+        self._content = brokers.Content(config)
+        self._headers = config.template("headers")
+        self._property_templates = {
+            name: config.optional_template(name) for name in _STRING_PROPERTIES
+        }
+        self._priority = config.integer("priority")
+        self._expires_s = config.duration_ms("expires") / 1000 if config.has("expires") else None
+        self._persistent = config.boolean("persistent")
+        self._mandatory = config.boolean("mandatory")
+
+    def prepare(self, document: Document, context: StepContext) -> Request:
+        """Build the request from the exchange, routing key, body, headers and properties."""
+        names = context.names
+        exchange = _check_short_string("exchange", self._exchange.text(document, names))
+        key = _check_short_string("routing_key", self._key.text(document, names))
+        properties = {"content_type": self._content.media_type}
+        for name, template in self._property_templates.items():
+            if template is not None:
+                properties[_STRING_PROPERTIES[name]] = _check_short_string(
+                    name, template.text(document, names)
+                )
+        return Request(
+            f"publish to {exchange}: {key}" if exchange else f"publish to the queue {key}",
+            {
+                "exchange": exchange,
+                "routing_key": key,
+                "content": self._content.write(document, names),
+                "headers": self._render_headers(document, names),
+                "properties": properties,
+            },
+        )
+
+    async def perform(self, client: Amqp, request: Request, call: CallContext) -> Reply:
+        """Publish and await confirmation. A persistent message in a durable queue is on disk."""
+        from aio_pika import DeliveryMode, Message
+
+        body = request.body
+        message = Message(
+            body["content"],
+            headers={**call.trace, **body["headers"]},
+            message_id=brokers.short_id(call.effect_key, bytes_max=_SHORT_BYTES_MAX),
+            priority=self._priority,
+            expiration=self._expires_s,
+            delivery_mode=DeliveryMode(1 + self._persistent),
+            **body["properties"],
+        )
+        route = Route(body["exchange"], body["routing_key"], self._mandatory)
+        await client.publish(message, route, call)
+        return Reply(detail=f"{request.target}: {len(body['content'])} bytes")
+
+    def _render_headers(self, document: Document, names: Names) -> Mapping[str, Any]:
+        headers = self._headers.value(document, names)
+        if not isinstance(headers, dict):
+            raise data_error("headers: must be a map of names to values", field="headers")
+        for name, value in headers.items():
+            # Integers beyond 2^53 are already strings.
+            if not isinstance(value, str | int | float):
+                message = f"headers.{name}: must be a string, a number or a boolean"
+                raise data_error(message, field="headers")
+            _check_short_string("headers", str(name))
+        return headers
+
+
+def _check_short_string(field: str, text: str) -> str:
+    if len(text.encode()) > _SHORT_BYTES_MAX:
+        raise data_error(f"{field}: longer than {_SHORT_BYTES_MAX} bytes", field=field)
+    return text

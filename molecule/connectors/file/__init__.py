@@ -1,0 +1,1 @@
+"""The `file` connector and its operations on local folders."""

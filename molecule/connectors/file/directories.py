@@ -1,0 +1,64 @@
+"""Directory helpers: rename without overwriting, and make directory entries durable."""
+
+import ctypes
+import errno
+import os
+from pathlib import Path
+from typing import Final
+
+_AT_FDCWD: Final = -100
+"""The kernel's marker for paths that are relative to the working directory."""
+_RENAME_NOREPLACE: Final = 1
+_UNSUPPORTED_ERRNOS: Final = frozenset({errno.EINVAL, errno.ENOSYS, errno.EOPNOTSUPP})
+
+
+def rename_no_replace(source: Path, target: Path) -> None:
+    """Rename a file, raising `FileExistsError` if the target exists. Free of races."""
+    if _try_renameat2(source, target):
+        return
+    # Between these two calls the file has both names. A retry must recognize that state.
+    os.link(source, target, follow_symlinks=False)
+    source.unlink()
+
+
+def _try_renameat2(source: Path, target: Path) -> bool:
+    """Rename atomically with `renameat2`; return False if it is unsupported, as on NFS."""
+    rename = getattr(ctypes.CDLL(None, use_errno=True), "renameat2", None)
+    if rename is None:
+        return False
+    names = (_AT_FDCWD, os.fsencode(source), _AT_FDCWD, os.fsencode(target))
+    if rename(*names, _RENAME_NOREPLACE) == 0:
+        return True
+    error_number = ctypes.get_errno()
+    if error_number in _UNSUPPORTED_ERRNOS:
+        return False
+    raise OSError(error_number, os.strerror(error_number))
+
+
+def make_root(root: Path) -> None:
+    """Create the root of a connection and any missing parents durably."""
+    missing = [folder for folder in (root, *root.parents) if not folder.exists()]
+    for folder in reversed(missing):
+        folder.mkdir(exist_ok=True)
+        sync_folder(folder.parent)
+
+
+def sync_parents(path: Path, root: Path) -> None:
+    """Sync each directory from the file's parent up to `root`.
+
+    An earlier attempt may have created any of them. The entry of `root` itself is synced when it is
+    created.
+    """
+    for folder in path.parents:
+        sync_folder(folder)
+        if folder == root:
+            return
+
+
+def sync_folder(folder: Path) -> None:
+    """Flush the added and removed entries of a directory to disk."""
+    handle = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        os.fsync(handle)
+    finally:
+        os.close(handle)

@@ -1,0 +1,200 @@
+"""The `file.move` operation, and the logic that it shares with FTP and SFTP.
+
+Before the move, a hash of the effect key is stored in an extended attribute of the file. A retry
+uses it to recognize the file that it already moved, and leaves any new file at the old path alone.
+"""
+
+import asyncio
+import contextlib
+import hashlib
+import os
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from molecule.component.config import Config
+from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.registry import operation
+from molecule.component.spec import Example, Field, Spec
+from molecule.connectors.file.connector import File, as_step_error, check_name, stat_regular_file
+from molecule.connectors.file.directories import (
+    make_root,
+    rename_no_replace,
+    sync_folder,
+    sync_parents,
+)
+from molecule.expression.expression import data_error
+from molecule.model.document import Document
+from molecule.model.effect import Effect, ErrorClass
+from molecule.model.errors import StepError
+from molecule.model.naming.ids import EffectKey
+
+_ATTRIBUTE: Final = "user.molecule.moved"
+
+
+@dataclass(frozen=True, slots=True)
+class _MovePlan:
+    """The resolved paths of a move, and how far an earlier attempt got."""
+
+    source: Path
+    target: Path
+    is_done: bool = False
+    has_both_names: bool = False
+    """An earlier attempt linked the file to its new name but did not remove the old one."""
+
+
+FIELDS: Final[Mapping[str, Field]] = {
+    "path": Field.template("Path of the file, relative to the connection root."),
+    "to": Field.template(
+        "Destination, relative to the connection root. End it with `/` to keep the file name."
+    ),
+    "if_exists": Field.choice(
+        "What to do if the destination already exists.", ("fail", "replace"), default="fail"
+    ),
+}
+
+
+class BaseMove:
+    """Base class of the local and remote move operations."""
+
+    effect = Effect.IDEMPOTENT
+    default_output = "keep"
+
+    def __init__(self, config: Config) -> None:
+        self._path = config.template("path")
+        self._to = config.template("to")
+        self.replaces = config.text("if_exists") == "replace"
+
+    def prepare(self, document: Document, context: StepContext) -> Request:
+        """Build the request from the source and destination paths."""
+        name = self._path.text(document, context.names)
+        to = self._to.text(document, context.names)
+        if to.endswith("/"):
+            to += name.rpartition("/")[2]
+        check_name(name)
+        check_name(to)
+        if to == name:
+            raise data_error(f"to: {name} is the same as the source path", field="to")
+        return Request(f"move {name} to {to}", {"path": name, "to": to})
+
+
+@operation(
+    "file.move",
+    Spec(
+        summary="Move a file for each document, atomically and only once.",
+        fields=FIELDS,
+        effect=None,
+        connection=True,
+        errors=(
+            "permanent: file not found, destination exists or is on another disk, access "
+            "denied, or a folder or link. data: path outside the root. "
+            "transient.definite: disk error."
+        ),
+        across_failover=(
+            "A completed move is recognized, even if a new file has the old name. If the "
+            "node cannot set extended attributes, or the file has left its destination, "
+            "the retry fails as not found."
+        ),
+        example=Example(
+            config="{type: file.move, connection: inbox, path: '${path}', to: done/}",
+            given=({"path": "orders/7.json"},),
+            gives=(
+                (
+                    "move orders/7.json to done/7.json",
+                    {"path": "orders/7.json", "to": "done/7.json"},
+                ),
+            ),
+        ),
+    ),
+)
+class FileMove(BaseMove):
+    """Renames a file atomically within one file system."""
+
+    async def perform(self, client: File, request: Request, call: CallContext) -> Reply:
+        """Move the file and make the rename durable."""
+        name, to = request.body["path"], request.body["to"]
+        try:
+            async with asyncio.timeout(call.timeout_s):
+                move = await asyncio.to_thread(
+                    self._plan, client, name, to=to, mark=_move_marker(call.effect_key)
+                )
+            call.before_send()
+            if not move.is_done:
+                # Run on the event loop, so that nothing can intervene between the fencing check and
+                # the rename.
+                self._execute(move, to)
+            await asyncio.to_thread(sync_parents, move.target, client.real_root)
+            await asyncio.to_thread(_sync_source_folder, move.source.parent)
+        except OSError as error:
+            raise as_step_error(error, name) from None
+        outcome = "already moved" if move.is_done else "moved"
+        return Reply(({"path": to},), f"{name}: {outcome}")
+
+    def _plan(self, client: File, name: str, *, to: str, mark: bytes) -> _MovePlan:
+        source, target = client.resolve_entry(name), client.resolve_entry(to)
+        source_status, target_status = (
+            stat_regular_file(source, name),
+            stat_regular_file(target, to),
+        )
+        is_same = (
+            source_status is not None
+            and target_status is not None
+            and os.path.samestat(source_status, target_status)
+        )
+        if target_status is not None and _read_marker(target) == mark:
+            return _MovePlan(source, target, is_done=not is_same, has_both_names=is_same)
+        if source_status is None:
+            raise not_found_error(name)
+        if target_status is not None and not is_same and not self.replaces:
+            raise already_exists_error(to)
+        make_root(client.real_root)
+        target.parent.mkdir(parents=True, exist_ok=True)
+        with contextlib.suppress(OSError):  # Not all file systems have extended attributes.
+            os.setxattr(source, _ATTRIBUTE, mark, follow_symlinks=False)
+        return _MovePlan(source, target, has_both_names=is_same)
+
+    def _execute(self, move: _MovePlan, to: str) -> None:
+        if move.has_both_names:
+            move.source.unlink(missing_ok=True)
+        elif self.replaces:
+            move.source.replace(move.target)
+        else:
+            try:
+                rename_no_replace(move.source, move.target)
+            except FileExistsError:
+                raise already_exists_error(to) from None
+
+
+def not_found_error(name: str) -> StepError:
+    """Return the error for a file that does not exist."""
+    return StepError(
+        f"{name}: no such file",
+        error_class=ErrorClass.PERMANENT,
+        error_code="not_found",
+    )
+
+
+def already_exists_error(to: str) -> StepError:
+    """Return the error for a destination that exists and must not be replaced."""
+    return StepError(
+        f"{to}: the destination already exists",
+        error_class=ErrorClass.PERMANENT,
+        error_code="exists",
+    )
+
+
+def _move_marker(key: EffectKey) -> bytes:
+    return hashlib.sha256(key.encode()).hexdigest().encode()
+
+
+def _read_marker(path: Path) -> bytes:
+    try:
+        return os.getxattr(path, _ATTRIBUTE, follow_symlinks=False)
+    except OSError:
+        return b""
+
+
+def _sync_source_folder(folder: Path) -> None:
+    with contextlib.suppress(FileNotFoundError):  # Another program removed the empty folder.
+        sync_folder(folder)

@@ -1,0 +1,1 @@
+"""The `http` connector and its request, pagination and download operations."""

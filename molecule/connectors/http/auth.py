@@ -1,0 +1,129 @@
+"""Authentication of `http` connections: the `auth` settings and client certificates."""
+
+import base64
+import os
+import ssl
+from collections.abc import Mapping
+from typing import Any, Final
+
+from molecule import kernel_calls
+from molecule.component.hmac_signatures import METHOD, PATH, Signature
+from molecule.component.listener_protocols import RawRequest
+from molecule.connectors.support import tls
+from molecule.model.errors import InvalidConfig
+
+OAUTH2: Final = "oauth2.client_credentials"
+_FIELDS: Final = {
+    "bearer": {"type"},
+    "basic": {"type", "user"},
+    "api_key": {"type", "header"},
+    "hmac": {"type", "signature", "prefix", "algorithm", "written", "timestamp", "signed"},
+    OAUTH2: {"type", "client", "scope", "audience", "as"},
+}
+_REQUIRED_FIELD: Final = {"basic": "user", OAUTH2: "client"}
+_CLIENT_AUTH_METHODS: Final = frozenset({"header", "form"})
+
+
+def read_auth(auth: Any, *, has_credential: bool, has_token_url: bool) -> dict[str, str] | None:
+    """Validate the `auth` settings and return them as strings. Raises `InvalidConfig`."""
+    if has_token_url and not (isinstance(auth, dict) and auth.get("type") == OAUTH2):
+        raise InvalidConfig(f"token_url: applies only to auth of type {OAUTH2}")
+    if auth is None:
+        return None
+    if not isinstance(auth, dict) or auth.get("type") not in _FIELDS:
+        raise InvalidConfig(f"auth.type: must be one of {', '.join(_FIELDS)}")
+    kind = auth["type"]
+    if unknown := set(auth) - _FIELDS[kind]:
+        raise InvalidConfig(f"auth: unknown field {min(unknown)}")
+    if not all(isinstance(value, str) for value in auth.values()):
+        raise InvalidConfig("auth: all fields must be strings")
+    if kind in _REQUIRED_FIELD and not auth.get(_REQUIRED_FIELD[kind]):
+        raise InvalidConfig(f"auth.{_REQUIRED_FIELD[kind]} is missing")
+    if kind == "hmac":
+        read_signature(auth)
+    if auth.get("as", "header") not in _CLIENT_AUTH_METHODS:
+        raise InvalidConfig("auth.as: must be header or form")
+    if not has_credential:
+        raise InvalidConfig(
+            "auth: requires a credential; set it on the connection in the environment"
+        )
+    if kind == OAUTH2 and not has_token_url:
+        raise InvalidConfig(
+            "auth: requires a token_url; set it on the connection in the environment"
+        )
+    return {str(name): str(value) for name, value in auth.items()}
+
+
+def read_signature(auth: Mapping[str, str]) -> Signature:
+    """Return the signature scheme for `type: hmac`. Raises `InvalidConfig`."""
+    options = {name: text for name, text in auth.items() if name not in {"type", "signature"}}
+    try:
+        signature = Signature(auth.get("signature", ""), **options)
+    except InvalidConfig as error:
+        raise InvalidConfig(f"auth.{error.message}") from None
+    if others := set(signature.names) - {"body", METHOD, PATH, signature.timestamp}:
+        # Other headers are added at send time, after the signature has been computed.
+        raise InvalidConfig(
+            f"auth.signed: the timestamp is the only header that can be signed, not {min(others)}"
+        )
+    return signature
+
+
+def signature_headers(
+    signature: Signature, secret: str, content: bytes | None, now_s: int, *, method: str, path: str
+) -> dict[str, str]:
+    """Return the signature headers of one attempt. `path` includes the query string."""
+    headers = {signature.timestamp: str(now_s)} if signature.timestamp else {}
+    signed_parts = {**headers, METHOD: method, PATH: path}
+    digest = signature.sign(RawRequest(signed_parts, content or b""), secret.encode())
+    return {**headers, signature.header: digest}
+
+
+def auth_headers(auth: Mapping[str, str], secret: str) -> dict[str, str]:
+    """Return the credential header for the `bearer`, `basic` and `api_key` types."""
+    if auth["type"] == "bearer":
+        return {"Authorization": f"Bearer {secret}"}
+    if auth["type"] == "basic":
+        return {"Authorization": basic_authorization(auth["user"], secret)}
+    return {auth.get("header", "X-API-Key"): secret}
+
+
+def basic_authorization(user: str, secret: str) -> str:
+    """Return the `Authorization` header value for HTTP basic authentication."""
+    return f"Basic {base64.b64encode(f'{user}:{secret}'.encode()).decode()}"
+
+
+def create_tls_context(ca_file: str | None, certificate: str | None) -> ssl.SSLContext:
+    """Return a TLS context with optional extra CAs and an optional client certificate.
+
+    `certificate` contains the certificate and its key in one PEM string. Blocks on file reads.
+    """
+    context = ssl.create_default_context()
+    if ca_file:
+        context.load_verify_locations(tls.check_ca_path(ca_file))
+    if certificate is not None:
+        _load_client_certificate(context, certificate)
+    return context
+
+
+def _load_client_certificate(context: ssl.SSLContext, certificate: str) -> None:
+    """Load the certificate from an in-memory file, so that its key never touches disk.
+
+    The `ssl` module accepts only file names.
+    """
+    descriptor = kernel_calls.memfd_create("certificate")
+    try:
+        with os.fdopen(os.dup(descriptor), "w") as file:
+            file.write(certificate)
+        context.load_cert_chain(f"/proc/self/fd/{descriptor}", password=_no_password)
+    except (ssl.SSLError, ValueError):
+        raise InvalidConfig(
+            "certificate: must contain a certificate and its unencrypted key in PEM format"
+        ) from None
+    finally:
+        os.close(descriptor)
+
+
+def _no_password() -> str:
+    """Return an empty password, so that OpenSSL does not prompt on the terminal."""
+    return ""

@@ -1,0 +1,426 @@
+"""The `http` connector: a pooled client for an HTTP service.
+
+Each worker has one session per connection. The fencing check runs immediately before the first byte
+is written, and the client records that moment. Any earlier error is therefore definite: the request
+was not sent.
+"""
+
+import asyncio
+import ssl
+import time
+from collections.abc import Awaitable, Callable, Mapping
+from contextvars import ContextVar
+from dataclasses import dataclass
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Any, Final, TypeVar
+from urllib.parse import urlsplit
+
+from molecule.component.config import Config
+from molecule.component.contract import CallContext
+from molecule.component.registry import connector
+from molecule.component.spec import ConnectorSpec, Example, Field
+from molecule.connectors.http import url_checks
+from molecule.connectors.http.auth import (
+    OAUTH2,
+    auth_headers,
+    create_tls_context,
+    read_auth,
+    read_signature,
+    signature_headers,
+)
+from molecule.connectors.http.header_checks import check_headers, check_outgoing_headers
+from molecule.connectors.http.oauth2 import TokenCache
+from molecule.connectors.support.lenient_utf8 import decode_with_latin1_fallback
+from molecule.connectors.support.target_errors import missing_library
+from molecule.connectors.support.unreachable import unreachable
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import StepError
+from molecule.model.naming.ids import EffectKey
+
+if TYPE_CHECKING:
+    from aiohttp import ClientResponse, ClientSession
+
+_KEEP_ALIVE_S: Final = 4
+"""Many servers close idle connections after 5 s. A write sent just then would be in doubt."""
+_CONNECTIONS_MAX: Final = 1_000
+_BODY_MAX: Final = 64 * 1024 * 1024
+SAFE_METHODS: Final = frozenset({"GET", "HEAD", "OPTIONS"})
+_TEST_TIMEOUT_S: Final = 10
+_NOT_READY: Final = (502, 503, 504)
+
+
+@dataclass(slots=True)
+class _RequestState:
+    """Tracks one request: its fencing check and whether any bytes may have been sent."""
+
+    before_send: Callable[[], None]
+    is_safe: bool
+    """Whether the method is safe, so that the request may be resent."""
+    origin: Any
+    credential_header: str
+    """The name of the credential header, which must not be sent to another origin."""
+    sent: tuple[str, Any] | None = None
+    """The method and URL last sent. A redirect changes them."""
+
+
+class _TokenRejected(Exception):
+    """The server responded with 401 to an access token that may have expired."""
+
+
+_Received = TypeVar("_Received")
+_REQUEST_STATE: ContextVar[_RequestState] = ContextVar("molecule_http_sending")
+
+
+@connector(
+    "http",
+    ConnectorSpec(
+        summary="An HTTP service.",
+        fields={
+            "base_url": Field.text(
+                "Base URL of all request paths: `https://host[:port][/prefix]`."
+            ),
+            "pool": Field.integer(
+                "Maximum concurrent requests per worker.",
+                default=20,
+                minimum=1,
+                maximum=_CONNECTIONS_MAX,
+            ),
+            "headers": Field.text_map("Headers sent with every request. Do not put secrets here."),
+            "auth": Field.any(
+                "Authentication, by `type`: `bearer`, `basic` (`user`), `api_key` "
+                "(`header`), `hmac` (`signature`, `timestamp` and more, as in "
+                "`http.listen`) or `oauth2.client_credentials` (`client`, `scope`, "
+                "`audience`, `as`). `as` sends the client credentials in the `header` "
+                "(default) or the `form`."
+            ),
+            "credential": Field.credential("Token, password, key or client secret used by `auth`."),
+            "token_url": Field.text("URL of the OAuth2 token endpoint.", required=False),
+            "certificate": Field.credential(
+                "Client certificate and private key for mutual TLS, in one PEM string."
+            ),
+            "ca": Field.text(
+                "Path of a PEM file with CAs to trust in addition to the system's.", required=False
+            ),
+            "ca_file": Field.text("Former name of `ca`.", required=False),
+            "tls": Field.choice(
+                "`verify` rejects `http://` URLs; `off` accepts sending credentials "
+                "unencrypted. `https://` is always verified.",
+                ("verify", "off"),
+                required=False,
+            ),
+            "refuses_by_503": Field.boolean(
+                "Treat every 503, even from a proxy, as proof that the request had no "
+                "effect. Otherwise a write that gets a 503 without `Retry-After` is in "
+                "doubt."
+            ),
+            "response_bytes_max": Field.integer(
+                "Maximum size of a response body.",
+                default=8 * 1024 * 1024,
+                minimum=1,
+                maximum=_BODY_MAX,
+            ),
+        },
+        libraries=("aiohttp",),
+        addresses=("base_url", "credential", "token_url", "certificate", "ca", "ca_file"),
+        cautions=url_checks.cautions,
+        example=Example(config='{base_url: "https://desk.example.com/v1", pool: 10}'),
+    ),
+)
+class Http:
+    """The client of an `http` connection."""
+
+    def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
+        url_checks.check(settings)
+        self.base_url = settings.text("base_url").rstrip("/")
+        self._token_url = settings.optional_text("token_url")
+        self.response_bytes_max = settings.integer("response_bytes_max")
+        self.refuses_by_503 = settings.boolean("refuses_by_503")
+        self._pool = settings.integer("pool")
+        self._ca_file = settings.optional_text("ca") or settings.optional_text("ca_file")
+        self._headers = dict(settings.text_map("headers"))
+        check_headers(self._headers)
+        self._credential_reference = settings.optional_text("credential")
+        self._auth = read_auth(
+            settings.anything("auth"),
+            has_credential=self._credential_reference is not None,
+            has_token_url=self._token_url is not None,
+        )
+        self._certificate = settings.optional_text("certificate")
+        self._tokens: TokenCache | None = None
+        self._credential = credential
+        self._credential_header = ""
+        self._sign: Callable[[Mapping[str, Any], str], dict[str, str]] = lambda _, _path: {}
+        self._session: ClientSession | None = None
+
+    async def open(self) -> None:
+        """Create the session without sending any request."""
+        try:
+            import aiohttp
+        except ImportError:
+            raise missing_library("http", "aiohttp") from None
+
+        tls_context: ssl.SSLContext | bool = True
+        if self._ca_file or self._certificate:
+            client_certificate = self._credential(self._certificate) if self._certificate else None
+            tls_context = await asyncio.to_thread(
+                create_tls_context, self._ca_file, client_certificate
+            )
+        if self._auth and self._credential_reference:
+            self._configure_auth(
+                self._auth, self._credential(self._credential_reference), tls_context
+            )
+        self._session = aiohttp.ClientSession(
+            connector=aiohttp.TCPConnector(
+                limit=self._pool, ssl=tls_context, keepalive_timeout=_KEEP_ALIVE_S
+            ),
+            cookie_jar=aiohttp.DummyCookieJar(),
+            headers=self._headers,
+            timeout=aiohttp.ClientTimeout(total=None),
+            auto_decompress=True,
+            request_class=_fenced_request_class(),
+        )
+
+    def _configure_auth(
+        self, auth: Mapping[str, str], secret: str, tls_context: "ssl.SSLContext | bool"
+    ) -> None:
+        if auth["type"] == OAUTH2 and self._token_url:
+            self._tokens = TokenCache(self._token_url, auth, secret)
+            self._tokens.open(tls_context)
+            self._credential_header = "Authorization"
+            return
+        if auth["type"] == "hmac":
+            signature = read_signature(auth)
+            self._sign = lambda body, path: signature_headers(
+                signature,
+                secret,
+                body["content"],
+                int(time.time()),
+                method=body["method"],
+                path=path,
+            )
+            self._credential_header = signature.header
+            return
+        header = auth_headers(auth, secret)
+        self._headers.update(header)
+        self._credential_header = next(iter(header))
+
+    async def close(self) -> None:
+        """Close all pooled connections."""
+        if self._tokens is not None:
+            await self._tokens.close()
+        if self._session is not None:
+            await self._session.close()
+            self._session = None
+
+    async def test(self) -> str:
+        """Send HEAD to the base URL. Any response but 401, 502, 503 or 504 is a success."""
+        now = asyncio.get_running_loop().time()
+        call = CallContext(EffectKey("test"), _TEST_TIMEOUT_S, now + _TEST_TIMEOUT_S, lambda: None)
+        request: dict[str, Any] = {"method": "HEAD", "path": "", "redirects": False}
+        request |= {"content": None, "headers": {}}
+        host = urlsplit(self.base_url).netloc
+        try:
+            status, _, _ = await self.send(request, call)
+        except StepError as error:
+            raise unreachable(error, host) from None
+        if status == HTTPStatus.UNAUTHORIZED:
+            reason = (
+                "the credential was rejected"
+                if self._credential_header
+                else "a credential is required"
+            )
+            raise StepError(
+                f"{host} responded with 401: {reason}",
+                error_class=ErrorClass.PERMANENT,
+                error_code="credential",
+            )
+        if status in _NOT_READY:
+            raise StepError(
+                f"{host} responded with {status}: the service is reachable but not ready",
+                error_class=ErrorClass.TRANSIENT_DEFINITE,
+                error_code="not_ready",
+            )
+        return f"responded with {status} to HEAD {self.base_url}"
+
+    async def send(
+        self, body: Mapping[str, Any], call: CallContext
+    ) -> tuple[int, dict[str, str], bytes | None]:
+        """Send a request and return the status, lower-case headers and body of the response.
+
+        The body is None if it exceeds `response_bytes_max`. Raises `StepError` if no response
+        arrives.
+        """
+
+        async def read_response(
+            response: "ClientResponse", headers: dict[str, str]
+        ) -> tuple[int, dict[str, str], bytes | None]:
+            return response.status, headers, await self._read_body(response)
+
+        status, headers, content = await self.exchange(body, call, read_response)
+        if status >= HTTPStatus.BAD_REQUEST and content:
+            content = self.redact_token(content)
+        return status, headers, content
+
+    def redact_token(self, content: bytes) -> bytes:
+        """Remove the OAuth2 access token from `content`, so that errors can quote it.
+
+        The general secret redactor does not know these tokens.
+        """
+        return self._tokens.redact(content) if self._tokens is not None else content
+
+    async def exchange(
+        self,
+        body: Mapping[str, Any],
+        call: CallContext,
+        receive: Callable[["ClientResponse", dict[str, str]], Awaitable[_Received]],
+    ) -> _Received:
+        """Send a request and return the result of `receive`, which streams the response.
+
+        `receive` gets the headers with lower-case names. Raises `StepError` if the response is
+        missing or interrupted.
+        """
+        if self._tokens is None:
+            return await self._exchange(body, call, receive)
+        token = await self._access_token(self._tokens, call)
+        try:
+            return await self._exchange(body, call, receive, token, may_renew=True)
+        except _TokenRejected:
+            # A 401 means that the request had no effect, so it is safe to resend.
+            self._tokens.invalidate(token)
+        token = await self._access_token(self._tokens, call)
+        return await self._exchange(body, call, receive, token)
+
+    async def _access_token(self, tokens: TokenCache, call: CallContext) -> str:
+        try:
+            async with asyncio.timeout_at(call.deadline):
+                return await tokens.get()
+        except TimeoutError:
+            message = "timed out waiting for an access token, before sending"
+            raise StepError(
+                message, error_class=ErrorClass.TRANSIENT_DEFINITE, error_code="timed_out"
+            ) from None
+
+    async def _exchange(
+        self,
+        body: Mapping[str, Any],
+        call: CallContext,
+        receive: Callable[["ClientResponse", dict[str, str]], Awaitable[_Received]],
+        token: str = "",
+        *,
+        may_renew: bool = False,
+    ) -> _Received:
+        import aiohttp
+        from yarl import URL
+
+        if self._session is None:
+            raise StepError("the connection is not open", error_class=ErrorClass.TRANSIENT_DEFINITE)
+        state = _RequestState(
+            call.before_send,
+            body["method"] in SAFE_METHODS,
+            URL(self.base_url).origin(),
+            self._credential_header,
+        )
+        _REQUEST_STATE.set(state)
+        try:
+            url = URL(self.base_url + body["path"], encoded=True)
+            credential_headers = (
+                {"Authorization": f"Bearer {token}"} if token else self._sign(body, url.raw_path_qs)
+            )
+            async with (
+                asyncio.timeout(call.timeout_s),
+                asyncio.timeout_at(call.deadline),
+                self._session.request(
+                    body["method"],
+                    url,
+                    data=body["content"],
+                    headers={**_with_call_headers(body["headers"], call), **credential_headers},
+                    allow_redirects=body["redirects"],
+                ) as response,
+            ):
+                if may_renew and response.status == 401 and not response.history:
+                    raise _TokenRejected
+                headers = {
+                    name.lower(): decode_with_latin1_fallback(message)
+                    for name, message in response.headers.items()
+                }
+                if "link" in headers:  # Servers often send one header line per link.
+                    headers["link"] = decode_with_latin1_fallback(
+                        ", ".join(response.headers.getall("Link"))
+                    )
+                if response.method != body["method"] and response.status not in range(200, 300):
+                    raise _not_sent_error(f"a redirect led to {response.status}", state)
+                return await receive(response, headers)
+        except TimeoutError:
+            raise _no_response_error("timed_out", "timed out", state) from None
+        except (aiohttp.ClientConnectorCertificateError, aiohttp.ClientConnectorSSLError) as error:
+            # Must precede the next clause, because certificate errors are also `ValueError`s.
+            raise _not_sent_error(f"TLS: {error}", state) from None
+        except (aiohttp.InvalidURL, ValueError) as error:
+            raise _not_sent_error(f"invalid request: {error}", state, ErrorClass.DATA) from None
+        except aiohttp.TooManyRedirects:
+            raise _not_sent_error("too many redirects", state) from None
+        except (aiohttp.ClientError, OSError) as error:
+            message = str(error) or type(error).__name__
+            raise _no_response_error("connection_failed", message, state) from None
+
+    async def _read_body(self, response: "ClientResponse") -> bytes | None:
+        content = bytearray()
+        async for chunk in response.content.iter_any():
+            content += chunk
+            if len(content) > self.response_bytes_max:
+                response.close()
+                return None
+        return bytes(content)
+
+
+def _fenced_request_class() -> type[Any]:
+    import aiohttp
+
+    class FencedRequest(aiohttp.ClientRequest):
+        """Runs the fencing check after connecting, immediately before the first byte is sent."""
+
+        async def send(self, *args: Any, **kwargs: Any) -> Any:
+            state = _REQUEST_STATE.get()
+            sent, sending_now = state.sent, (self.method, self.url)
+            if sent == sending_now and not state.is_safe:
+                # aiohttp would resend after a lost connection, but only the engine may retry a
+                # write.
+                raise aiohttp.ServerDisconnectedError("connection lost")
+            if state.credential_header and self.url.origin() != state.origin:
+                # On a cross-origin redirect, aiohttp removes only `Authorization`.
+                self.headers.popall(state.credential_header, None)
+            check_outgoing_headers(self.headers, state.credential_header)
+            state.before_send()
+            state.sent = sending_now
+            return await super().send(*args, **kwargs)
+
+    return FencedRequest
+
+
+def _not_sent_error(
+    message: str, state: _RequestState, error_class: ErrorClass = ErrorClass.PERMANENT
+) -> StepError:
+    """Return the error for a request that could not be sent.
+
+    If a write was already sent and then redirected, its outcome is unknown.
+    """
+    if state.sent and not state.is_safe:
+        return _no_response_error("redirected", message, state)
+    return StepError(message, error_class=error_class)
+
+
+def _no_response_error(code: str, message: str, state: _RequestState) -> StepError:
+    if state.sent:
+        return StepError(
+            f"{message}, after sending", error_class=ErrorClass.TRANSIENT_UNKNOWN, error_code=code
+        )
+    return StepError(
+        f"{message}, before sending", error_class=ErrorClass.TRANSIENT_DEFINITE, error_code=code
+    )
+
+
+def _with_call_headers(headers: Mapping[str, str], call: CallContext) -> dict[str, str]:
+    """Add the idempotency key, and the trace headers unless the step set its own."""
+    has_own_trace = call.trace.keys() & {name.lower() for name in headers}
+    trace = {} if has_own_trace else call.trace
+    return {**headers, **trace, "Idempotency-Key": call.effect_key}

@@ -1,0 +1,251 @@
+"""The `http.download` operation, which streams a response of any size to a file.
+
+Each attempt sends one request. If the connection breaks and the server sent a strong `ETag`, the
+next attempt requests only the missing `Range`. Otherwise it starts again.
+"""
+
+import asyncio
+import re
+from typing import TYPE_CHECKING, Final
+
+from molecule.component.config import Config
+from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.registry import operation
+from molecule.component.spec import Example, Field, Spec
+from molecule.connectors.file.connector import File, as_step_error, check_name
+from molecule.connectors.file.partial_download import PartialFile
+from molecule.connectors.http.connector import Http
+from molecule.connectors.http.messages import REQUEST_HEAD_FIELDS, RequestHead, status_error
+from molecule.expression.expression import data_error
+from molecule.model.document import Document
+from molecule.model.effect import Effect, ErrorClass
+from molecule.model.errors import StepError
+
+if TYPE_CHECKING:
+    from aiohttp import ClientResponse
+
+_BYTES_DEFAULT: Final = 1024**3
+_BYTES_MAX: Final = 1024**4
+_BUFFER_BYTES: Final = 1024 * 1024
+_ERROR_BODY_BYTES: Final = 1024
+_SHA256: Final = re.compile(r"[0-9a-f]{64}")
+_RANGE: Final = re.compile(r"bytes (?:([0-9]+)-[0-9]+|\*)/([0-9]+|\*)")
+_OK, _PARTIAL_CONTENT, _RANGE_NOT_SATISFIABLE = 200, 206, 416
+
+
+@operation(
+    "http.download",
+    Spec(
+        summary="Download a response of any size to a file.",
+        fields={
+            **REQUEST_HEAD_FIELDS,
+            "to_connection": Field.text("Name of the `file` connection to write to."),
+            "to": Field.template("Path of the file, relative to the root of `to_connection`."),
+            "sha256": Field.template(
+                "Expected SHA-256 of the content, in hex. A download that does not match "
+                "is deleted.",
+                required=False,
+            ),
+            "bytes_max": Field.integer(
+                "Maximum size of the download.",
+                default=_BYTES_DEFAULT,
+                minimum=1,
+                maximum=_BYTES_MAX,
+            ),
+            "follow_redirects": Field.boolean("Follow HTTP redirects."),
+        },
+        effect=None,
+        connection=True,
+        second="file",
+        errors=(
+            "The same as `http.request`, plus the following. transient.unknown: "
+            "connection lost (the retry requests the rest). data: `checksum` mismatch. "
+            "limit: larger than `bytes_max`. permanent: access to the file denied. "
+            "transient.definite: disk error."
+        ),
+        across_failover=(
+            "The download resumes if the new node sees the same folder, and restarts "
+            "otherwise. Readers never see a partial file."
+        ),
+        example=Example(
+            config="""
+                type: http.download
+                connection: desk
+                path: /exports/${day}.zip
+                to_connection: inbox
+                to: exports/${day}.zip
+                timeout: 10m
+            """,
+            given=({"day": "2026-03-01"},),
+            gives=(
+                (
+                    "GET /exports/2026-03-01.zip to exports/2026-03-01.zip",
+                    {
+                        "path": "/exports/2026-03-01.zip",
+                        "headers": {},
+                        "to": "exports/2026-03-01.zip",
+                        "sha256": "",
+                    },
+                ),
+            ),
+        ),
+    ),
+)
+class HttpDownload:
+    """Downloads to a file and outputs `{path, size_bytes, sha256}`. `timeout` is per attempt."""
+
+    effect = Effect.IDEMPOTENT
+    default_output = "keep"
+
+    def __init__(self, config: Config) -> None:
+        self._head = RequestHead(config)
+        self._to = config.template("to")
+        self._sha256 = config.optional_template("sha256")
+        self._bytes_max = config.integer("bytes_max")
+        self._redirects = config.boolean("follow_redirects")
+
+    def prepare(self, document: Document, context: StepContext) -> Request:
+        """Build the request from the path, headers, destination and expected checksum."""
+        path = self._head.path(document, context.names)
+        to = self._to.text(document, context.names)
+        check_name(to)
+        expected = ""
+        if self._sha256 is not None:
+            expected = self._sha256.text(document, context.names).strip().lower()
+            if not _SHA256.fullmatch(expected):
+                raise data_error(
+                    f"sha256: {expected[:80]!r} is not a SHA-256 digest in hex", field="sha256"
+                )
+        headers = self._head.headers(document, context.names)
+        return Request(
+            f"GET {path} to {to}",
+            {"path": path, "headers": headers, "to": to, "sha256": expected},
+        )
+
+    async def perform(
+        self, client: tuple[Http, File], request: Request, call: CallContext
+    ) -> Reply:
+        """Download the file, verify it and rename it into place durably."""
+        http, files = client
+        name = request.body["to"]
+        try:
+            async with asyncio.timeout_at(call.deadline):
+                part = await asyncio.to_thread(
+                    PartialFile.resume_or_create, files, name, call.effect_key
+                )
+            await self._fetch(http, part, request, call)
+            async with asyncio.timeout_at(call.deadline):
+                await asyncio.to_thread(_verify_checksum, part, request.body["sha256"])
+                await asyncio.to_thread(part.sync)
+        except OSError as error:
+            raise as_step_error(error, name) from None
+        call.before_send()
+        # Run on the event loop, so that nothing can intervene between the fencing check and the
+        # rename.
+        part.rename()
+        await asyncio.to_thread(part.sync_directories)
+        result = {"path": name, "size_bytes": part.size_bytes, "sha256": part.sha256}
+        return Reply((result,), f"{name}: {part.size_bytes} bytes")
+
+    async def _fetch(
+        self, http: Http, part: PartialFile, request: Request, call: CallContext
+    ) -> None:
+        """Request the whole content, or the range that is still missing."""
+        headers = {"Accept-Encoding": "identity", **request.body["headers"]}
+        if part.size_bytes:
+            headers |= {"Range": f"bytes={part.size_bytes}-", "If-Range": part.version}
+        get_request = {
+            "method": "GET",
+            "path": request.body["path"],
+            "headers": headers,
+            "content": None,
+            "redirects": self._redirects,
+        }
+
+        async def receive(response: "ClientResponse", headers: dict[str, str]) -> None:
+            await self._receive(http, response, headers, part, Request(request.target, get_request))
+
+        await http.exchange(get_request, call, receive)
+
+    async def _receive(
+        self,
+        http: Http,
+        response: "ClientResponse",
+        headers: dict[str, str],
+        part: PartialFile,
+        request: Request,
+    ) -> None:
+        content_range = _RANGE.fullmatch(headers.get("content-range", ""))
+        total = int(content_range[2]) if content_range and content_range[2] != "*" else None
+        if (
+            response.status == _RANGE_NOT_SATISFIABLE
+            and part.size_bytes
+            and total == part.size_bytes
+        ):
+            return  # An earlier attempt downloaded everything but did not rename the file.
+        if response.status == _PARTIAL_CONTENT and part.size_bytes:
+            if content_range is None or content_range[1] != str(part.size_bytes):
+                raise await _discard_and_retry(
+                    part, "the server returned a different range than requested"
+                )
+        elif response.status == _OK:
+            await asyncio.to_thread(part.restart, _strong_etag(headers))
+            total = None
+        elif response.status == _RANGE_NOT_SATISFIABLE and part.size_bytes:
+            raise await _discard_and_retry(
+                part, "the server's content is shorter than the part already downloaded"
+            )
+        else:
+            error_body = http.redact_token(await response.content.read(_ERROR_BODY_BYTES))
+            raise status_error(request, response.status, headers, error_body)
+        if part.size_bytes + (response.content_length or 0) > self._bytes_max:
+            raise await self._discard_too_large(part)
+        await self._stream_to_file(response, part)
+        if total is not None and part.size_bytes < total:
+            message = f"incomplete download: {part.size_bytes} of {total} bytes arrived"
+            raise StepError(message, error_class=ErrorClass.TRANSIENT_UNKNOWN, error_code="cut_off")
+
+    async def _stream_to_file(self, response: "ClientResponse", part: PartialFile) -> None:
+        buffer = bytearray()
+        try:
+            async for chunk in response.content.iter_any():
+                buffer += chunk
+                if part.size_bytes + len(buffer) > self._bytes_max:
+                    buffer.clear()
+                    raise await self._discard_too_large(part)
+                if len(buffer) >= _BUFFER_BYTES:
+                    block = bytes(buffer)
+                    buffer.clear()
+                    await asyncio.to_thread(part.append, block)
+        finally:
+            # Save the bytes received before a failure, so that a retry can skip them.
+            if buffer:
+                part.append(bytes(buffer))
+
+    async def _discard_too_large(self, part: PartialFile) -> StepError:
+        await asyncio.to_thread(part.discard)
+        message = f"the response is larger than {self._bytes_max} bytes (bytes_max)"
+        return StepError(message, error_class=ErrorClass.LIMIT, error_code="bytes_max")
+
+
+def _strong_etag(headers: dict[str, str]) -> str:
+    """Return the strong `ETag` of an unencoded response, or "" if there is none."""
+    tag = headers.get("etag", "")
+    is_plain = headers.get("content-encoding", "identity") == "identity"
+    return tag if is_plain and tag.startswith('"') else ""
+
+
+async def _discard_and_retry(part: PartialFile, message: str) -> StepError:
+    """Delete a partial download that cannot be resumed, and return a retryable error."""
+    await asyncio.to_thread(part.discard)
+    return StepError(message, error_class=ErrorClass.TRANSIENT_DEFINITE, error_code="cut_off")
+
+
+def _verify_checksum(part: PartialFile, expected: str) -> None:
+    if not expected or part.sha256 == expected:
+        return
+    part.discard()
+    message = f"the content does not match sha256; its checksum is {part.sha256}"
+    # A resumed file may have been corrupted on disk between attempts, so retry from the start.
+    error_class = ErrorClass.TRANSIENT_DEFINITE if part.is_resumed else ErrorClass.DATA
+    raise StepError(message, error_class=error_class, error_code="checksum")

@@ -1,0 +1,50 @@
+"""Validate the URLs of an `http` connection and warn about unencrypted credentials."""
+
+import re
+from typing import Final
+
+from molecule.component.config import Config
+from molecule.connectors.support import tls
+from molecule.model.errors import InvalidConfig
+
+_URL: Final = re.compile(r"https?://[^/\s@?#]+(/[^\s?#]*)?")
+_FIELDS: Final = {"base_url": "prefix", "token_url": "path"}
+_PLAIN_SCHEME: Final = "http://"
+
+
+def check(settings: Config) -> None:
+    """Raise `InvalidConfig` for a URL that is malformed, has a secret or violates `tls`."""
+    if settings.has("ca") and settings.has("ca_file"):
+        raise InvalidConfig("ca_file: is the former name of ca; set only ca")
+    tls = settings.optional_text("tls")
+    for name, rest in _FIELDS.items():
+        address = settings.optional_text(name)
+        if address is None:
+            continue
+        if not _URL.fullmatch(address.rstrip("/") if name == "base_url" else address):
+            message = f"{name}: must be http(s)://host[:port][/{rest}], without credentials"
+            raise InvalidConfig(message)
+        if tls == "verify" and address.startswith(_PLAIN_SCHEME):
+            raise InvalidConfig(f"{name}: http:// cannot be combined with `tls: verify`")
+
+
+def cautions(settings: Config) -> tuple[str, ...]:
+    """Warn about a credential that is never sent, or is sent unencrypted without `tls: off`."""
+    if not settings.has("credential"):
+        return ()
+    if not settings.has("auth"):
+        message = (
+            "has a credential that is never sent; set `auth` on the connection, such as "
+            "{type: bearer}"
+        )
+        return (message,)
+    if settings.has("tls"):
+        return ()
+    addresses = [settings.optional_text(name) or "" for name in _FIELDS]
+    if not any(
+        address.startswith(_PLAIN_SCHEME) and tls.is_remote(address) for address in addresses
+    ):
+        return ()
+    return (
+        ("sends its credential in clear text; use https://, or set `tls: off` if that is intended"),
+    )

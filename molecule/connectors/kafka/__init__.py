@@ -1,0 +1,1 @@
+"""The `kafka` connector and its publish operation."""

@@ -1,0 +1,266 @@
+"""The `kafka` connector for Apache Kafka and compatible brokers.
+
+The library's producer buffers unsent messages and delivers them whenever a broker returns, long
+after the fencing check. So the `producer` module sends messages itself, and the library only
+manages connections and partition leaders.
+"""
+
+import asyncio
+import contextlib
+import logging
+import ssl
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Sequence
+from contextlib import asynccontextmanager
+from typing import TYPE_CHECKING, Any, Final
+
+from molecule.component.config import Config
+from molecule.component.contract import CallContext
+from molecule.component.registry import connector
+from molecule.component.spec import ConnectorSpec, Example, Field
+from molecule.connectors.kafka.producer import (
+    Delivery,
+    Message,
+    ProducerIdentity,
+    new_identity,
+    topic_partitions,
+)
+from molecule.connectors.support import brokers
+from molecule.connectors.support.target_errors import (
+    broken,
+    missing_library,
+    no_answer,
+    not_open,
+    reason,
+    refused,
+)
+from molecule.model.errors import MoleculeError, StepError
+
+if TYPE_CHECKING:
+    from aiokafka import AIOKafkaConsumer
+    from aiokafka.client import AIOKafkaClient
+    from aiokafka.structs import TopicPartition
+
+_MECHANISMS: Final = ("scram-sha-512", "scram-sha-256", "plain")
+_REQUEST_MS: Final = 30_000
+"""The timeout of the library's own requests. The call's timeout limits the total."""
+_READ_TIMEOUT_S: Final = 10.0
+_CLOSE_TIMEOUT_S: Final = 5.0
+
+
+@connector(
+    "kafka",
+    ConnectorSpec(
+        summary="An Apache Kafka cluster.",
+        fields={
+            "servers": Field.texts("Bootstrap brokers, each as `HOST:PORT`."),
+            "user": Field.text(
+                "SASL user name. If omitted, the client does not authenticate.", required=False
+            ),
+            "mechanism": Field.choice(
+                "SASL mechanism used to authenticate `user`.", _MECHANISMS, default=_MECHANISMS[0]
+            ),
+            **brokers.ADDRESS,
+            "pool": brokers.pool(20),
+        },
+        libraries=("aiokafka",),
+        addresses=("servers", "user", "password", "ca"),
+        example=Example(
+            config='{servers: ["kafka.example.com:9093"], user: orders, password: "env:KAFKA"}'
+        ),
+    ),
+)
+class Kafka:
+    """The client of a `kafka` connection."""
+
+    def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
+        self._servers = brokers.read_servers(settings)
+        self._settings = settings
+        self._credential = credential
+        self._slots = asyncio.Semaphore(settings.integer("pool"))
+        self._connecting = asyncio.Lock()
+        self._client: AIOKafkaClient | None = None
+        self._identities: list[ProducerIdentity] = []
+        self._options: dict[str, Any] | None = None
+
+    async def open(self) -> None:
+        """Load the CA certificates and the password. The first call connects."""
+        try:
+            import aiokafka.client  # noqa: F401 - whether it is there
+        except ImportError:
+            raise missing_library("kafka", "aiokafka") from None
+        # The library also raises what it logs, and it logs many lines per second while no broker
+        # responds.
+        logging.getLogger("aiokafka").setLevel(logging.CRITICAL)
+        tls_context = await asyncio.to_thread(self._servers[0].trust)
+        self._options = {
+            "client_id": "molecule",
+            "request_timeout_ms": _REQUEST_MS,
+            "ssl_context": tls_context,
+            **self._security_options(tls_context),
+        }
+
+    async def close(self) -> None:
+        """Close all broker connections."""
+        self._options = None
+        self._identities.clear()
+        client, self._client = self._client, None
+        if client is not None:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(_CLOSE_TIMEOUT_S):
+                    await client.close()
+
+    async def test(self) -> str:
+        """Connect and report the number of brokers."""
+        try:
+            async with self._metadata_client() as client:
+                return f"connected; brokers: {len(client.cluster.brokers())}"
+        except StepError as error:
+            raise reason(error, self._servers[0].shown) from None
+
+    async def publish(self, message: Message, call: CallContext) -> tuple[int, int]:
+        """Publish a message and return its partition and offset.
+
+        The offset is -1 if the broker does not report one for a duplicate. Raises `StepError`.
+        """
+        delivery = Delivery(message, call)
+        try:
+            async with (
+                asyncio.timeout(call.timeout_s),
+                asyncio.timeout_at(call.deadline),
+                self._slots,
+            ):
+                client = await self._ensure_connected()
+                identity = self._identities.pop() if self._identities else None
+                identity = identity or await new_identity(client)
+                try:
+                    return await delivery.deliver(client, identity)
+                finally:
+                    # An unacknowledged message holds its sequence number forever, so do not reuse
+                    # that identity.
+                    if not delivery.is_in_doubt and not identity.is_stale:
+                        self._identities.append(identity)
+        except Exception as error:
+            raise _classify_error(error, sent=delivery.is_in_doubt) from error
+
+    async def partitions(self, topics: Sequence[str]) -> set["TopicPartition"]:
+        """Return the known partitions of the topics. New ones appear within minutes."""
+        async with self._metadata_client() as client:
+            return {
+                partition for topic in topics for partition in await topic_partitions(client, topic)
+            }
+
+    @asynccontextmanager
+    async def open_consumer(
+        self, assignment: Collection["TopicPartition"], group: str
+    ) -> AsyncIterator["AIOKafkaConsumer"]:
+        """Provide a consumer of these partitions that starts at the group's offsets.
+
+        The consumer does not join the group, so it never waits for a rebalance or commits
+        automatically. Kafka errors raised in the block become `StepError`s.
+        """
+        if self._options is None:
+            raise not_open()
+        from aiokafka import AIOKafkaConsumer
+
+        consumer = AIOKafkaConsumer(
+            bootstrap_servers=self._addresses,
+            group_id=group,
+            enable_auto_commit=False,
+            auto_offset_reset="earliest",
+            isolation_level="read_committed",
+            **self._options,
+        )
+        try:
+            async with asyncio.timeout(_READ_TIMEOUT_S):
+                await self._connect_with_cause(consumer.start(), self._options)
+            consumer.assign(assignment)
+            yield consumer
+        except Exception as error:
+            raise _classify_error(error, sent=None) from error
+        finally:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(_CLOSE_TIMEOUT_S):
+                    # `stop` raises the `CancelledError` of its own tasks, as if this task were
+                    # cancelled.
+                    await asyncio.gather(consumer.stop(), return_exceptions=True)
+
+    @asynccontextmanager
+    async def _metadata_client(self) -> AsyncIterator["AIOKafkaClient"]:
+        """Provide the client for read-only metadata requests, with a timeout."""
+        try:
+            async with asyncio.timeout(_READ_TIMEOUT_S):
+                yield await self._ensure_connected()
+        except Exception as error:
+            raise _classify_error(error, sent=None) from error
+
+    async def _ensure_connected(self) -> "AIOKafkaClient":
+        async with self._connecting:
+            if self._options is None:
+                raise not_open()
+            if self._client is None:
+                self._client = await self._connect(self._options)
+            return self._client
+
+    async def _connect(self, options: dict[str, Any]) -> "AIOKafkaClient":
+        from aiokafka.client import AIOKafkaClient
+
+        client = AIOKafkaClient(bootstrap_servers=self._addresses, **options)
+        await self._connect_with_cause(client.bootstrap(), options)
+        return client
+
+    async def _connect_with_cause(
+        self, connecting: Awaitable[None], options: dict[str, Any]
+    ) -> None:
+        """Await `connecting`; on failure, probe each server to find the actual cause.
+
+        The library's error does not distinguish an unreachable broker from a rejection.
+        """
+        from aiokafka.conn import create_conn
+        from aiokafka.errors import KafkaConnectionError
+
+        try:
+            await connecting
+        except KafkaConnectionError as error:
+            cause: Exception = error
+            for server in self._servers:
+                try:
+                    (await create_conn(server.host, server.port, **options)).close()
+                except (OSError, KafkaConnectionError) as probe_error:
+                    cause = probe_error
+            raise cause from None
+
+    @property
+    def _addresses(self) -> list[str]:
+        return [server.shown for server in self._servers]
+
+    def _security_options(self, tls_context: ssl.SSLContext | None) -> dict[str, str]:
+        user = self._settings.optional_text("user")
+        if user is None:
+            return {"security_protocol": "SSL" if tls_context else "PLAINTEXT"}
+        reference = self._settings.optional_text("password")
+        return {
+            "security_protocol": "SASL_SSL" if tls_context else "SASL_PLAINTEXT",
+            "sasl_mechanism": self._settings.text("mechanism").upper(),
+            "sasl_plain_username": user,
+            "sasl_plain_password": self._credential(reference) if reference else "",
+        }
+
+
+def _classify_error(error: Exception, *, sent: bool | None) -> Exception:
+    """Classify a Kafka error as a `StepError`. Fencing errors pass through."""
+    from aiokafka import errors
+
+    if isinstance(error, MoleculeError):
+        return error
+    if isinstance(error, TimeoutError):
+        return no_answer("timed out", "timed_out", sent=sent)
+    credential = (
+        errors.AuthenticationFailedError,
+        errors.SaslAuthenticationFailed,
+        errors.UnsupportedSaslMechanismError,
+    )
+    if isinstance(error, credential):
+        return refused("the cluster rejected the credentials or the SASL mechanism", "credential")
+    if isinstance(error, errors.KafkaError | OSError):
+        return broken(error, sent=sent)
+    return error

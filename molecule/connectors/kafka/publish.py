@@ -1,0 +1,130 @@
+"""The `kafka.publish` operation, which waits for all in-sync replicas."""
+
+from typing import Any
+
+from molecule.component.config import Config
+from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.registry import operation
+from molecule.component.spec import Example, Field, Spec
+from molecule.connectors.kafka.connector import Kafka
+from molecule.connectors.kafka.producer import Message
+from molecule.connectors.support.brokers import CONTENT, MESSAGE_ID, Content
+from molecule.expression.expression import data_error
+from molecule.model.document import Document
+from molecule.model.effect import Effect
+
+
+@operation(
+    "kafka.publish",
+    Spec(
+        summary="Publish each document to a topic.",
+        fields={
+            "topic": Field.template("Topic to publish to."),
+            "key": Field.template(
+                "Message key. Messages with the same key keep their order.", required=False
+            ),
+            "partition": Field.template(
+                "Partition number. By default the key selects the partition.", required=False
+            ),
+            **CONTENT,
+            "headers": Field.template("Message headers, as a map of names to strings.", default={}),
+        },
+        effect=None,
+        connection=True,
+        errors=(
+            "transient.definite: no leader, too few replicas, or topic not found. "
+            "transient.unknown: no acknowledgement before the timeout, despite "
+            "resending. permanent: credentials rejected, or access denied. limit: "
+            "message too large. data: a value that the format cannot represent, or "
+            "partition not found."
+        ),
+        across_failover=(
+            "The message is not resent, unless `effect: idempotent` is set. Consumers "
+            "can deduplicate by the `message-id` header."
+        ),
+        example=Example(
+            config="""
+                type: kafka.publish
+                connection: orders
+                topic: late-flights
+                key: ${flight}
+                headers: {carrier: "${carrier}"}
+            """,
+            given=({"flight": "UA15", "carrier": "UA"},),
+            gives=(
+                (
+                    "publish to late-flights",
+                    {
+                        "topic": "late-flights",
+                        "key": b"UA15",
+                        "partition": None,
+                        "headers": {"carrier": "UA"},
+                        "content": b'{"flight":"UA15","carrier":"UA"}',
+                    },
+                ),
+            ),
+        ),
+    ),
+)
+class KafkaPublish:
+    """Publishes a message and outputs its topic, partition and offset."""
+
+    effect = Effect.ONCE
+    default_output = "keep"
+
+    def __init__(self, config: Config) -> None:
+        self._topic = config.template("topic")
+        self._key = config.optional_template("key")
+        self._partition = config.optional_template("partition")
+        self._content = Content(config)
+        self._headers = config.template("headers")
+
+    def prepare(self, document: Document, context: StepContext) -> Request:
+        """Build the request from the topic, key, partition, headers and body."""
+        names = context.names
+        topic = self._topic.text(document, names)
+        headers = self._headers.texts(document, names)
+        if MESSAGE_ID in headers:
+            raise data_error(
+                f"headers.{MESSAGE_ID}: is reserved for the effect key", field="headers"
+            )
+        body = {
+            "topic": topic,
+            "key": _encode_key(self._key.value(document, names)) if self._key else None,
+            "partition": _partition_number(self._partition.value(document, names))
+            if self._partition
+            else None,
+            "headers": headers,
+            "content": self._content.write(document, names),
+        }
+        return Request(f"publish to {topic}", body)
+
+    async def perform(self, client: Kafka, request: Request, call: CallContext) -> Reply:
+        """Publish the message and wait until all in-sync replicas have stored it."""
+        body = request.body
+        headers = {**call.trace, **body["headers"], MESSAGE_ID: call.effect_key}
+        message = Message(
+            body["topic"],
+            body["content"],
+            body["key"],
+            body["partition"],
+            tuple((name, value.encode()) for name, value in headers.items()),
+        )
+        partition, offset = await client.publish(message, call)
+        detail = f"{message.topic}/{partition}: {offset}"
+        return Reply(({"topic": message.topic, "partition": partition, "offset": offset},), detail)
+
+
+def _encode_key(value: Any) -> bytes:
+    if isinstance(value, bytes):
+        return value
+    if isinstance(value, bool) or not isinstance(value, str | int):
+        raise data_error("key: must be a string, an integer or bytes", field="key")
+    return str(value).encode()
+
+
+def _partition_number(value: Any) -> int:
+    text = str(value)
+    if isinstance(value, bool) or not text.isascii() or not text.isdigit():
+        raise data_error("partition: must be a non-negative integer", field="partition")
+    return int(text)

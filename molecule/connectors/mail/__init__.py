@@ -1,0 +1,1 @@
+"""The `mail` connector and its operations over SMTP and IMAP."""

@@ -1,0 +1,285 @@
+"""The `mail` connector: an account that sends over SMTP and receives over IMAP.
+
+Each email uses its own connection. The server must accept every recipient before it gets the
+content, so an email goes to all recipients or none. Any failure before `DATA` is definite.
+"""
+
+import asyncio
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
+from urllib.parse import unquote, urlsplit
+
+from molecule.component.config import Config
+from molecule.component.contract import CallContext
+from molecule.component.registry import connector
+from molecule.component.spec import ConnectorSpec, Example, Field
+from molecule.connectors.mail.imap import Mailbox, MailServer
+from molecule.connectors.support import brokers, target_errors, tls
+from molecule.connectors.support.brokers import Address
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import InvalidConfig, StepError
+
+if TYPE_CHECKING:
+    from aiosmtplib import SMTP
+
+_SMTP_PORTS: Final = {"smtp": 587, "smtps": 465}
+_IMAP_PORTS: Final = {"imap": 143, "imaps": 993}
+"""In both maps, the first scheme starts in plain text and upgrades with STARTTLS."""
+_POOL_MAX: Final = 100
+_LOGIN_TIMEOUT_S: Final = 20.0
+_FIRST_FAILURE_CODE: Final = 400
+"""The lowest SMTP code that indicates a failure."""
+_CLOSING_CODE: Final = 421
+_FIRST_PERMANENT_CODE: Final = 500
+"""The lowest SMTP code that indicates a permanent failure."""
+
+
+@dataclass(frozen=True, slots=True)
+class Envelope:
+    """The SMTP envelope: the bare addresses of the sender and the recipients."""
+
+    sender: str
+    recipients: Sequence[str]
+
+
+@connector(
+    "mail",
+    ConnectorSpec(
+        summary="An email account that sends over SMTP and receives over IMAP.",
+        fields={
+            "smtp": Field.text(
+                "`smtps://USER@HOST:465`, or `smtp://USER@HOST:587` for STARTTLS. Write "
+                "an `@` in the user name as `%40`.",
+                required=False,
+            ),
+            "imap": Field.text(
+                "`imaps://USER@HOST:993`, or `imap://USER@HOST:143` for STARTTLS.", required=False
+            ),
+            **brokers.ADDRESS,
+            "pool": Field.integer(
+                "Maximum emails being sent at once per worker.",
+                default=5,
+                minimum=1,
+                maximum=_POOL_MAX,
+            ),
+        },
+        libraries=("aiosmtplib", "imapclient"),
+        addresses=("smtp", "imap", "password", "ca"),
+        example=Example(
+            config="""
+                smtp: smtp://shop%40example.com@mail.example.com
+                imap: imaps://shop%40example.com@mail.example.com
+                password: env:MAIL
+            """
+        ),
+    ),
+)
+class Mail:
+    """The client of a `mail` connection."""
+
+    def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
+        self._smtp = _read_server(settings, "smtp", _SMTP_PORTS)
+        self._imap = _read_server(settings, "imap", _IMAP_PORTS)
+        if self._smtp is None and self._imap is None:
+            raise InvalidConfig("set smtp, imap or both on the connection in the environment")
+        self._password_reference = settings.optional_text("password")
+        self._credential = credential
+        self._slots = asyncio.Semaphore(settings.integer("pool"))
+
+    async def open(self) -> None:
+        """Load the libraries without connecting; raise `StepError` if one is missing."""
+        try:
+            import aiosmtplib  # noqa: F401 - only whether it is there
+            import imapclient  # noqa: F401 - the same
+        except ImportError:
+            raise target_errors.missing_library("mail", "aiosmtplib or imapclient") from None
+
+    async def close(self) -> None:
+        """Do nothing, because each call closes its own connection."""
+
+    async def test(self) -> str:
+        """Check that the login succeeds on each configured server."""
+        reached = []
+        if self._smtp is not None:
+            try:
+                async with asyncio.timeout(_LOGIN_TIMEOUT_S):
+                    (await self._connect_smtp(self._smtp)).close()
+            except Exception as failure:  # noqa: BLE001 - sorted there
+                error = _classify_error(failure, sent=None)
+                if isinstance(error, StepError):
+                    error = target_errors.reason(error, self._smtp.address.shown)
+                raise error from None
+            reached.append(self._smtp.address.shown)
+        if self._imap is not None:
+            try:
+                async with self.mailbox():
+                    reached.append(self._imap.address.shown)
+            except StepError as failure:
+                raise target_errors.reason(failure, self._imap.address.shown) from None
+        return f"logged in to {' and '.join(reached)}"
+
+    def mailbox(self) -> Mailbox:
+        """Return a `Mailbox` context manager; raise `StepError` if `imap` is not set."""
+        if self._imap is None:
+            raise StepError(
+                "the connection cannot receive email because `imap` is not set",
+                error_class=ErrorClass.PERMANENT,
+                error_code="no_imap",
+            )
+        return Mailbox(self._imap, self._password())
+
+    async def send(self, envelope: Envelope, content: bytes, call: CallContext) -> str:
+        """Send an email to all recipients and return the server's reply. Raises `StepError`."""
+        if self._smtp is None:
+            raise StepError(
+                "the connection cannot send email because `smtp` is not set",
+                error_class=ErrorClass.PERMANENT,
+                error_code="no_smtp",
+            )
+        sent = False
+        smtp: SMTP | None = None
+        try:
+            async with (
+                asyncio.timeout(call.timeout_s),
+                asyncio.timeout_at(call.deadline),
+                self._slots,
+            ):
+                smtp = await self._connect_smtp(self._smtp)
+                await smtp.mail(envelope.sender)
+                for recipient in envelope.recipients:
+                    await smtp.rcpt(recipient)
+                call.before_send()
+                sent = True
+                response = await smtp.data(content)
+        except Exception as failure:  # noqa: BLE001 - sorted there
+            raise _classify_error(failure, sent=sent) from None
+        finally:
+            if smtp is not None:
+                # Skip QUIT, which would not change the outcome.
+                smtp.close()
+        return " ".join(response.message.split())
+
+    async def _connect_smtp(self, server: MailServer) -> "SMTP":
+        from aiosmtplib import SMTP
+
+        address = server.address
+        smtp = SMTP(
+            hostname=address.host,
+            port=address.port,
+            timeout=None,
+            use_tls=address.is_encrypted and not server.uses_starttls,
+            start_tls=server.uses_starttls,
+            tls_context=await asyncio.to_thread(address.trust),
+        )
+        try:
+            await smtp.connect()
+            if address.user:
+                await _log_in(smtp, address.user, self._password())
+        except BaseException:
+            smtp.close()
+            raise
+        return smtp
+
+    def _password(self) -> str:
+        return self._credential(self._password_reference) if self._password_reference else ""
+
+
+async def _log_in(smtp: "SMTP", user: str, password: str) -> None:
+    """Try each shared authentication method in turn, and raise the best error if all fail.
+
+    A server may disconnect after rejecting one method.
+    """
+    from aiosmtplib import SMTPAuthenticationError, SMTPServerDisconnected
+
+    if smtp.is_ehlo_or_helo_needed:
+        await smtp.ehlo()
+    refusal: SMTPAuthenticationError | None = None
+    for method in smtp.supported_auth_methods:
+        smtp.AUTH_METHODS = (method,)
+        try:
+            await smtp.login(user, password)
+        except SMTPAuthenticationError as failure:
+            # Keep the latest rejection, but ignore a 421 and never replace a temporary failure.
+            if refusal is None or (
+                failure.code != _CLOSING_CODE and refusal.code >= _FIRST_PERMANENT_CODE
+            ):
+                refusal = failure
+        except SMTPServerDisconnected as failure:
+            raise refusal or failure from None
+        else:
+            return
+    if refusal is not None:
+        raise refusal
+    await smtp.login(user, password)  # Raises the error for "no supported method".
+
+
+def _read_server(settings: Config, field: str, ports: dict[str, int]) -> MailServer | None:
+    """Parse the server URL in `field`; return None if unset. Raises `InvalidConfig`."""
+    url = settings.optional_text(field)
+    if url is None:
+        return None
+    try:
+        parts = urlsplit(url)
+        port = parts.port
+    except ValueError:  # The error quotes part of the URL, which may be a password.
+        raise InvalidConfig(f"{field}: {tls.MALFORMED_URL}") from None
+    plain, encrypted = ports
+    if parts.scheme not in ports or not parts.hostname or parts.path.strip("/"):
+        raise InvalidConfig(f"{field}: must be {encrypted}://USER@HOST:PORT")
+    if parts.password is not None:
+        raise InvalidConfig(f"{field}: must not contain a password; use the `password` field")
+    if parts.query or parts.fragment:
+        raise InvalidConfig(f"{field}: must not contain a query string or fragment")
+    is_encrypted = settings.text("tls") != "off"
+    if parts.scheme == encrypted and not is_encrypted:
+        raise InvalidConfig(f"tls: off cannot be combined with {encrypted}://")
+    address = Address(
+        host=parts.hostname,
+        port=port or ports[parts.scheme],
+        user=unquote(parts.username) if parts.username else None,
+        path="",
+        is_encrypted=is_encrypted,
+        ca=settings.optional_text("ca"),
+    )
+    return MailServer(address, uses_starttls=is_encrypted and parts.scheme == plain)
+
+
+def _classify_error(failure: Exception, *, sent: bool | None) -> Exception:
+    """Classify an SMTP error. Unexpected errors pass through if nothing was sent."""
+    import aiosmtplib as of
+
+    match failure:
+        case of.SMTPAuthenticationError():
+            # Omit the server's message, which may echo the credentials.
+            if failure.code >= _FIRST_PERMANENT_CODE:
+                message = f"the server rejected the credentials: {failure.code}"
+                return target_errors.refused(message, "credential")
+            message, code = (
+                f"the server is temporarily not accepting logins: {failure.code}",
+                f"smtp_{failure.code}",
+            )
+            return target_errors.refused(message, code, ErrorClass.TRANSIENT_DEFINITE)
+        case of.SMTPResponseException():
+            message = " ".join(f"{failure.code} {failure.message}".split())
+            if failure.code < _FIRST_FAILURE_CODE:
+                # Not a rejection, but a malformed or unexpected reply.
+                return target_errors.no_answer(f"unexpected reply: {message}", "unclear", sent=sent)
+            if failure.code >= _FIRST_PERMANENT_CODE:
+                return target_errors.refused(
+                    f"the server rejected the email: {message}", f"smtp_{failure.code}"
+                )
+            error_class = ErrorClass.TRANSIENT_DEFINITE
+            return target_errors.refused(
+                f"temporary failure: {message}", f"smtp_{failure.code}", error_class
+            )
+        case of.SMTPNotSupported():
+            return target_errors.refused(
+                f"not supported by the server: {failure.message}", "not_supported"
+            )
+        case TimeoutError():
+            return target_errors.no_answer("timed out", "timed_out", sent=sent)
+        case of.SMTPException() | OSError():
+            return target_errors.broken(failure, sent=sent)
+        case _:
+            return target_errors.broken(failure, sent=True) if sent else failure

@@ -1,0 +1,222 @@
+"""Read the folders of a `mail` account over IMAP.
+
+The library blocks, so calls run in threads, one at a time and each with a timeout. Fetching an
+email does not mark it as read.
+"""
+
+import asyncio
+import socket
+import threading
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from types import TracebackType
+from typing import TYPE_CHECKING, Any, Final, Self, TypeVar
+
+from molecule.connectors.support import target_errors
+from molecule.connectors.support.brokers import Address
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import MoleculeError
+
+if TYPE_CHECKING:
+    from imapclient import IMAPClient
+
+_RESPONSE_TIMEOUT_S: Final = 30.0
+_TEMPORARY_CODES: Final = ("[UNAVAILABLE]", "[LIMIT]", "[INUSE]")
+"""The response codes for a temporary login failure, not a wrong password (RFC 5530)."""
+_FULL_BODY: Final = b"BODY[]"
+_HEADERS_ONLY: Final = b"BODY[HEADER]"
+_Result = TypeVar("_Result")
+
+
+@dataclass(frozen=True, slots=True)
+class MailServer:
+    """The address of a mail server, and whether the connection upgrades with STARTTLS."""
+
+    address: Address
+    uses_starttls: bool
+
+
+@dataclass(frozen=True, slots=True)
+class FetchedMail:
+    """A fetched email. If `is_truncated`, `content` holds only its headers."""
+
+    uid: int
+    size_bytes: int
+    content: bytes
+    is_truncated: bool = False
+
+
+class Mailbox:
+    """An IMAP session, logged in inside `async with`. All methods raise `StepError`."""
+
+    def __init__(self, server: MailServer, password: str) -> None:
+        self._server = server
+        self._password = password
+        self._client: IMAPClient | None = None
+        self._is_closed = False
+        self._one = threading.Lock()
+
+    async def __aenter__(self) -> Self:
+        try:
+            await _run_in_thread(self._open)
+        except BaseException:
+            self._close()
+            raise
+        return self
+
+    async def __aexit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        trace: TracebackType | None,
+    ) -> None:
+        self._close()
+
+    def _open(self) -> None:
+        client = self._login()
+        with self._one:
+            # If the caller was cancelled during the login, it cannot close the connection.
+            if self._is_closed:
+                _disconnect(client)
+            else:
+                self._client = client
+
+    def _close(self) -> None:
+        with self._one:
+            self._is_closed = True
+            client, self._client = self._client, None
+        if client is not None:
+            # Skip LOGOUT, which would wait for the server and change nothing.
+            _disconnect(client)
+
+    async def select(self, folder: str) -> int:
+        """Select a folder and return its UIDVALIDITY. UIDs are stable while it is unchanged."""
+        response: dict[bytes, Any] = await self._run(lambda client: client.select_folder(folder))
+        return int(response.get(b"UIDVALIDITY", 0))
+
+    async def search(self, *criteria: str) -> list[int]:
+        """Return the UIDs of the matching, undeleted emails in the folder, oldest first."""
+        charset = None if all(map(str.isascii, criteria)) else "UTF-8"
+        all_criteria = ["UNDELETED", *criteria]
+        return sorted(await self._run(lambda client: client.search(all_criteria, charset)))
+
+    async def fetch(
+        self, uids: Sequence[int], *, each_bytes_max: int, bytes_max: int
+    ) -> list[FetchedMail]:
+        """Fetch emails in order, up to `bytes_max` in total but always at least one."""
+        return await self._run(
+            lambda client: _fetch_within_limits(client, uids, each_bytes_max, bytes_max),
+        )
+
+    async def mark_processed(self, uids: Sequence[int], *, move_to: str) -> None:
+        """Mark emails as read, and move them if `move_to` names a folder."""
+
+        def mark_and_move(client: "IMAPClient") -> None:
+            client.add_flags(uids, [rb"\Seen"], silent=True)
+            if move_to and client.has_capability("MOVE"):
+                client.move(uids, move_to)
+            elif move_to:
+                # Only flag them as deleted. Without UIDPLUS, an expunge would remove other emails
+                # too.
+                client.copy(uids, move_to)
+                client.delete_messages(uids, silent=True)
+
+        await self._run(mark_and_move)
+
+    async def _run(self, work: "Callable[[IMAPClient], _Result]") -> _Result:
+        client = self._client
+        if client is None:
+            raise target_errors.no_answer("the mailbox is closed", "unreachable", sent=None)
+        return await _run_in_thread(lambda: work(client))
+
+    def _login(self) -> "IMAPClient":
+        from imaplib import IMAP4
+
+        from imapclient import IMAPClient
+        from imapclient.exceptions import LoginError
+
+        address = self._server.address
+        tls_context = address.trust()
+        is_wrapped = tls_context is not None and not self._server.uses_starttls
+        client = IMAPClient(
+            address.host,
+            address.port,
+            ssl=is_wrapped,
+            ssl_context=tls_context,
+            timeout=_RESPONSE_TIMEOUT_S,
+        )
+        try:
+            if self._server.uses_starttls:
+                client.starttls(tls_context)
+            client.login(address.user or "", self._password)
+        except LoginError as error:
+            _disconnect(client)
+            if isinstance(error.__context__, IMAP4.abort):
+                raise error.__context__ from None  # A connection failure, not a rejection.
+            if any(word in str(error).upper() for word in _TEMPORARY_CODES):
+                message = "the server is temporarily not accepting logins"
+                error_class = ErrorClass.TRANSIENT_DEFINITE
+                raise target_errors.refused(message, "unavailable", error_class) from None
+            # Omit the server's message, which may echo the credentials.
+            raise target_errors.refused(
+                "the server rejected the credentials", "credential"
+            ) from None
+        except BaseException:
+            _disconnect(client)
+            raise
+        return client
+
+
+async def _run_in_thread(work: Callable[[], _Result]) -> _Result:
+    try:
+        return await asyncio.to_thread(work)
+    except MoleculeError:
+        raise
+    except Exception as error:  # noqa: BLE001 - sorted there
+        raise _classify_error(error) from None
+
+
+def _classify_error(error: Exception) -> Exception:
+    """Classify an IMAP error. Failures are always definite, as reading changes nothing."""
+    import imaplib
+
+    match error:
+        case TimeoutError():
+            return target_errors.no_answer("timed out", "timed_out", sent=None)
+        case imaplib.IMAP4.abort() | OSError():
+            return target_errors.broken(error, sent=None)
+        case imaplib.IMAP4.error():
+            return target_errors.refused(f"the server rejected the command: {error}", "refused")
+        case _:
+            return error
+
+
+def _fetch_within_limits(
+    client: "IMAPClient", uids: Sequence[int], each_bytes_max: int, bytes_max: int
+) -> list[FetchedMail]:
+    response = client.fetch(uids, [b"RFC822.SIZE"])
+    sizes = {uid: int(response[uid][b"RFC822.SIZE"]) for uid in uids if uid in response}
+    mails: list[FetchedMail] = []
+    for uid, size_bytes in sizes.items():
+        bytes_max -= min(size_bytes, each_bytes_max)
+        if mails and bytes_max < 0:
+            break
+        part = _FULL_BODY if size_bytes <= each_bytes_max else _HEADERS_ONLY
+        # PEEK keeps the email unread.
+        answer = client.fetch([uid], [part.replace(b"BODY", b"BODY.PEEK")])
+        if uid in answer:
+            mails.append(
+                FetchedMail(uid, size_bytes, answer[uid][part], is_truncated=part == _HEADERS_ONLY)
+            )
+    return mails
+
+
+def _disconnect(client: "IMAPClient") -> None:
+    with suppress(OSError):  # The server may have disconnected already.
+        # Shut down the socket first. Otherwise the library would wait for a reading thread and
+        # block the event loop. Use the plain socket method, because that thread still needs the TLS
+        # state.
+        socket.socket.shutdown(client.socket(), socket.SHUT_RDWR)
+    with suppress(OSError):
+        client.shutdown()

@@ -1,0 +1,1 @@
+"""The `mqtt` connector and its publish operation."""

@@ -1,0 +1,105 @@
+"""The `mqtt.publish` operation, which sends one acknowledged message per document."""
+
+import math
+from typing import Any, Final
+
+from molecule.component.config import Config
+from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.registry import operation
+from molecule.component.spec import Example, Field, Spec
+from molecule.connectors.mqtt.connector import Mqtt, OutgoingMessage
+from molecule.connectors.support import brokers
+from molecule.expression.expression import data_error
+from molecule.model.document import Document
+from molecule.model.effect import Effect
+
+_TOPIC_BYTES_MAX: Final = 65_535
+
+
+@operation(
+    "mqtt.publish",
+    Spec(
+        summary="Publish each document and wait for the broker's acknowledgement.",
+        fields={
+            "topic": Field.template("Topic to publish to, without wildcards."),
+            **brokers.CONTENT,
+            "qos": Field.choice(
+                "Quality of service: 1 is at least once; 2 is exactly once for QoS 2 "
+                "subscribers. Neither deduplicates a retried step.",
+                ("1", "2"),
+                default="1",
+            ),
+            "retain": Field.boolean("Have the broker retain the message for future subscribers."),
+            "expires": Field.duration(
+                "How long the broker keeps the message if it is not delivered (MQTT 5 only)."
+            ),
+        },
+        effect=None,
+        connection=True,
+        errors=(
+            "transient.definite: connection failure, or quota exceeded. "
+            "transient.unknown: no acknowledgement. permanent: access denied, or topic "
+            "rejected. limit: larger than the broker allows. An MQTT 3.1.1 broker drops "
+            "messages without reporting it."
+        ),
+        across_failover=(
+            "A message that may have been published is not resent. Its `message-id` user "
+            "property is the effect key, so if subscribers deduplicate by it, set "
+            "`effect_key` and `target_honours_key` to allow a retry."
+        ),
+        example=Example(
+            config="{type: mqtt.publish, connection: broker, topic: 'gates/${gate}/open'}",
+            given=({"gate": 7},),
+            gives=(
+                (
+                    "publish to gates/7/open",
+                    {
+                        "topic": "gates/7/open",
+                        "content": b'{"gate":7}',
+                        "content_type": "application/json",
+                    },
+                ),
+            ),
+        ),
+    ),
+)
+class MqttPublish:
+    """Publishes a message. Its effect is `once`, because the broker does not deduplicate."""
+
+    effect = Effect.ONCE
+    default_output = "keep"
+
+    def __init__(self, config: Config) -> None:
+        self._topic = config.template("topic")
+        self._content = brokers.Content(config)
+        self._qos = int(config.text("qos"))
+        self._retain = config.boolean("retain")
+        self._expires_s = (
+            math.ceil(config.duration_ms("expires") / 1000) if config.has("expires") else None
+        )
+
+    def prepare(self, document: Document, context: StepContext) -> Request:
+        """Build the request from the topic and body."""
+        topic = self._topic.text(document, context.names)
+        is_name = topic and not set(topic) & {"+", "#", "\0"}
+        if not is_name or len(topic.encode()) > _TOPIC_BYTES_MAX:
+            raise data_error(f"topic: {topic[:100]!r} is not a valid topic name", field="topic")
+        content = self._content.write(document, context.names)
+        body = {"topic": topic, "content": content, "content_type": self._content.media_type}
+        return Request(f"publish to {topic}", body)
+
+    async def perform(self, client: Mqtt, request: Request, call: CallContext) -> Reply:
+        """Publish the message and wait for the broker's acknowledgement."""
+        body = request.body
+        key = brokers.short_id(call.effect_key, bytes_max=_TOPIC_BYTES_MAX)
+        properties: dict[str, Any] = {
+            "ContentType": body["content_type"],
+            "UserProperty": [(brokers.MESSAGE_ID, key), *call.trace.items()],
+        }
+        if self._expires_s is not None:
+            properties["MessageExpiryInterval"] = self._expires_s
+        message = OutgoingMessage(
+            body["topic"], body["content"], self._qos, self._retain, properties
+        )
+        await client.publish(message, call)
+        return Reply(detail=f"{request.target}: {len(body['content'])} bytes")

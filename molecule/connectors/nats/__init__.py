@@ -1,0 +1,1 @@
+"""The `nats` connector and its publish operation for JetStream."""

@@ -1,0 +1,299 @@
+"""The `nats` connector for NATS JetStream.
+
+All calls of a worker share one connection, which the first call opens. Automatic reconnection is
+disabled, because it would flush buffered messages long after the fencing check.
+"""
+
+import asyncio
+import contextlib
+import ssl
+from collections.abc import AsyncIterator, Callable, Mapping
+from contextlib import asynccontextmanager
+from dataclasses import dataclass
+from functools import cache
+from typing import TYPE_CHECKING, Any, Final
+
+from molecule.component.config import Config
+from molecule.component.contract import CallContext
+from molecule.component.registry import connector
+from molecule.component.spec import ConnectorSpec, Example, Field
+from molecule.connectors.support import brokers
+from molecule.connectors.support.target_errors import (
+    broken,
+    missing_library,
+    no_answer,
+    not_open,
+    reason,
+    refused,
+)
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import MoleculeError, StepError
+
+if TYPE_CHECKING:
+    from nats.aio.client import Client
+    from nats.aio.msg import Msg
+    from nats.js.api import PubAck
+
+_CONNECT_TIMEOUT_S: Final = 5
+"""The timeout per server. The call's timeout limits the total."""
+_CLOSE_TIMEOUT_S: Final = 2.0
+_READ_TIMEOUT_S: Final = 10.0
+_PING_S: Final = 20
+_TOO_LARGE: Final = 10054
+"""The JetStream error code for a message that exceeds the stream's size limit."""
+_STATUS: Final = "Status"
+_ORIGINAL_HEADERS_ATTRIBUTE: Final = "sent_headers"
+_MESSAGE_CLASS_ATTRIBUTE: Final = "msg_class"
+"""The attribute in which the library's client stores its message class."""
+
+
+@dataclass(eq=False, slots=True)
+class _PendingPublish:
+    """A publish awaiting its acknowledgement. It ends early if none can arrive."""
+
+    client: "Client"
+    subject: str
+    timeout: asyncio.Timeout
+    lost: bool = False
+    refusal: str = ""
+
+    def end(self) -> None:
+        self.timeout.reschedule(asyncio.get_running_loop().time())
+
+
+@connector(
+    "nats",
+    ConnectorSpec(
+        summary="A NATS server or cluster with JetStream.",
+        fields={
+            "servers": Field.texts("Servers to connect to, each as `HOST:PORT`."),
+            "user": Field.text(
+                "User name. If omitted, `password` is sent as a token.", required=False
+            ),
+            **brokers.ADDRESS,
+            "pool": brokers.pool(20),
+        },
+        libraries=("nats.aio.client", "nats.js.errors"),
+        addresses=("servers", "user", "password", "ca"),
+        example=Example(config='{servers: ["nats.example.com:4222"], password: "env:NATS"}'),
+    ),
+)
+class Nats:
+    """The client of a `nats` connection."""
+
+    def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
+        self._servers = brokers.read_servers(settings)
+        self._settings = settings
+        self._credential = credential
+        self._login: dict[str, Any] = {}
+        self._tls_context: ssl.SSLContext | None = None
+        self._slots = asyncio.Semaphore(settings.integer("pool"))
+        self._connecting = asyncio.Lock()
+        self._client: Client | None = None
+        self._pending: set[_PendingPublish] = set()
+        self._is_open = False
+
+    async def open(self) -> None:
+        """Load the CA certificates and the password. The first call connects."""
+        try:
+            import nats.aio.client  # noqa: F401 - whether it is there
+        except ImportError:
+            raise missing_library("nats", "nats-py") from None
+        self._tls_context = await asyncio.to_thread(self._servers[0].trust)
+        user, reference = (
+            self._settings.optional_text("user"),
+            self._settings.optional_text("password"),
+        )
+        secret = self._credential(reference) if reference else ""
+        if user is not None:
+            self._login = {"user": user, "password": secret}
+        elif secret:
+            self._login = {"token": secret}
+        self._is_open = True
+
+    async def close(self) -> None:
+        """Close the connection, waiting only briefly for an unresponsive server."""
+        self._is_open = False
+        client, self._client = self._client, None
+        if client is not None:
+            await _close(client)
+
+    async def test(self) -> str:
+        """Check that the login succeeds. Permissions are not checked."""
+        try:
+            async with self.consumer_client() as client:
+                version = client.connected_server_version
+                return f"logged in to NATS {version.major}.{version.minor}.{version.patch}"
+        except StepError as error:
+            raise reason(error, self._servers[0].shown) from None
+
+    async def publish(
+        self, subject: str, content: bytes, headers: Mapping[str, str], call: CallContext
+    ) -> "PubAck":
+        """Publish a message and return the stream's acknowledgement. Raises `StepError`."""
+        pending: _PendingPublish | None = None
+        try:
+            async with (
+                asyncio.timeout(call.timeout_s),
+                asyncio.timeout_at(call.deadline),
+                self._slots,
+            ):
+                client = await self._ensure_connected()
+                stream = client.jetstream(timeout=2 * call.timeout_s)
+                async with self._track_publish(client, subject) as tracked:
+                    call.before_send()
+                    pending = tracked
+                    return await stream.publish(subject, content, headers=dict(headers))
+        except Exception as error:
+            if pending is not None and pending.refusal:
+                raise refused(pending.refusal, "not_allowed") from error
+            if pending is not None and pending.lost:
+                raise no_answer("connection lost", "unreachable", sent=True) from error
+            raise _classify_error(error, subject, sent=pending is not None) from error
+
+    @asynccontextmanager
+    async def consumer_client(self) -> AsyncIterator["Client"]:
+        """Provide the connected library client to a consumer.
+
+        NATS errors raised in the block become `StepError`s.
+        """
+        try:
+            async with asyncio.timeout(_READ_TIMEOUT_S):
+                client = await self._ensure_connected()
+            yield client
+        except Exception as error:
+            raise _classify_error(error, "the stream", sent=None) from error
+
+    async def _ensure_connected(self) -> "Client":
+        async with self._connecting:
+            if not self._is_open:
+                raise not_open()
+            if self._client is None or not self._client.is_connected:
+                self._client = await self._connect()
+            return self._client
+
+    async def _connect(self) -> "Client":
+        from nats.aio.client import Client
+
+        client, failures = Client(), []
+        setattr(client, _MESSAGE_CLASS_ATTRIBUTE, _message_class())
+
+        async def on_error(error: Exception) -> None:
+            failures.append(error)
+            del failures[:-1]
+            self._fail_denied(client, str(error))
+
+        async def on_close() -> None:
+            for each in self._pending:
+                if each.client is client:
+                    each.lost = True
+                    each.end()
+
+        try:
+            await client.connect(
+                [f"nats://{server.shown}" for server in self._servers],
+                name="molecule",
+                error_cb=on_error,
+                closed_cb=on_close,
+                allow_reconnect=False,
+                max_reconnect_attempts=1,
+                reconnect_time_wait=0,
+                connect_timeout=_CONNECT_TIMEOUT_S,
+                ping_interval=_PING_S,
+                tls=self._tls_context,
+                **self._login,
+            )
+        except BaseException as error:
+            reasons = tuple(failures)  # Copy, because closing may add a connection error.
+            await _close(client)
+            if reasons and not isinstance(error, asyncio.CancelledError):
+                # The library reports only "no servers available".
+                raise reasons[-1] from None
+            raise
+        return client
+
+    def _fail_denied(self, client: "Client", message: str) -> None:
+        """Fail the publishes that the server denied, as it never acknowledges them."""
+        denied = [
+            each
+            for each in self._pending
+            if each.client is client and f'publish to "{each.subject.lower()}"' in message
+        ]
+        # The library lower-cases the error. If it could refer to two subjects, let the calls time
+        # out.
+        if len({each.subject for each in denied}) == 1:
+            for each in denied:
+                each.refusal = message
+                each.end()
+
+    @asynccontextmanager
+    async def _track_publish(
+        self, client: "Client", subject: str
+    ) -> AsyncIterator[_PendingPublish]:
+        async with asyncio.timeout(None) as time:
+            pending = _PendingPublish(client, subject, time)
+            self._pending.add(pending)
+            try:
+                yield pending
+            finally:
+                self._pending.discard(pending)
+
+
+def original_headers(message: "Msg") -> Mapping[str, str]:
+    """Return all headers that a stream message was published with."""
+    return getattr(message, _ORIGINAL_HEADERS_ATTRIBUTE, None) or message.headers or {}
+
+
+@cache
+def _message_class() -> type["Msg"]:
+    """Return a message class that hides a publisher's `Status` header from the library.
+
+    The library treats any message with that header as a server control message, and drops it or
+    fails. Real control messages have no reply subject, which distinguishes them.
+    """
+    from nats.aio.msg import Msg
+
+    class StreamMessage(Msg):
+        def __init__(self, *args: Any, **more: Any) -> None:
+            super().__init__(*args, **more)
+            if self.reply and self.headers and _STATUS in self.headers:
+                setattr(self, _ORIGINAL_HEADERS_ATTRIBUTE, self.headers)
+                self.headers = {
+                    name: value for name, value in self.headers.items() if name != _STATUS
+                }
+
+    return StreamMessage
+
+
+async def _close(client: "Client") -> None:
+    with contextlib.suppress(TimeoutError, OSError):
+        async with asyncio.timeout(_CLOSE_TIMEOUT_S):
+            await client.close()
+
+
+def _classify_error(error: Exception, subject: str, *, sent: bool | None) -> Exception:
+    """Classify a NATS error as a `StepError`. Fencing errors pass through."""
+    from nats import errors
+    from nats.js import errors as of_streams
+
+    if isinstance(error, MoleculeError):
+        return error
+    if isinstance(error, of_streams.APIError):
+        message = f"{subject}: {error.description}"
+        if error.err_code == _TOO_LARGE:
+            return refused(message, "too_large", ErrorClass.LIMIT)
+        if isinstance(error, of_streams.BadRequestError | of_streams.NotFoundError):
+            return refused(message, "rejected")
+        return refused(message, "unavailable", ErrorClass.TRANSIENT_DEFINITE)
+    if isinstance(error, of_streams.NoStreamResponseError):
+        message = f"{subject}: no stream matches this subject, or the stream has no leader"
+        return refused(message, "no_stream", ErrorClass.TRANSIENT_DEFINITE)
+    if isinstance(error, errors.MaxPayloadError):
+        return refused(f"{subject}: {error}", "too_large", ErrorClass.LIMIT)
+    if isinstance(error, TimeoutError):
+        return no_answer("timed out", "timed_out", sent=sent)
+    if isinstance(error, errors.Error) and "authorization" in str(error).lower():
+        return refused("the server rejected the credentials", "credential")
+    if isinstance(error, errors.Error | OSError):
+        return broken(error, sent=sent)
+    return error

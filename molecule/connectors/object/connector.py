@@ -1,0 +1,221 @@
+"""The `object` connector: objects under a prefix in S3, Google Cloud Storage or Azure.
+
+Each worker has one `obstore` client per connection. Object names work like the paths of the `file`
+connector, but folders exist only as `/`-separated parts of names.
+"""
+
+import asyncio
+from collections.abc import AsyncIterator, Callable, Iterable
+from contextlib import asynccontextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+from molecule.component.config import Config
+from molecule.component.contract import CallContext
+from molecule.component.registry import connector
+from molecule.component.spec import ConnectorSpec, Example, Field
+from molecule.connectors.file.connector import SIZE_LIMIT_FIELDS, FileInfo
+from molecule.connectors.object.errors import as_step_error
+from molecule.connectors.object.providers import Access, Address, create_store
+from molecule.connectors.support import tls
+from molecule.connectors.support.target_errors import missing_library, no_answer, not_open
+from molecule.model.errors import InvalidConfig
+from molecule.model.naming.ids import EffectKey
+
+if TYPE_CHECKING:
+    from obstore import ObjectMeta
+    from obstore.store import ObjectStore
+
+_POOL_MAX: Final = 1_000
+_COPY_BYTES_DEFAULT: Final = 1024 * 1024 * 1024
+_COPY_BYTES_MAX: Final = 5 * 1024 * 1024 * 1024
+"""The largest object that S3 copies in a single request, which a move requires."""
+_TEST_TIMEOUT_S: Final = 10
+_NS_PER_S: Final = 1_000_000_000
+
+
+@dataclass(slots=True)
+class CallState:
+    """Tracks one `perform` call: its fencing check and whether its request may have been sent."""
+
+    call: CallContext
+    has_slot: bool = False
+    """Whether the call obtained a slot in the pool."""
+    sent: bool = False
+
+    def before_send(self) -> None:
+        """Run the fencing check. Call this immediately before the operation's main request."""
+        self.call.before_send()
+        self.sent = True
+
+
+@connector(
+    "object",
+    ConnectorSpec(
+        summary="A bucket in S3 or a compatible store, Google Cloud Storage or Azure.",
+        fields={
+            "url": Field.text(
+                "`s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX` or "
+                "`az://ACCOUNT/CONTAINER/PREFIX`. The prefix is optional."
+            ),
+            "endpoint": Field.text(
+                "Custom endpoint of a compatible store: `https://HOST[:PORT]`.", required=False
+            ),
+            "region": Field.text("Region of the bucket (S3 only).", required=False),
+            "access_key": Field.text("Access key ID (S3 only).", required=False),
+            "credential": Field.credential(
+                "Secret access key (S3), service account key in JSON (Google) or account "
+                "key (Azure). Defaults to the machine's identity."
+            ),
+            "anonymous": Field.boolean("Access a public bucket without credentials."),
+            "tls": Field.choice(
+                "`off` allows an unencrypted `http://` endpoint.",
+                ("verify", "off"),
+                default="verify",
+            ),
+            "ca": Field.text(
+                "Path of a PEM file with CAs to trust in addition to the system's.", required=False
+            ),
+            "pool": Field.integer(
+                "Maximum concurrent calls per worker.", default=20, minimum=1, maximum=_POOL_MAX
+            ),
+            **SIZE_LIMIT_FIELDS,
+            "copy_bytes_max": Field.integer(
+                "Maximum size of an object that `watch` accepts. It first copies each "
+                "object to the node's disk.",
+                default=_COPY_BYTES_DEFAULT,
+                minimum=1,
+                maximum=_COPY_BYTES_MAX,
+            ),
+        },
+        libraries=("obstore",),
+        addresses=("url", "endpoint", "region", "access_key", "credential", "ca"),
+        example=Example(config="{url: s3://lake/sales, region: eu-central-1}"),
+    ),
+)
+class ObjectClient:
+    """The client of an `object` connection."""
+
+    def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
+        self.address = Address.read(settings.text("url"))
+        self.file_bytes_max = settings.integer("file_bytes_max")
+        self.record_bytes_max = settings.integer("record_bytes_max")
+        self.copy_bytes_max = settings.integer("copy_bytes_max")
+        self._access = Access(
+            settings.optional_text("endpoint"),
+            settings.optional_text("region"),
+            settings.optional_text("access_key"),
+            is_anonymous=settings.boolean("anonymous"),
+            is_plain=settings.text("tls") == "off",
+        )
+        self._credential_reference = settings.optional_text("credential")
+        self._access.check(self.address.kind, has_credential=self._credential_reference is not None)
+        self._ca = settings.optional_text("ca")
+        self._credential = credential
+        self._slots = asyncio.Semaphore(settings.integer("pool"))
+        self._store: ObjectStore | None = None
+
+    async def open(self) -> None:
+        """Create the client without sending any request."""
+        secret = (
+            self._credential(self._credential_reference) if self._credential_reference else None
+        )
+        ca = await asyncio.to_thread(self._read_ca)
+        try:
+            self._store = create_store(self.address, self._access, secret, ca)
+        except ImportError:
+            raise missing_library("object", "obstore") from None
+
+    def _read_ca(self) -> bytes | None:
+        try:
+            return Path(ca).read_bytes() if (ca := tls.check_ca_path(self._ca)) else None
+        except OSError as error:
+            raise InvalidConfig(f"ca: {self._ca} cannot be read: {error}") from None
+
+    async def close(self) -> None:
+        """Release the client, which closes its connections."""
+        self._store = None
+
+    async def test(self) -> str:
+        """Check access by listing the first page of objects under the prefix."""
+        now = asyncio.get_running_loop().time()
+        call = CallContext(EffectKey("test"), _TEST_TIMEOUT_S, now + _TEST_TIMEOUT_S, lambda: None)
+        contents = "no objects"
+        async with self.slot_for_call(self.address.bucket, call):
+            async for _ in self.store.list(chunk_size=1):
+                contents = "objects"
+                break
+        return f"{self.address.bucket} responded; there are {contents} under {self.address.prefix}/"
+
+    @asynccontextmanager
+    async def slot_for_call(self, name: str, call: CallContext) -> AsyncIterator[CallState]:
+        """Acquire a pool slot for one call, applying its timeout and deadline.
+
+        Store errors raised in the block become `StepError`s.
+        """
+        state = CallState(call)
+        try:
+            async with (
+                asyncio.timeout(call.timeout_s),
+                asyncio.timeout_at(call.deadline),
+                self._slots,
+            ):
+                state.has_slot = True
+                yield state
+        except Exception as error:
+            if isinstance(error, TimeoutError) and not state.has_slot:
+                message = f"{name}: timed out waiting for a free slot in the pool"
+                raise no_answer(message, "pool_exhausted", sent=None) from None
+            step_error = as_step_error(error, name or self.address.bucket, sent=state.sent)
+            if step_error is None:
+                raise
+            raise step_error from None
+
+    @property
+    def store(self) -> "ObjectStore":
+        """The underlying `obstore` client. Raises `StepError` if the connection is not open."""
+        if self._store is None:
+            raise not_open()
+        return self._store
+
+
+@dataclass(frozen=True, slots=True)
+class ObjectInfo(FileInfo):
+    """The metadata of one object."""
+
+    tag: str = ""
+    """The object's ETag, which is usually the same for equal content."""
+
+    @property
+    def stamp(self) -> str:
+        """A version marker that distinguishes objects of the same name."""
+        return f"{self.size}-{self.modified_ns // _NS_PER_S}-{self.tag}"
+
+
+def to_object_info(meta: "ObjectMeta") -> ObjectInfo:
+    """Convert `obstore` metadata, truncating the modification time to whole seconds.
+
+    A listing may report the time more precisely than a request for the object does.
+    """
+    seconds = int(meta["last_modified"].timestamp())
+    name = meta["path"].rpartition("/")[2]
+    tag = (meta["e_tag"] or "").strip('"')
+    return ObjectInfo(name, meta["size"], seconds * _NS_PER_S, tag=tag)
+
+
+def objects_in_folder(folder: str, listed: Iterable["ObjectMeta"]) -> list[ObjectInfo]:
+    """Return the listed objects that are directly in `folder`.
+
+    The empty placeholder object that web consoles create for the folder itself is omitted.
+    """
+    parts = ((meta, meta["path"].rpartition("/")) for meta in listed)
+    return [to_object_info(meta) for meta, (parent, _, name) in parts if name and parent == folder]
+
+
+async def stat_object(store: "ObjectStore", name: str) -> ObjectInfo | None:
+    """Return the metadata of an object, or None if it does not exist."""
+    try:
+        return to_object_info(await store.head_async(name))
+    except FileNotFoundError:
+        return None

@@ -1,0 +1,85 @@
+"""The `object.get` operation."""
+
+import asyncio
+from collections.abc import AsyncIterator
+from typing import TYPE_CHECKING, Final
+
+from molecule.component.contract import CallContext, Reply, Request
+from molecule.component.registry import operation
+from molecule.component.spec import Example, Spec
+from molecule.connectors.file.read import (
+    FIELDS,
+    PART_BYTES,
+    BaseRead,
+    check_size,
+    store_parts,
+    stored_reply,
+)
+from molecule.connectors.object.connector import ObjectClient
+
+if TYPE_CHECKING:
+    from obstore import GetOptions, ObjectMeta
+    from obstore.store import ObjectStore
+
+_CHUNK_BYTES: Final = 256 * 1024
+
+
+@operation(
+    "object.get",
+    Spec(
+        summary="Read an object and output its records.",
+        fields=FIELDS,
+        effect=None,
+        connection=True,
+        reads_outside=True,
+        errors=(
+            "permanent: object not found, or access denied. data: invalid record, "
+            "reported with its line. limit: larger than `file_bytes_max` (8 GB with "
+            "`large`). transient.definite: connection failure, 429, 503, or a large "
+            "object changed during the read. transient.unknown: timeout, other 5xx "
+            "statuses."
+        ),
+        across_failover="The object is read again, and it may have changed.",
+        example=Example(
+            config="{type: object.get, connection: lake, path: 'orders/${number}.json'}",
+            given=({"number": 7},),
+            gives=(("read orders/7.json", {"path": "orders/7.json"}),),
+        ),
+    ),
+)
+class ObjectGet(BaseRead):
+    """Downloads the whole object before parsing, so slow parsing does not stall the store."""
+
+    async def perform(self, client: ObjectClient, request: Request, call: CallContext) -> Reply:
+        """Return all records of the object; never return a partial result."""
+        name = request.body["path"]
+        async with client.slot_for_call(name, call) as state:
+            state.before_send()
+            if self.is_large and call.keep is not None:
+                meta = await client.store.head_async(name)
+                stored_file = await store_parts(
+                    _read_parts(client.store, name, meta), name, call.keep
+                )
+                return stored_reply(
+                    stored_file, name, is_unchanged=stored_file.size_bytes == meta["size"]
+                )
+            response = await client.store.get_async(name)
+            check_size(response.meta["size"], name, client.file_bytes_max)
+            stream = response.stream(min_chunk_size=_CHUNK_BYTES)
+            chunks = [bytes(chunk) async for chunk in stream]
+            return await asyncio.to_thread(self.reply, chunks, name, client)
+
+
+async def _read_parts(store: "ObjectStore", name: str, meta: "ObjectMeta") -> AsyncIterator[bytes]:
+    """Yield the object in parts, one range request each; stop early if it changes."""
+    from obstore.exceptions import PreconditionError
+
+    for begin in range(0, meta["size"], PART_BYTES):
+        end = min(begin + PART_BYTES, meta["size"])
+        options: GetOptions = {"range": (begin, end), "if_match": meta["e_tag"]}
+        try:
+            response = await store.get_async(name, options=options)
+            content = bytes(await response.bytes_async())
+        except (PreconditionError, FileNotFoundError):
+            return
+        yield content

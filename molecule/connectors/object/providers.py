@@ -1,0 +1,185 @@
+"""Build the `obstore` client for S3, Google or Azure from a connection's settings.
+
+Nothing here sends a request. The library's retries are disabled, because the engine decides whether
+to retry.
+"""
+
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Final, Literal
+
+from molecule.model.errors import InvalidConfig
+
+if TYPE_CHECKING:
+    from obstore.store import (
+        AzureConfig,
+        ClientConfig,
+        GCSConfig,
+        ObjectStore,
+        RetryConfig,
+        S3Config,
+        S3Credential,
+    )
+
+_BUCKET: Final = r"(?P<bucket>[A-Za-z0-9$][A-Za-z0-9._-]*)"
+_PREFIX: Final = r"(/(?P<prefix>[^?#]*))?"
+_URLS: Final = {
+    "s3": re.compile(rf"s3://{_BUCKET}{_PREFIX}"),
+    "gs": re.compile(rf"gs://{_BUCKET}{_PREFIX}"),
+    "az": re.compile(rf"az://(?P<account>[a-z0-9]+)/{_BUCKET}{_PREFIX}"),
+}
+_ENDPOINT: Final = re.compile(r"https?://[^/\s@?#]+(/[^\s?#]*)?")
+_CONNECT_TIMEOUT_S: Final = 5
+_NO_TIMEOUT: Final = "365d"
+"""Each call has its own timeout. The library's default would abort large transfers."""
+
+Kind = Literal["s3", "gs", "az"]
+
+
+@dataclass(frozen=True, slots=True)
+class Address:
+    """The provider, bucket and prefix of a connection."""
+
+    kind: Kind
+    bucket: str
+    prefix: str
+    account: str = ""
+
+    @classmethod
+    def read(cls, url: str) -> "Address":
+        """Parse an `s3://`, `gs://` or `az://` URL. Raises `InvalidConfig`."""
+        kinds: tuple[Kind, ...] = ("s3", "gs", "az")
+        for kind in kinds:
+            if url_match := _URLS[kind].fullmatch(url):
+                prefix = (url_match["prefix"] or "").strip("/")
+                if {"", ".", ".."} & set(prefix.split("/")) and prefix:
+                    raise InvalidConfig(f"url: {prefix} is not a valid prefix")
+                account = url_match["account"] if kind == "az" else ""
+                return cls(kind, url_match["bucket"], prefix, account)
+        raise InvalidConfig(
+            "url: must be s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://ACCOUNT/CONTAINER/PREFIX"
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class Access:
+    """The endpoint and identity used to access a store."""
+
+    server: str | None = None
+    """The custom endpoint, or None for the provider's default."""
+    region: str | None = None
+    access_key: str | None = None
+    is_anonymous: bool = False
+    is_plain: bool = False
+    """Whether unencrypted HTTP is allowed."""
+
+    def check(self, kind: Kind, *, has_credential: bool) -> None:
+        """Raise `InvalidConfig` if the settings are malformed or contradict each other."""
+        if self.server is not None and not _ENDPOINT.fullmatch(self.server):
+            raise InvalidConfig("endpoint: must be https://HOST[:PORT], without credentials")
+        if (self.server or "").startswith("http:") and not self.is_plain:
+            raise InvalidConfig("endpoint: http:// is not encrypted; set `tls: off` to allow it")
+        if kind != "s3" and (self.access_key or self.region):
+            raise InvalidConfig("access_key, region: apply only to S3")
+        if self.is_anonymous and has_credential:
+            raise InvalidConfig("anonymous: cannot be combined with a credential")
+        if kind == "s3" and has_credential != bool(self.access_key):
+            raise InvalidConfig("access_key, credential: S3 needs both or neither")
+
+
+def create_store(
+    address: Address, access: Access, secret: str | None, ca: bytes | None
+) -> "ObjectStore":
+    """Create the client of a store.
+
+    Raises `InvalidConfig` for a malformed secret. The message never contains the secret.
+    """
+    from obstore.exceptions import BaseError
+
+    client: ClientConfig = {
+        "allow_http": access.is_plain,
+        "connect_timeout": f"{_CONNECT_TIMEOUT_S}s",
+        "timeout": _NO_TIMEOUT,
+    }
+    if ca is not None:
+        client["root_certificate"] = ca
+    retries: RetryConfig = {"max_retries": 0}
+    common = {
+        "prefix": address.prefix or None,
+        "client_options": client,
+        "retry_config": retries,
+    }
+    try:
+        return _BUILDERS[address.kind](address, access, secret, common)
+    except ValueError as error:
+        raise InvalidConfig(f"ca: {error}") from None
+    except BaseError:
+        # The library's message may contain part of the secret.
+        raise InvalidConfig(f"credential: {_CREDENTIAL_HINTS[address.kind]}") from None
+
+
+_CREDENTIAL_HINTS: Final = {
+    "s3": "none is set, and this machine has no identity",
+    "gs": "must be a service account key, as the JSON file that Google provides",
+    "az": "must be the key of the storage account, in base64",
+}
+
+
+def _build_s3(
+    address: Address, access: Access, secret: str | None, common: Mapping[str, Any]
+) -> "ObjectStore":
+    from obstore.store import S3Store
+
+    config: S3Config = {
+        "skip_signature": access.is_anonymous,
+        "disable_bulk_delete": True,  # Not all compatible stores support it.
+    }
+    if access.region:
+        config["region"] = access.region
+    if access.server:
+        config["endpoint"] = access.server
+
+    def credential() -> "S3Credential":
+        return {
+            "access_key_id": access.access_key or "",
+            "secret_access_key": secret or "",
+            "token": None,
+            "expires_at": None,
+        }
+
+    # A provider function keeps the library from mixing in environment variables.
+    provider = credential if secret is not None else None
+    return S3Store(address.bucket, config=config, credential_provider=provider, **common)
+
+
+def _build_gcs(
+    address: Address, access: Access, secret: str | None, common: Mapping[str, Any]
+) -> "ObjectStore":
+    from obstore.store import GCSStore
+
+    config: GCSConfig = {"skip_signature": access.is_anonymous}
+    if access.server:
+        config["base_url"] = access.server
+    if secret is not None:
+        config["service_account_key"] = secret
+    return GCSStore(address.bucket, config=config, **common)
+
+
+def _build_azure(
+    address: Address, access: Access, secret: str | None, common: Mapping[str, Any]
+) -> "ObjectStore":
+    from obstore.store import AzureStore
+
+    config: AzureConfig = {
+        "account_name": address.account,
+        "skip_signature": access.is_anonymous,
+    }
+    if access.server:
+        config["endpoint"] = access.server
+    if secret is not None:
+        config["account_key"] = secret
+    return AzureStore(address.bucket, config=config, **common)
+
+
+_BUILDERS: Final = {"s3": _build_s3, "gs": _build_gcs, "az": _build_azure}

@@ -1,0 +1,147 @@
+"""The `object.put` operation, which writes an object atomically.
+
+Unless `if_exists` is `replace`, the write is conditional and stores a hash of the effect key in the
+object's metadata. A retry uses the hash to recognize the object that it already wrote.
+"""
+
+import hashlib
+from typing import TYPE_CHECKING, Final
+
+from molecule.component.config import Config
+from molecule.component.contract import CallContext, Reply, Request
+from molecule.component.formats.records import MEDIA_TYPES
+from molecule.component.registry import operation
+from molecule.component.spec import Example, Field, Spec
+from molecule.connectors.file.write import FIELDS, BaseWrite
+from molecule.connectors.object.connector import ObjectClient
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import StepError
+from molecule.model.naming.ids import EffectKey
+
+if TYPE_CHECKING:
+    from obstore.store import ObjectStore
+
+_MARKER_KEY: Final = "moleculekey"
+"""The metadata key. It has only letters, because Azure allows the fewest characters."""
+_PART_BYTES: Final = 8 * 1024 * 1024
+_CONCURRENT_PARTS: Final = 4
+
+
+@operation(
+    "object.put",
+    Spec(
+        summary="Write each document to its own object.",
+        fields={
+            **FIELDS,
+            "if_exists": Field.choice(
+                "What to do if the object already exists. `skip` keeps it and passes the "
+                "document on.",
+                ("fail", "replace", "skip"),
+                default="replace",
+            ),
+        },
+        effect=None,
+        connection=True,
+        errors=(
+            "permanent: access denied, bucket not found, or the object exists with "
+            "`if_exists: fail`. data: a value that the format cannot represent, or path "
+            "outside the prefix. transient.definite: connection failure, 429, 503. "
+            "transient.unknown: timeout or reset after sending, other 5xx statuses."
+        ),
+        across_failover=(
+            "The same bytes are written again. If `if_exists` is `fail` or `skip`, an "
+            "object from an earlier attempt is recognized and counts as done."
+        ),
+        example=Example(
+            config="{type: object.put, connection: lake, path: 'late/${flight}.json'}",
+            given=({"flight": "UA15"},),
+            gives=(
+                (
+                    "write late/UA15.json",
+                    {"path": "late/UA15.json", "content": b'{"flight":"UA15"}'},
+                ),
+            ),
+        ),
+    ),
+)
+class ObjectPut(BaseWrite):
+    """Writes an object. Large objects that may be replaced use a multipart upload."""
+
+    def __init__(self, config: Config) -> None:
+        super().__init__(config)
+        self._media_type = MEDIA_TYPES[config.text("format")]
+        self._if_exists = config.text("if_exists")
+
+    async def perform(self, client: ObjectClient, request: Request, call: CallContext) -> Reply:
+        """Write the object, applying `if_exists`."""
+        name, content = request.body["path"], request.body["content"]
+        attributes = {"Content-Type": self._media_type}
+        async with client.slot_for_call(name, call) as state:
+            if self._if_exists != "replace":
+                marker = _effect_marker(call.effect_key)
+                # Check first, to avoid uploading an object that already exists.
+                if (existing_marker := await _read_marker(client.store, name)) is not None:
+                    return self._handle_existing(name, is_own=existing_marker == marker)
+                state.before_send()
+                if not await _try_create(
+                    client.store, name, content, {**attributes, _MARKER_KEY: marker}
+                ):
+                    existing_marker = await _read_marker(client.store, name)
+                    if existing_marker is None:
+                        raise _conflict_error(name)
+                    return self._handle_existing(name, is_own=existing_marker == marker)
+            else:
+                state.before_send()
+                await client.store.put_async(
+                    name,
+                    content,
+                    attributes=attributes,
+                    chunk_size=_PART_BYTES,
+                    max_concurrency=_CONCURRENT_PARTS,
+                )
+        return Reply(({"written": True},), f"{name}: {len(content)} bytes")
+
+    def _handle_existing(self, name: str, *, is_own: bool) -> Reply:
+        if is_own:
+            return Reply(({"written": True},), f"{name}: already written")
+        if self._if_exists == "skip":
+            return Reply(({"written": False},), f"{name}: skipped, the object already exists")
+        raise StepError(
+            f"{name}: the object already exists",
+            error_class=ErrorClass.PERMANENT,
+            error_code="exists",
+        )
+
+
+async def _try_create(
+    store: "ObjectStore", name: str, content: bytes, attributes: dict[str, str]
+) -> bool:
+    """Create the object; return False if it already exists."""
+    from obstore.exceptions import AlreadyExistsError
+
+    try:
+        await store.put_async(name, content, attributes=attributes, mode="create")
+    except AlreadyExistsError:
+        return False
+    return True
+
+
+def _conflict_error(name: str) -> StepError:
+    return StepError(
+        f"{name}: a concurrent write or delete is in progress",
+        error_class=ErrorClass.TRANSIENT_DEFINITE,
+        error_code="conflict",
+    )
+
+
+def _effect_marker(key: EffectKey) -> str:
+    return hashlib.sha256(key.encode()).hexdigest()
+
+
+async def _read_marker(store: "ObjectStore", name: str) -> str | None:
+    """Return the object's effect marker: "" if it has none, None if it is missing."""
+    try:
+        response = await store.get_async(name, options={"head": True})
+    except FileNotFoundError:
+        return None
+    return str(response.attributes.get(_MARKER_KEY, ""))

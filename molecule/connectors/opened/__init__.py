@@ -1,1 +1,0 @@
-"""Connector internals that are imported only when a connection is opened."""

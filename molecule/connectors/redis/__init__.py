@@ -1,0 +1,1 @@
+"""The `redis` connector and its publish operation for streams and channels."""

@@ -1,0 +1,1 @@
+"""The `ftp` and `sftp` connectors and their shared operations."""

@@ -1,0 +1,90 @@
+"""The `sftp.read` and `ftp.read` operations."""
+
+import asyncio
+from collections.abc import AsyncIterator, Awaitable, Callable
+
+from molecule.component.contract import CallContext, Reply, Request
+from molecule.component.registry import operation
+from molecule.component.spec import Example, Spec
+from molecule.connectors.file.move import not_found_error
+from molecule.connectors.file.read import (
+    FIELDS,
+    PART_BYTES,
+    BaseRead,
+    check_size,
+    store_parts,
+    stored_reply,
+)
+from molecule.connectors.remote.connector import Login, RemoteFiles
+from molecule.model.document import DocumentRef
+
+
+def _spec(connector: str) -> Spec:
+    return Spec(
+        summary="Read a file on the server and output its records.",
+        fields=FIELDS,
+        effect=None,
+        connection=True,
+        reads_outside=True,
+        errors=(
+            "permanent: file not found, a link, access denied, or credentials rejected. "
+            "data: invalid record, reported with its line. limit: larger than "
+            "`file_bytes_max` (8 GB with `large`). transient.definite: server error, or "
+            "a large file changed during the read."
+        ),
+        across_failover="The file is read again, and it may have changed.",
+        example=Example(
+            config=(
+                f"{{type: {connector}.read, connection: inbox, path: 'orders/${{number}}.json'}}"
+            ),
+            given=({"number": 7},),
+            gives=(("read orders/7.json", {"path": "orders/7.json"}),),
+        ),
+    )
+
+
+@operation("sftp.read", _spec("sftp"))
+@operation("ftp.read", _spec("ftp"))
+class RemoteRead(BaseRead):
+    """Reads a file on an FTP or SFTP server."""
+
+    async def perform(self, client: RemoteFiles, request: Request, call: CallContext) -> Reply:
+        """Return all records of the file; never return a partial result."""
+        name = request.body["path"]
+        chunks: list[bytes] = []
+        async with client.session_for_call(call, name) as (login, fence):
+            fence()
+            file = await login.stat_file(name)
+            if file is None:
+                raise not_found_error(name)
+            if self.is_large and call.keep is not None:
+                return await _store_file(login, name, call.keep)
+            check_size(file.size, name, client.file_bytes_max)
+            size_bytes = 0
+            async for chunk in login.session.read(await login.resolve_file(name)):
+                size_bytes += len(chunk)
+                check_size(size_bytes, name, client.file_bytes_max)
+                chunks.append(chunk)
+        return await asyncio.to_thread(self.reply, chunks, name, client)
+
+
+async def _store_file(
+    login: Login, name: str, keep: Callable[[bytes], Awaitable[DocumentRef]]
+) -> Reply:
+    before = await login.stat_file(name)
+    stored_file = await store_parts(
+        _group_into_parts(login.session.read(await login.resolve_file(name))), name, keep
+    )
+    return stored_reply(stored_file, name, is_unchanged=before == await login.stat_file(name))
+
+
+async def _group_into_parts(chunks: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
+    """Regroup `chunks` into parts of `PART_BYTES`, each to be stored as one document."""
+    buffer = bytearray()
+    async for chunk in chunks:
+        buffer += chunk
+        while len(buffer) >= PART_BYTES:
+            yield bytes(buffer[:PART_BYTES])
+            del buffer[:PART_BYTES]
+    if buffer:
+        yield bytes(buffer)

@@ -1,0 +1,283 @@
+"""The `sftp` connector: a folder on an SSH server. It shares its operations with `ftp`.
+
+The server's host key is always verified against `known_hosts`. This check cannot be disabled.
+"""
+
+import asyncio
+import errno
+import stat
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
+
+from molecule.component.config import Config
+from molecule.component.registry import connector
+from molecule.component.spec import ConnectorSpec, Example, Field
+from molecule.connectors.file.connector import FileInfo
+from molecule.connectors.remote.connector import FIELDS, RemoteFiles, Session
+from molecule.connectors.support.node_files import NODE
+from molecule.connectors.support.target_errors import missing_library, not_open, refused
+from molecule.model.errors import InvalidConfig
+
+if TYPE_CHECKING:
+    from asyncssh import SFTPAttrs, SFTPClient, SSHClientConnection
+
+_CHUNK_BYTES: Final = 256 * 1024
+_PORT_MAX: Final = 65_535
+_PORT: Final = 22
+_KEEPALIVE_S: Final = 15
+_AUTH_FAILURE_TEXT: Final = "authentication fail"
+"""Part of the disconnect message of servers that allow fewer attempts than login methods."""
+
+
+@connector(
+    "sftp",
+    ConnectorSpec(
+        summary="A folder on an SFTP server.",
+        fields={
+            "host": Field.text("Host name or IP address of the server."),
+            "port": Field.integer(
+                "Port of the server.", default=_PORT, minimum=1, maximum=_PORT_MAX
+            ),
+            "user": Field.text("User name to log in with."),
+            "password": Field.credential("Password to log in with. Set either this or `key`."),
+            "key": Field.credential(
+                "Private key without a passphrase. Set either this or `password`."
+            ),
+            "known_hosts": Field.text(
+                "Trusted host keys: the output of `ssh-keyscan`, or the absolute path of "
+                "a file that contains it."
+            ),
+            **FIELDS,
+        },
+        libraries=("asyncssh",),
+        addresses=(
+            "host",
+            "port",
+            "user",
+            "password",
+            "key",
+            "known_hosts",
+            "root",
+        ),
+        example=Example(
+            config="""
+                host: files.example.com
+                user: flights
+                key: file:/etc/molecule/flights.key
+                known_hosts: files.example.com ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIHzD
+                root: /upload
+            """
+        ),
+    ),
+)
+class Sftp(RemoteFiles):
+    """The client of an `sftp` connection."""
+
+    def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
+        super().__init__(settings)
+        self._known_hosts = settings.text("known_hosts")
+        self._references = {
+            name: reference
+            for name in ("password", "key")
+            if (reference := settings.optional_text(name))
+        }
+        self._credential = credential
+        self._options: dict[str, Any] = {}
+        if ("password" in self._references) == ("key" in self._references):
+            raise InvalidConfig(
+                "set exactly one of password and key on the connection in the environment"
+            )
+        if not self._known_hosts.strip():
+            raise InvalidConfig(
+                "known_hosts: must not be empty; use the output of `ssh-keyscan HOST`"
+            )
+
+    async def open(self) -> None:
+        """Load the host keys and credentials. The first call connects."""
+        try:
+            import asyncssh
+        except ImportError:
+            raise missing_library("sftp", "asyncssh") from None
+        secrets = {name: self._credential(each) for name, each in self._references.items()}
+        text = self._known_hosts
+        try:
+            if text.startswith("/"):
+                text = await asyncio.to_thread(_read_known_hosts, Path(text))
+            known_hosts = asyncssh.import_known_hosts(text)
+        except (OSError, ValueError) as error:
+            raise InvalidConfig(f"known_hosts: {error}") from None
+        keys = None
+        if "key" in secrets:
+            try:
+                keys = [asyncssh.import_private_key(secrets["key"])]
+            except (asyncssh.KeyImportError, asyncssh.KeyEncryptionError):
+                raise InvalidConfig("key: must be a private key without a passphrase") from None
+        self._options = {
+            "username": self.user,
+            "password": secrets.get("password"),
+            "client_keys": keys,
+            "known_hosts": known_hosts,
+            # Ignore the SSH configuration and agent of the node's OS user.
+            "config": None,
+            "agent_path": None,
+            "gss_host": None,
+            "keepalive_interval": _KEEPALIVE_S,
+        }
+
+    async def log_in(self) -> Session:
+        """Connect, verify the host key and log in."""
+        import asyncssh
+
+        if not self._options:
+            raise not_open()
+        address = self.address
+        try:
+            connection = await asyncssh.connect(self.host, self.port, **self._options)
+        except asyncssh.HostKeyNotVerifiable:
+            message = f"{address} presented a host key that is not in known_hosts"
+            raise refused(message, "host_key") from None
+        except (asyncssh.Error, OSError) as error:
+            if (
+                isinstance(error, asyncssh.PermissionDenied)
+                or _AUTH_FAILURE_TEXT in str(error).lower()
+            ):
+                message = f"{address} rejected the credentials of {self.user}"
+                raise refused(message, "credential") from None
+            message = f"{address}: {error or type(error).__name__}"
+            raise ConnectionError(errno.ECONNABORTED, message) from error
+        try:
+            with _translate_errors():
+                # A name that is not UTF-8 must not block the other files.
+                client = await connection.start_sftp_client(path_errors="surrogateescape")
+                return _SftpSession(connection, client)
+        except BaseException:
+            connection.abort()
+            raise
+
+
+class _SftpSession:
+    """The SFTP implementation of `Session`."""
+
+    def __init__(self, connection: "SSHClientConnection", client: "SFTPClient") -> None:
+        self._connection = connection
+        self._client = client
+
+    @property
+    def is_open(self) -> bool:
+        return not self._connection.is_closed()
+
+    async def real_path(self, folder: str) -> str:
+        with _translate_errors():
+            resolved = await self._client.realpath(folder)
+            # Some servers resolve a path even if it does not exist.
+            if not stat.S_ISDIR((await self._client.stat(resolved)).permissions or 0):
+                raise NotADirectoryError(errno.ENOTDIR, "not a folder")
+        return str(resolved)
+
+    async def list_files(
+        self, folder: str, matches: Callable[[str], bool]
+    ) -> AsyncIterator[FileInfo]:
+        with _translate_errors():
+            async for entry in self._client.scandir(folder):
+                name = str(entry.filename)
+                if matches(name):
+                    yield _to_file_info(name, entry.attrs)
+
+    async def stat(self, path: str) -> FileInfo | None:
+        try:
+            with _translate_errors():
+                attributes = await self._client.lstat(path)
+        except FileNotFoundError:
+            return None
+        return _to_file_info(path.rpartition("/")[2], attributes)
+
+    async def read(self, path: str) -> AsyncIterator[bytes]:
+        with _translate_errors():
+            async with self._client.open(path, "rb") as file:
+                while True:
+                    chunk: bytes = await file.read(_CHUNK_BYTES)
+                    if not chunk:
+                        break
+                    yield chunk
+
+    async def write(self, path: str, content: bytes) -> None:
+        import asyncssh
+
+        with _translate_errors():
+            # Do not truncate on open, because an earlier attempt may still rename this file.
+            flags = asyncssh.FXF_WRITE | asyncssh.FXF_CREAT
+            async with self._client.open(path, flags, encoding=None) as file:
+                await file.write(content)
+                await file.truncate(len(content))
+                with suppress(asyncssh.SFTPOpUnsupported):
+                    await file.fsync()
+
+    async def rename(
+        self, path: str, to: str, *, replaces: bool, before_send: Callable[[], None]
+    ) -> None:
+        import asyncssh
+
+        with _translate_errors():
+            before_send()
+            if not replaces:
+                await self._client.rename(path, to)
+                return
+            try:
+                await self._client.posix_rename(path, to)
+            except asyncssh.SFTPOpUnsupported:
+                # This fallback is not atomic: the destination is briefly missing.
+                with suppress(asyncssh.SFTPNoSuchFile):
+                    await self._client.remove(to)
+                await self._client.rename(path, to)
+
+    async def delete(self, path: str, *, before_send: Callable[[], None]) -> None:
+        with _translate_errors():
+            before_send()
+            await self._client.remove(path)
+
+    async def make_folder(self, path: str) -> None:
+        import asyncssh
+
+        with _translate_errors():
+            try:
+                await self._client.mkdir(path)
+            except asyncssh.SFTPFailure:
+                if not await self._client.isdir(path):
+                    raise
+
+    def close(self) -> None:
+        self._connection.abort()
+
+
+def _read_known_hosts(path: Path) -> str:
+    return NODE.checked(path).read_text()
+
+
+def _to_file_info(name: str, attributes: "SFTPAttrs") -> FileInfo:
+    modified_ns = (attributes.mtime or 0) * 10**9 + (attributes.mtime_ns or 0)
+    return FileInfo(
+        name, attributes.size or 0, modified_ns, stat.S_ISREG(attributes.permissions or 0)
+    )
+
+
+@contextmanager
+def _translate_errors() -> Iterator[None]:
+    """Convert asyncssh errors to `OSError`s."""
+    import asyncssh
+
+    try:
+        yield
+    except (asyncssh.SFTPNoSuchFile, asyncssh.SFTPNoSuchPath) as error:
+        raise FileNotFoundError(errno.ENOENT, error.reason) from None
+    except (asyncssh.SFTPPermissionDenied, asyncssh.SFTPWriteProtect) as error:
+        raise PermissionError(errno.EACCES, error.reason) from None
+    except asyncssh.SFTPFileAlreadyExists as error:
+        raise FileExistsError(errno.EEXIST, error.reason) from None
+    except (asyncssh.SFTPNoConnection, asyncssh.SFTPConnectionLost) as error:
+        raise ConnectionResetError(errno.ECONNRESET, error.reason) from None
+    except asyncssh.SFTPError as error:
+        raise OSError(errno.EIO, f"server error: {error.reason}") from None
+    except asyncssh.Error as error:
+        raise ConnectionResetError(errno.ECONNRESET, error.reason) from None

@@ -1,0 +1,50 @@
+"""The `sftp.write` and `ftp.write` operations."""
+
+from molecule.component.contract import CallContext, Reply, Request
+from molecule.component.registry import operation
+from molecule.component.spec import Example, Spec
+from molecule.connectors.file.write import FIELDS, BaseWrite, temporary_name
+from molecule.connectors.remote.connector import RemoteFiles
+
+
+def _spec(connector: str) -> Spec:
+    return Spec(
+        summary="Write each document to its own file on the server.",
+        fields=FIELDS,
+        effect=None,
+        connection=True,
+        errors=(
+            "permanent: access denied, or credentials rejected. data: a value that the "
+            "format cannot represent, or path outside the root. transient.definite: "
+            "server or disk error. transient.unknown: no response to the rename."
+        ),
+        across_failover="The file is written again and renamed into place, with the same result.",
+        example=Example(
+            config=(
+                f"{{type: {connector}.write, connection: outbox, path: 'late/${{flight}}.json'}}"
+            ),
+            given=({"flight": "UA15"},),
+            gives=(
+                (
+                    "write late/UA15.json",
+                    {"path": "late/UA15.json", "content": b'{"flight":"UA15"}'},
+                ),
+            ),
+        ),
+    )
+
+
+@operation("sftp.write", _spec("sftp"))
+@operation("ftp.write", _spec("ftp"))
+class RemoteWrite(BaseWrite):
+    """Uploads a temporary file and renames it, so readers never see a partial file."""
+
+    async def perform(self, client: RemoteFiles, request: Request, call: CallContext) -> Reply:
+        """Upload the file and rename it into place."""
+        name, content = request.body["path"], request.body["content"]
+        async with client.session_for_call(call, name) as (login, fence):
+            path = await login.resolve_file(name, create=True)
+            temporary = f"{path.rpartition('/')[0]}/{temporary_name(call.effect_key, name)}"
+            await login.session.write(temporary, content)
+            await login.session.rename(temporary, path, replaces=True, before_send=fence)
+        return Reply(detail=f"{name}: {len(content)} bytes")

@@ -1,0 +1,1 @@
+"""The `sql` connector and its operations on relational databases."""

@@ -1,0 +1,119 @@
+"""The `sql.call` operation, which calls a stored function or procedure."""
+
+from typing import Any, Final
+
+from molecule.component.config import Config
+from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.registry import operation
+from molecule.component.spec import Example, Field, Spec
+from molecule.connectors.sql import stored_results
+from molecule.connectors.sql.connector import Sql
+from molecule.connectors.sql.dialects.base import check_identifier
+from molecule.connectors.sql.rows import EXACTLY_ONCE, ROWS, read_rows, shape_output
+from molecule.expression.expression import data_error
+from molecule.model.document import Document
+from molecule.model.effect import Effect, ErrorClass
+from molecule.model.errors import InvalidConfig, StepError
+
+_NAME_PARTS_MAX: Final = 2
+
+
+@operation(
+    "sql.call",
+    Spec(
+        summary="Call a stored function or procedure in a transaction for each document.",
+        fields={
+            "routine": Field.text(
+                "Function or procedure, as `name` or `schema.name`. Use lower case unless it "
+                "was created with a quoted name."
+            ),
+            "parameters": Field.mapping(
+                "Map of parameter names to expressions. Only PostgreSQL applies defaults "
+                "to omitted parameters.",
+                required=False,
+            ),
+            "rows": ROWS,
+            "exactly_once": EXACTLY_ONCE,
+        },
+        effect=None,
+        connection=True,
+        errors=(
+            "transient.definite: lock timeout, pool exhausted, or timeout before the "
+            "commit. transient.unknown: timeout during the commit. data: invalid value, "
+            "constraint violation, unknown parameter, or not exactly one row. permanent: "
+            "routine not found, a routine that commits, or more than `rows_max` rows. "
+            "The transaction is rolled back."
+        ),
+        across_failover=(
+            "With `exactly_once`, the call is safely retried and returns the same rows. "
+            "Otherwise it is never retried automatically."
+        ),
+        example=Example(
+            config="""
+                type: sql.call
+                connection: warehouse
+                routine: book_payment
+                parameters: {account: account, amount: amount}
+                rows: one
+                output: {into: booking}
+                exactly_once: true
+            """,
+            given=({"account": "A1", "amount": "12.50"},),
+            gives=(("call book_payment", {"account": "A1", "amount": "12.50"}),),
+        ),
+    ),
+)
+class SqlCall:
+    """Calls a stored routine. Its effect is `once` by default, as it may not be idempotent."""
+
+    default_output = "keep"
+
+    def __init__(self, config: Config) -> None:
+        self._routine = config.text("routine")
+        self._parameters = config.expressions("parameters")
+        self._rows = config.text("rows")
+        self._exactly_once = config.boolean("exactly_once")
+        self.effect = Effect.IDEMPOTENT if self._exactly_once else Effect.ONCE
+        parts = self._routine.split(".")
+        if len(parts) > _NAME_PARTS_MAX:
+            raise InvalidConfig("routine: must be a name or schema.name")
+        for part in parts:
+            check_identifier(part, "routine")
+        for name in self._parameters.items:
+            check_identifier(name, "parameters")
+
+    def prepare(self, document: Document, context: StepContext) -> Request:
+        """Evaluate the parameters. A missing value is a data error, but null is allowed."""
+        values = self._parameters.values(document, context.names)
+        for name in self._parameters.items:
+            if name not in values:
+                raise data_error(
+                    f"parameters.{name}: the expression returned no value",
+                    field=f"parameters.{name}",
+                )
+        return Request(f"call {self._routine}", values)
+
+    async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
+        """Call the routine and return its rows."""
+        async with client.write_transaction(call) as connection:
+            if self._exactly_once and not await client.claim_effect_key(
+                connection, call.effect_key
+            ):
+                rows: list[dict[str, Any]] | None = await stored_results.load_result(
+                    client, connection, call.effect_key
+                )
+                return Reply(shape_output(rows or [], self._rows), "already done")
+            result = await client.dialect.call(connection, self._routine, request.body)
+            rows = await read_rows(result, rows_max=client.rows_max)
+            if rows is None:
+                # Not a `limit` error, which would leave a `once` effect in doubt. This call is
+                # rolled back.
+                raise StepError(
+                    f"the result has more than {client.rows_max} rows (rows_max)",
+                    error_class=ErrorClass.PERMANENT,
+                    error_code="rows_max",
+                )
+            values = shape_output(rows, self._rows)
+            if self._exactly_once:
+                await stored_results.store_result(client, connection, call.effect_key, rows)
+        return Reply(values, f"{len(rows)} rows")

@@ -1,0 +1,335 @@
+"""The `sql` connector for SQLite, PostgreSQL, MariaDB, MySQL, Oracle and SQL Server.
+
+Each worker has one pooled engine per connection. A `Dialect` hides the differences between
+databases. A write starts its transaction, runs the fencing check, writes and commits. Every error
+before the commit request is definite.
+"""
+
+import asyncio
+import re
+from collections.abc import AsyncIterator, Callable, Collection, Mapping
+from contextlib import asynccontextmanager
+from typing import TYPE_CHECKING, Any, Final
+from urllib.parse import urlsplit
+
+from molecule.component.config import Config
+from molecule.component.contract import CallContext
+from molecule.component.registry import connector
+from molecule.component.spec import ConnectorSpec, Example, Field
+from molecule.connectors.sql.dialects.base import (
+    TLS_MODES,
+    Address,
+    Dialect,
+    ServerSettings,
+    check_columns,
+    transient_error,
+)
+from molecule.connectors.sql.dialects.mysql import Mysql
+from molecule.connectors.sql.dialects.oracle import Oracle
+from molecule.connectors.sql.dialects.postgresql import Postgresql
+from molecule.connectors.sql.dialects.sqlite import Sqlite
+from molecule.connectors.sql.dialects.sqlserver import SqlServer
+from molecule.connectors.support import tls
+from molecule.connectors.support.unreachable import unreachable
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import InvalidConfig, MoleculeError, StepError
+from molecule.model.naming.ids import EffectKey
+
+if TYPE_CHECKING:
+    from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine
+
+_SQLITE: Final = re.compile(r"sqlite:///(?P<path>[^?]+)")
+_SERVER_DIALECTS: Final[Mapping[str, type[Postgresql | Mysql | Oracle | SqlServer]]] = {
+    "postgresql": Postgresql,
+    "postgres": Postgresql,
+    "mysql": Mysql,
+    "mariadb": Mysql,
+    "oracle": Oracle,
+    "sqlserver": SqlServer,
+}
+_EXPERIMENTAL: Final = (
+    "; experimental: based on the vendor's documentation and never tested on a real server"
+)
+_WRITER: Final = re.compile(r"[A-Za-z0-9._-]{1,63}")
+_POOL_MAX: Final = 100
+_TEST_TIMEOUT_S: Final = 10
+_CLOSE_GRACE_S: Final = 0.04
+_ROWS_MAX: Final = 1_000_000
+
+
+def _cautions(settings: Config) -> tuple[str, ...]:
+    """Warn if a remote PostgreSQL connection relies on the unverified default TLS mode.
+
+    Only PostgreSQL defaults to `prefer`, because deployed configurations depend on that.
+    """
+    url = settings.text("url")
+    is_remote_postgresql = _SERVER_DIALECTS.get(
+        url.partition("://")[0]
+    ) is Postgresql and tls.is_remote(url)
+    if not is_remote_postgresql or settings.has("tls") or settings.has("ca"):
+        return ()
+    message = (
+        "does not verify the database server and may connect unencrypted; set `tls: "
+        "verify` (with `ca: FILE` for a private CA), or `tls: prefer` if that is intended"
+    )
+    return (message,)
+
+
+@connector(
+    "sql",
+    ConnectorSpec(
+        summary=(
+            "A SQLite, PostgreSQL, MariaDB or MySQL database. Oracle and SQL Server are "
+            "experimental."
+        ),
+        fields={
+            "url": Field.text(
+                "`sqlite:////absolute/path.db` or `SCHEME://USER@HOST:PORT/DATABASE`. "
+                "The scheme is `postgresql`, `mariadb` or `mysql`, or the experimental "
+                "`oracle` or `sqlserver` (never tested on a real server)."
+            ),
+            "password": Field.credential("Password of the database user. Not used for SQLite."),
+            "tls": Field.choice(
+                "`verify` checks the certificate and host name, `require` only encrypts, "
+                "`prefer` encrypts if possible, `off` never does. Defaults to `verify`, "
+                "or `prefer` for PostgreSQL without `ca`.",
+                TLS_MODES,
+                required=False,
+            ),
+            "ca": Field.text(
+                "Path of a PEM file with trusted CAs. Defaults to the system trust store.",
+                required=False,
+            ),
+            "writer": Field.text(
+                "Session name that lets database triggers ignore this connection's "
+                "writes. They read it from `application_name` (PostgreSQL), "
+                "`@molecule_writer` (MariaDB, MySQL), `CLIENT_IDENTIFIER` (Oracle) or "
+                "`SESSION_CONTEXT(N'molecule_writer')` (SQL Server).",
+                default="molecule",
+            ),
+            "pool": Field.integer(
+                "Maximum database connections per worker.", default=4, minimum=1, maximum=_POOL_MAX
+            ),
+            "busy_timeout": Field.duration("How long to wait for a database lock.", default="5s"),
+            "rows_max": Field.integer(
+                "Fail if a query returns more than this many rows.",
+                default=10_000,
+                minimum=1,
+                maximum=_ROWS_MAX,
+            ),
+        },
+        addresses=("url", "password"),
+        cautions=_cautions,
+        example=Example(config='{url: "sqlite:////srv/late.db", pool: 4}'),
+    ),
+)
+class Sql:
+    """The client of an `sql` connection."""
+
+    def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
+        self.dialect: Dialect = _create_dialect(settings, credential)
+        self.rows_max = settings.integer("rows_max")
+        self._target = urlsplit(settings.text("url")).netloc.rpartition("@")[2] or "the database"
+        self._engine: AsyncEngine | None = None
+        self._columns: dict[str, Mapping[str, str]] = {}
+
+    async def open(self) -> None:
+        """Create the connection pool. The first call connects."""
+        # Creating the first engine imports libraries, which costs half a second of CPU. On a busy
+        # machine that can outlast a lease, so keep the event loop free to renew it.
+        try:
+            self._engine = await asyncio.to_thread(self.dialect.create_engine)
+        except ImportError as failure:
+            raise StepError(
+                f"sql requires the library {failure.name}, which is missing on this node: "
+                f"install molecule-runtime[{self.dialect.extra}]",
+                error_class=ErrorClass.PERMANENT,
+                error_code="missing_library",
+            ) from None
+
+    async def close(self) -> None:
+        """Close all pooled connections."""
+        if self._engine is not None:
+            await self._engine.dispose()
+            self._engine = None
+
+    async def test(self) -> str:
+        """Run `SELECT 1`, without creating a missing SQLite file."""
+        from sqlalchemy import literal_column, select
+
+        if isinstance(self.dialect, Sqlite):
+            await asyncio.to_thread(self.dialect.check_file)
+        until = asyncio.get_running_loop().time() + _TEST_TIMEOUT_S
+        try:
+            async with self.read_only(
+                CallContext(EffectKey("test"), _TEST_TIMEOUT_S, until, lambda: None)
+            ) as connection:
+                await connection.execute(select(literal_column("1")))
+        except StepError as failure:
+            if failure.error_class is ErrorClass.PERMANENT:
+                raise
+            raise unreachable(failure, self._target) from None
+        is_tested = not isinstance(self.dialect, Oracle | SqlServer)
+        return "SELECT 1 succeeded" + ("" if is_tested else _EXPERIMENTAL)
+
+    @asynccontextmanager
+    async def write_transaction(self, call: CallContext) -> AsyncIterator["AsyncConnection"]:
+        """Start a write transaction, run the fencing check, and commit after the block."""
+        committing = False
+        try:
+            async with (
+                self._time_limits(call),
+                self.dialect.write_lock(),
+                self._connection() as connection,
+            ):
+                await self.dialect.begin_writing(connection, _remaining_s(call))
+                call.before_send()
+                yield connection
+                committing = True
+                await _commit(connection)
+        except Exception as failure:
+            raise self._classify_error(failure, committing=committing) from failure
+
+    @asynccontextmanager
+    async def read_only(self, call: CallContext) -> AsyncIterator["AsyncConnection"]:
+        """Provide a connection on which the database rejects all writes."""
+        try:
+            async with self._time_limits(call), self._connection() as connection:
+                await self.dialect.begin_reading(connection, _remaining_s(call))
+                call.before_send()
+                try:
+                    yield connection
+                finally:
+                    await self.dialect.end_reading(connection)
+        except Exception as failure:
+            raise self._classify_error(failure, committing=False) from failure
+
+    async def claim_effect_key(self, connection: "AsyncConnection", key: str) -> bool:
+        """Claim an effect key in the current transaction; return False if already claimed."""
+        return await self.dialect.claim_effect_key(connection, key)
+
+    async def columns(
+        self, connection: "AsyncConnection", table: str, wanted: Collection[str]
+    ) -> Mapping[str, str]:
+        """Return the declared type of each column, reloading if a wanted one is not cached."""
+        cached = self._columns.get(table, {})
+        if not set(wanted) <= cached.keys():
+            cached = await self.dialect.read_columns(connection, table)
+            if not cached:
+                raise StepError(f"table {table} does not exist", error_class=ErrorClass.PERMANENT)
+            self._columns[table] = cached
+        return cached
+
+    async def convert_row(
+        self, connection: "AsyncConnection", table: str, values: Mapping[str, Any]
+    ) -> dict[str, Any]:
+        """Convert `values` to the types of the table's columns.
+
+        Raises a data error that names the offending field.
+        """
+        columns = await self.columns(connection, table, values)
+        check_columns(values, columns)
+        return {
+            name: self.dialect.value(name, value, columns[name]) for name, value in values.items()
+        }
+
+    @asynccontextmanager
+    async def _connection(self) -> AsyncIterator["AsyncConnection"]:
+        if self._engine is None:
+            raise transient_error("the connection is not open", "not_open", sent=False)
+        async with self._engine.connect() as connection:
+            yield connection
+
+    @asynccontextmanager
+    async def _time_limits(self, call: CallContext) -> AsyncIterator[None]:
+        """Apply the call's timeout and deadline, and a second timeout for the cleanup.
+
+        After the first timeout, the library closes the connection gracefully, which takes seconds
+        if the server has vanished. The second timeout stops that before the engine cancels the
+        call, which would leave the outcome unknown. SQLite is exempt, because its library hangs if
+        it is interrupted while closing.
+        """
+        is_file = isinstance(self.dialect, Sqlite)
+        async with (
+            asyncio.timeout(None if is_file else call.timeout_s + _CLOSE_GRACE_S),
+            asyncio.timeout(call.timeout_s),
+            asyncio.timeout_at(call.deadline),
+        ):
+            yield
+
+    def _classify_error(self, failure: Exception, *, committing: bool) -> Exception:
+        from sqlalchemy import exc
+
+        if isinstance(failure, exc.TimeoutError):
+            return transient_error("no free connection in the pool", "pool_exhausted", sent=False)
+        if isinstance(failure, TimeoutError):
+            return transient_error("timed out", "timed_out", sent=committing)
+        if isinstance(failure, exc.SQLAlchemyError):
+            return self.dialect.classify_error(failure, committing=committing)
+        if isinstance(failure, OSError):
+            return transient_error(
+                f"{type(failure).__name__}: {failure}", "unreachable", sent=committing
+            )
+        # Errors from the fencing check or the operation pass through. Any other is a raw driver
+        # error, such as a failure to connect.
+        return (
+            failure
+            if _is_molecule_error(failure)
+            else self.dialect.classify_error(failure, committing=committing)
+        )
+
+
+def _create_dialect(settings: Config, credential: Callable[[str], str]) -> Dialect:
+    url, pool, busy_ms = (
+        settings.text("url"),
+        settings.integer("pool"),
+        settings.duration_ms("busy_timeout"),
+    )
+    if match := _SQLITE.fullmatch(url):
+        return Sqlite(match["path"], pool=pool, busy_ms=busy_ms)
+    server = _SERVER_DIALECTS.get(url.partition("://")[0])
+    if server is not None:
+        reference = settings.optional_text("password")
+        ca = settings.optional_text("ca")
+        # Setting a CA implies that the server should be verified against it.
+        default = "prefer" if server is Postgresql and ca is None else "verify"
+        return server(
+            ServerSettings(
+                Address.read(url),
+                credential(reference) if reference else None,
+                pool=pool,
+                lock_ms=busy_ms,
+                tls=settings.optional_text("tls") or default,
+                ca=ca,
+                writer=_read_writer(settings),
+            )
+        )
+    raise InvalidConfig(
+        "url: must be sqlite:///PATH or SCHEME://USER@HOST:PORT/DATABASE, where SCHEME "
+        "is postgresql, mariadb, mysql, oracle or sqlserver"
+    )
+
+
+def _read_writer(settings: Config) -> str:
+    writer = settings.text("writer")
+    if not _WRITER.fullmatch(writer):
+        raise InvalidConfig("writer: must be 1 to 63 letters, digits or any of . _ -")
+    return writer
+
+
+def _remaining_s(call: CallContext) -> float:
+    """Return the call's remaining time, which is also the database-side timeout."""
+    return min(call.timeout_s, call.deadline - asyncio.get_running_loop().time())
+
+
+def _is_molecule_error(failure: Exception) -> bool:
+    return isinstance(failure, MoleculeError)
+
+
+async def _commit(connection: "AsyncConnection") -> None:
+    try:
+        await connection.commit()
+    except BaseException:
+        # A failed commit may leave its transaction and locks on the pooled connection.
+        await connection.invalidate()
+        raise

@@ -1,0 +1,72 @@
+"""The `sql.delete` operation."""
+
+from molecule.component.config import Config
+from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.registry import operation
+from molecule.component.spec import Example, Field, Spec
+from molecule.connectors.sql.connector import Sql
+from molecule.connectors.sql.rows import EXACTLY_ONCE, MatchedRow, table_clause
+from molecule.model.document import Document
+from molecule.model.effect import Effect
+
+
+@operation(
+    "sql.delete",
+    Spec(
+        summary="Delete the rows that match each document.",
+        fields={
+            "table": Field.text("Table to delete from."),
+            "match": Field.texts("Columns that identify the rows. Each must have a value."),
+            "values": Field.mapping(
+                "Map of columns to expressions, used instead of the document's fields.",
+                required=False,
+            ),
+            "exactly_once": EXACTLY_ONCE,
+        },
+        effect=None,
+        connection=True,
+        errors=(
+            "transient.definite: lock timeout, pool exhausted, or timeout before the "
+            "commit. transient.unknown: timeout during the commit. data: missing match "
+            "value, unknown column, or constraint violation. permanent: table not found."
+        ),
+        across_failover=(
+            "The deletion is repeated. A matching row written in the meantime is also "
+            "deleted, unless `exactly_once` is set."
+        ),
+        example=Example(
+            config="{type: sql.delete, connection: warehouse, table: late_flights, match: flight}",
+            given=({"flight": "UA15", "minutes": 42},),
+            gives=(("delete late_flights flight=UA15", {"flight": "UA15"}),),
+        ),
+    ),
+)
+class SqlDelete:
+    """Deletes matching rows. It never runs without a condition or with a missing value."""
+
+    effect = Effect.IDEMPOTENT
+    default_output = "keep"
+
+    def __init__(self, config: Config) -> None:
+        self._row = MatchedRow(config)
+        self._exactly_once = config.boolean("exactly_once")
+
+    def prepare(self, document: Document, context: StepContext) -> Request:
+        """Build the request from the values of the `match` columns."""
+        key = self._row.name(document, context)
+        return Request(f"delete {self._row.describe(key)}", key)
+
+    async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
+        """Return the number of deleted rows, or 0 if the effect key was already claimed."""
+        table = self._row.table
+        async with client.write_transaction(call) as connection:
+            if self._exactly_once and not await client.claim_effect_key(
+                connection, call.effect_key
+            ):
+                return Reply(({"rows": 0, "repeated": True},), "already done")
+            columns = await client.convert_row(connection, table, request.body)
+            target = table_clause(table, columns)
+            where = [target.c[name] == value for name, value in columns.items()]
+            result = await connection.execute(target.delete().where(*where))
+            rows = max(result.rowcount, 0)
+        return Reply(({"rows": rows, "repeated": False},), f"{rows} rows")

@@ -1,0 +1,1 @@
+"""The database-specific parts of the `sql` connector."""

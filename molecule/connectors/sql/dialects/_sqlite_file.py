@@ -1,0 +1,88 @@
+"""A SQLite connection that rejects the node's own files and waits fairly for locks."""
+
+import sqlite3
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any, Final
+from urllib.parse import unquote, urlsplit
+
+from molecule.connectors.support.node_files import NODE
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import StepError
+
+_NO_FILE: Final = frozenset({"", ":memory:"})
+_URI: Final = "file:"
+BEGIN_WRITING: Final = "BEGIN IMMEDIATE"
+_POLL_INTERVAL_S: Final = 0.002
+
+
+class SqliteFile(sqlite3.Connection):
+    """A SQLite connection that also checks the files of `ATTACH` and `VACUUM INTO`."""
+
+    def __init__(self, database: str, *args: Any, **options: Any) -> None:
+        try:
+            NODE.checked(Path(database))
+        except PermissionError as error:
+            raise StepError(
+                f"{database}: {error.strerror}",
+                error_class=ErrorClass.PERMANENT,
+                error_code="not_allowed",
+            ) from None
+        super().__init__(database, *args, **options)
+        self.set_authorizer(_authorize)
+        self._busy_s = float(options.get("timeout", 0))
+        self.pause: Callable[[float], None] = time.sleep
+        self._should_abort: Callable[[], int | None] = bool
+
+    def cursor(self, factory: Any = None) -> Any:
+        """Return a cursor that polls for the write lock on `BEGIN IMMEDIATE`."""
+        return super().cursor(factory or _Cursor)
+
+    def set_progress_handler(self, handler: Callable[[], int | None] | None, n: int) -> None:
+        """Set the progress handler, which also runs while waiting for the write lock."""
+        self._should_abort = handler or bool
+        super().set_progress_handler(handler, n)
+
+    def begin_writing(self, begin: Callable[[], sqlite3.Cursor]) -> sqlite3.Cursor:
+        """Poll for the write lock at short, fixed intervals until the busy timeout.
+
+        SQLite's own backoff grows to 100 ms, so the newest waiter polls most often. With many
+        writers, that would starve the oldest.
+        """
+        until_s = time.monotonic() + self._busy_s
+        self.execute("PRAGMA busy_timeout = 0")
+        try:
+            while True:
+                try:
+                    return begin()
+                except sqlite3.OperationalError as error:
+                    is_busy = error.sqlite_errorcode & 0xFF == sqlite3.SQLITE_BUSY
+                    if not is_busy or time.monotonic() >= until_s or self._should_abort():
+                        raise
+                self.pause(_POLL_INTERVAL_S)
+        finally:
+            self.execute(f"PRAGMA busy_timeout = {int(self._busy_s * 1000)}")
+
+
+class _Cursor(sqlite3.Cursor):
+    connection: SqliteFile
+
+    # Positional only.
+    def execute(self, statement: str, *values: Any) -> sqlite3.Cursor:  # type: ignore[override]
+        begin = super().execute
+        if statement != BEGIN_WRITING:
+            return begin(statement, *values)
+        return self.connection.begin_writing(lambda: begin(statement))
+
+
+def _authorize(action: int, name: str | None, *_: str | None) -> int:
+    if action != sqlite3.SQLITE_ATTACH or name in _NO_FILE:
+        return sqlite3.SQLITE_OK
+    if name is None:  # The file name is computed at run time, so it cannot be checked.
+        return sqlite3.SQLITE_DENY
+    try:
+        NODE.checked(Path(unquote(urlsplit(name).path) if name.startswith(_URI) else name))
+    except PermissionError:
+        return sqlite3.SQLITE_DENY
+    return sqlite3.SQLITE_OK

@@ -1,0 +1,161 @@
+"""Adapt Microsoft's blocking SQL Server driver to SQLAlchemy's async engine.
+
+Each connection has its own thread, so its calls run in order, even after a cancelled call.
+SQLAlchemy loads this module when a connection is opened. The underscore hides it from component
+discovery, because it imports an optional library.
+"""
+
+import asyncio
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any, Self
+
+from sqlalchemy.connectors.asyncio import (
+    AsyncAdapt_dbapi_connection,
+    AsyncAdapt_dbapi_cursor,
+    AsyncAdapt_dbapi_module,
+    AsyncAdapt_terminate,
+)
+from sqlalchemy.dialects.mssql.mssqlpython import MSDialect_mssqlpython
+from sqlalchemy.util import await_only
+
+
+class Cursor:
+    """An async wrapper of the driver's cursor."""
+
+    def __init__(self, connection: "Connection", raw: Any) -> None:
+        self._connection = connection
+        self._raw = raw
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    def __getattr__(self, name: str) -> Any:
+        """Delegate attributes that need no round trip, such as `description` and `rowcount`."""
+        return getattr(self._raw, name)
+
+    async def execute(self, statement: str, values: Any = None) -> None:
+        """Execute one statement."""
+        arguments = () if values is None else (values,)
+        await self._connection.run(self._raw.execute, statement, *arguments)
+
+    async def executemany(self, statement: str, values: Any) -> None:
+        """Execute the statement once for each set of values."""
+        await self._connection.run(self._raw.executemany, statement, values)
+
+    async def fetchall(self) -> Any:
+        """Return all remaining rows."""
+        return await self._connection.run(self._raw.fetchall)
+
+    async def nextset(self) -> Any:
+        """Advance to the statement's next result set, if there is one."""
+        return await self._connection.run(self._raw.nextset)
+
+    async def close(self) -> None:
+        """Close the cursor and discard any remaining rows."""
+        await self._connection.run(self._raw.close)
+
+
+class Connection:
+    """An async wrapper of the driver's connection, which runs all calls in one thread."""
+
+    def __init__(self) -> None:
+        self._thread = ThreadPoolExecutor(1, thread_name_prefix="sqlserver")
+        self.raw: Any = None
+
+    async def connect(self, connect: Callable[[], Any]) -> "Connection":
+        """Connect and return self. On failure, stop the thread and raise the driver's error."""
+        try:
+            self.raw = await self.run(connect)
+        except BaseException:
+            self.terminate()
+            raise
+        return self
+
+    async def run(self, function: Callable[..., Any], *values: Any) -> Any:
+        """Run `function` in the connection's thread, after all earlier calls."""
+        return await asyncio.get_running_loop().run_in_executor(self._thread, function, *values)
+
+    def cursor(self) -> Cursor:
+        """Create a cursor, which needs no round trip."""
+        return Cursor(self, self.raw.cursor())
+
+    async def commit(self) -> None:
+        """Commit the transaction."""
+        await self.run(self.raw.commit)
+
+    async def rollback(self) -> None:
+        """Roll back the transaction."""
+        await self.run(self.raw.rollback)
+
+    async def close(self) -> None:
+        """Close the connection and stop its thread."""
+        await self.run(self._close_raw)
+        self._thread.shutdown(wait=False)
+
+    def terminate(self) -> None:
+        """Close the connection once the running statement finishes, without waiting."""
+        self._thread.submit(self._close_raw)
+        self._thread.shutdown(wait=False)
+
+    def _close_raw(self) -> None:
+        if self.raw is not None:
+            self.raw.close()
+
+
+class _ConnectionAdapter(AsyncAdapt_terminate, AsyncAdapt_dbapi_connection):
+    __slots__ = ()
+    _cursor_cls = AsyncAdapt_dbapi_cursor
+
+    @property
+    def autocommit(self) -> bool:
+        return bool(self._connection.raw.autocommit)
+
+    @autocommit.setter
+    def autocommit(self, value: bool) -> None:
+        self._connection.raw.autocommit = value
+
+    async def _terminate_graceful_close(self) -> None:
+        self._terminate_force_close()
+
+    def _terminate_force_close(self) -> None:
+        self._connection.terminate()
+
+
+class _ModuleAdapter(AsyncAdapt_dbapi_module):
+    """The driver's DBAPI module with an async `connect`."""
+
+    def __init__(self, driver: Any) -> None:
+        super().__init__(driver)
+        for name, value in vars(driver).items():
+            if name not in ("connect", "driver"):
+                self.__dict__.setdefault(name, value)
+
+    def connect(self, *_address: Any, connecting: Callable[[], Any], **_options: Any) -> Any:
+        """Connect by calling `connecting`, which already knows the address."""
+        opened: Any = Connection().connect(connecting)
+        return await_only(_ConnectionAdapter.create(self, opened))
+
+
+class Dialect(MSDialect_mssqlpython):
+    """The SQLAlchemy dialect `mssql+molecule`."""
+
+    driver = "molecule"
+    is_async = True
+    has_terminate = True
+    supports_statement_cache = True
+
+    @classmethod
+    def import_dbapi(cls) -> Any:
+        """Import the driver; raise `ImportError` if it is not installed."""
+        import mssql_python
+
+        return _ModuleAdapter(mssql_python)
+
+    def get_driver_connection(self, connection: Any) -> Any:
+        """Return the driver's own connection object."""
+        return connection._connection.raw  # noqa: SLF001 - as SQLAlchemy's own dialects do
+
+    def do_terminate(self, dbapi_connection: Any) -> None:
+        """Close the connection without waiting."""
+        dbapi_connection.terminate()

@@ -1,0 +1,230 @@
+"""The `Dialect` protocol, which each database implements, and helpers that they share.
+
+The `sql` connector selects the dialect by URL scheme.
+
+Invariant: an error is classified as definite only if the database certainly committed nothing.
+"""
+
+import datetime as dt
+import decimal
+import math
+import re
+from collections.abc import Collection, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any, Final, Protocol
+from urllib.parse import unquote, urlsplit
+
+from molecule.connectors.support import tls
+from molecule.expression.expression import data_error
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import InvalidConfig, StepError
+
+if TYPE_CHECKING:
+    from sqlalchemy import ColumnElement, CursorResult, TableClause
+    from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine
+
+EFFECTS_TABLE: Final = "molecule_effects"
+TLS_MODES: Final = ("prefer", "verify", "require", "off")
+_PORTS: Final = {
+    "postgres": 5432,
+    "postgresql": 5432,
+    "mysql": 3306,
+    "mariadb": 3306,
+    "oracle": 2484,  # The TLS port.
+    "sqlserver": 1433,
+}
+_IDENTIFIER: Final = re.compile(r"[A-Za-z_][A-Za-z0-9_]{0,62}")
+_SAFE_INTEGER_MAX: Final = 2**53 - 1
+
+
+class Dialect(Protocol):
+    """The database-specific parts of `sql`: connecting, transactions, values and errors."""
+
+    extra: str
+    """The package extra that installs the driver."""
+    key_type: str
+    """The column type for effect keys, which must be usable as a primary key."""
+    text_type: str
+    """The column type for strings of any length."""
+
+    def create_engine(self) -> "AsyncEngine":
+        """Create the connection pool without connecting."""
+        ...
+
+    def write_lock(self) -> AbstractAsyncContextManager[object]:
+        """Return the lock that serializes this worker's writes, if the database needs one."""
+        ...
+
+    async def begin_writing(self, connection: "AsyncConnection", remaining_s: float) -> None:
+        """Start a transaction that the database aborts on timeout or if the client vanishes."""
+        ...
+
+    async def begin_reading(self, connection: "AsyncConnection", remaining_s: float) -> None:
+        """Make the connection read-only for the duration of a call."""
+        ...
+
+    async def end_reading(self, connection: "AsyncConnection") -> None:
+        """Undo `begin_reading`."""
+        ...
+
+    async def claim_effect_key(self, connection: "AsyncConnection", key: str) -> bool:
+        """Claim an effect key in the current transaction; return False if already claimed.
+
+        Call this before any other write. In databases where DDL commits implicitly, it creates the
+        missing bookkeeping tables.
+        """
+        ...
+
+    async def read_columns(self, connection: "AsyncConnection", table: str) -> Mapping[str, str]:
+        """Return the declared type of each column, or nothing if the table does not exist."""
+        ...
+
+    async def lock_row(self, connection: "AsyncConnection", row: str) -> None:
+        """Lock the name `row` until commit, so one writer at a time checks if it exists."""
+        ...
+
+    async def check_no_id_reuse(
+        self, connection: "AsyncConnection", table: str, column: str
+    ) -> None:
+        """Raise `StepError` if the column may reuse the number of a deleted row."""
+        ...
+
+    async def insert_row(
+        self,
+        connection: "AsyncConnection",
+        target: "TableClause",
+        row: Mapping[str, Any],
+        wanted: "Sequence[ColumnElement[Any]]",
+    ) -> Mapping[str, Any]:
+        """Insert a row and return the `wanted` columns as the database filled them."""
+        ...
+
+    def check_statement(self, statement: str) -> None:
+        """Raise `StepError` for a statement that a rollback would not undo."""
+        ...
+
+    async def call(
+        self, connection: "AsyncConnection", routine: str, values: Mapping[str, Any]
+    ) -> "CursorResult[Any]":
+        """Call a stored function or procedure and return its rows."""
+        ...
+
+    def value(self, name: str, value: Any, declared: str) -> "Any | ColumnElement[Any]":
+        """Convert a value for a column of the declared type.
+
+        Raises a data error that names the field.
+        """
+        ...
+
+    def classify_error(self, error: Exception, *, committing: bool) -> StepError:
+        """Classify a database error as a `StepError`."""
+        ...
+
+
+@dataclass(frozen=True, slots=True)
+class Address:
+    """The address of a database. Never contains the password."""
+
+    host: str
+    port: int
+    user: str
+    database: str
+
+    @classmethod
+    def read(cls, url: str) -> "Address":
+        """Parse `SCHEME://USER@HOST:PORT/DATABASE`. Raises `InvalidConfig`."""
+        try:
+            parts = urlsplit(url)
+            port = parts.port or _PORTS[parts.scheme]
+        except ValueError:  # The error quotes part of the URL, which may be a password.
+            raise InvalidConfig(f"url: {tls.MALFORMED_URL}") from None
+        if parts.password is not None:
+            raise InvalidConfig("url: must not contain a password; use the `password` field")
+        if parts.query or parts.fragment:
+            raise InvalidConfig(
+                "url: must not contain a query string or fragment; use the `tls` and `ca` fields"
+            )
+        database = unquote(parts.path.removeprefix("/"))
+        if not parts.hostname or not parts.username or not database:
+            raise InvalidConfig(f"url: must be {parts.scheme}://USER@HOST:PORT/DATABASE")
+        return cls(parts.hostname, port, unquote(parts.username), database)
+
+
+@dataclass(frozen=True, slots=True)
+class ServerSettings:
+    """The connection settings of a database server."""
+
+    address: Address
+    password: str | None = field(repr=False)
+    pool: int
+    lock_ms: int
+    tls: str
+    ca: str | None
+    writer: str
+
+
+async def insert_returning(
+    connection: "AsyncConnection",
+    target: "TableClause",
+    row: Mapping[str, Any],
+    wanted: "Sequence[ColumnElement[Any]]",
+) -> Mapping[str, Any]:
+    """Insert a row with `INSERT ... RETURNING` and return the `wanted` columns."""
+    result = await connection.execute(target.insert().values(row).returning(*wanted))
+    return dict(result.mappings().one())
+
+
+def check_identifier(name: str, field: str) -> str:
+    """Return `name` if it is a valid table or column name; else raise `InvalidConfig`."""
+    if not _IDENTIFIER.fullmatch(name):
+        raise InvalidConfig(f"{field}: {name!r} is not a valid table or column name")
+    return name
+
+
+def is_identifier(name: str) -> bool:
+    """Return whether `name` is a valid table or column name."""
+    return _IDENTIFIER.fullmatch(name) is not None
+
+
+def check_storable(name: str, value: Any) -> Any:
+    """Return `value` if it can be bound as a parameter; else raise a data error."""
+    if not _IDENTIFIER.fullmatch(name):
+        raise data_error(f"{name!r} is not a valid column name", field=name)
+    if isinstance(value, dict | list):
+        kind = "a list" if isinstance(value, list) else "an object"
+        raise data_error(f"{name}: {kind} cannot be stored in a column", field=name)
+    return value
+
+
+def check_columns(row: Collection[str], columns: Mapping[str, str]) -> None:
+    """Raise a data error for the first field that is not a column of the table."""
+    for name in row:
+        if name not in columns:
+            raise data_error(f"{name}: the table has no such column", field=name)
+
+
+def to_document_value(value: Any) -> Any:
+    """Convert a column value to a document value without losing precision."""
+    if isinstance(value, bool | str | bytes) or value is None:
+        return value
+    if isinstance(value, float):
+        # JSON cannot represent NaN or infinity and would store null instead.
+        return value if math.isfinite(value) else str(decimal.Decimal(value))
+    if isinstance(value, int):
+        return value if abs(value) <= _SAFE_INTEGER_MAX else str(value)
+    if isinstance(value, decimal.Decimal):
+        return format(value, "f")  # Avoids exponents such as 0E-8.
+    if isinstance(value, dt.datetime | dt.date | dt.time):
+        return value.isoformat()
+    if isinstance(value, list | tuple):
+        return [to_document_value(item) for item in value]
+    if isinstance(value, dict):
+        return {str(name): to_document_value(item) for name, item in value.items()}
+    return str(value)
+
+
+def transient_error(message: str, code: str, *, sent: bool) -> StepError:
+    """Return a transient error, whose outcome is unknown if the commit was sent."""
+    error_class = ErrorClass.TRANSIENT_UNKNOWN if sent else ErrorClass.TRANSIENT_DEFINITE
+    return StepError(message, error_class=error_class, error_code=code)

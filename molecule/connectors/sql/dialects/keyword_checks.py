@@ -1,0 +1,47 @@
+"""Inspect a statement's keywords, ignoring literals and comments.
+
+Some databases commit implicitly. They can guarantee that a query writes nothing, and that a failed
+step leaves nothing behind, only if statements that end a transaction are never sent.
+"""
+
+import re
+from typing import Any, Final
+
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import StepError
+
+READ_ONLY_OPTION: Final = "molecule_reading"
+"""The execution option that restricts a connection to queries during a call."""
+_LITERALS_AND_COMMENTS: Final = re.compile(
+    r"'(?:[^']|'')*'|\"(?:[^\"]|\"\")*\"|\[[^\]]*\]|--[^\n]*|/\*.*?\*/", re.DOTALL
+)
+_WORD: Final = re.compile(r"(?<![\w@:$#])[A-Za-z]+(?![\w$#])")
+_WRITE: Final = re.compile(
+    "INSERT|UPDATE|DELETE|MERGE|TRUNCATE|CREATE|ALTER|DROP|GRANT|REVOKE|EXEC|EXECUTE|CALL|BEGIN|"
+    "COMMIT|ROLLBACK"
+)
+
+
+def keywords(statement: str) -> list[str]:
+    """Return the statement's words in order, in upper case."""
+    return [word.upper() for word in _WORD.findall(_LITERALS_AND_COMMENTS.sub(" ", statement))]
+
+
+def first_keyword(statement: str) -> str:
+    """Return the statement's first word, or "" if it has none."""
+    return next(iter(keywords(statement)), "")
+
+
+def reject_writes(
+    connection: Any, _cursor: Any, statement: str, _values: Any, _context: Any, _many: Any
+) -> None:
+    """Reject all but queries on a read-only connection (a `before_cursor_execute` hook)."""
+    if not connection.get_execution_options().get(READ_ONLY_OPTION, False):
+        return
+    tokens = keywords(statement)
+    if tokens[:1] not in (["SELECT"], ["WITH"]) or any(map(_WRITE.fullmatch, tokens)):
+        raise StepError(
+            "a query must be a single SELECT or WITH statement that does not write",
+            error_class=ErrorClass.PERMANENT,
+            error_code="statement",
+        )

@@ -1,0 +1,263 @@
+"""The MariaDB and MySQL dialect of the `sql` connector.
+
+These servers silently adjust values that do not fit, compare strings with numbers as floats, and
+commit on every CREATE. So this dialect converts values to the column's type, uses strict mode, and
+creates its bookkeeping tables before it writes anything.
+"""
+
+import hashlib
+import re
+import ssl
+from collections.abc import Mapping
+from contextlib import nullcontext
+from typing import TYPE_CHECKING, Any, Final
+
+from molecule.connectors.sql.dialects import mysql_errors, mysql_routines
+from molecule.connectors.sql.dialects.base import (
+    EFFECTS_TABLE,
+    ServerSettings,
+    insert_returning,
+    transient_error,
+)
+from molecule.connectors.sql.dialects.mysql_driver import connect
+from molecule.connectors.sql.dialects.mysql_values import column_value
+from molecule.connectors.support import tls
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import StepError
+
+if TYPE_CHECKING:
+    from sqlalchemy import ColumnElement, CursorResult, TableClause
+    from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine
+
+_IDLE_TIMEOUT_S: Final = 10
+"""How long a transaction may be idle before the server aborts it."""
+_SESSION: Final = (
+    "SET time_zone = '+00:00', sql_mode = CONCAT(@@sql_mode, ',STRICT_ALL_TABLES'), "
+    "@molecule_writer = '{writer}'"
+)
+_TRANSACTIONAL_STATEMENT: Final = re.compile(
+    r"(?:\s|--[^\n]*\n|/\*(?!M?!).*?\*/)*(?:INSERT|UPDATE|DELETE|REPLACE|SELECT|WITH)\b",
+    re.DOTALL | re.IGNORECASE,
+)
+_LOCKS: Final = "molecule_locks"
+_RELEASE: Final = "DO RELEASE_ALL_LOCKS()"
+
+
+class Mysql:
+    """The `Dialect` for MariaDB and MySQL."""
+
+    extra = "mysql"
+    key_type = "VARBINARY(1000)"
+    """Binary, because string columns compare case-insensitively."""
+    text_type = "LONGTEXT"
+
+    def __init__(self, server: ServerSettings) -> None:
+        self._server = server
+        self._has_tables = False
+
+    def create_engine(self) -> "AsyncEngine":
+        """Create the connection pool without connecting."""
+        from sqlalchemy import URL, event
+        from sqlalchemy.ext.asyncio import create_async_engine
+
+        address = self._server.address
+        engine = create_async_engine(
+            URL.create(
+                "mysql+aiomysql",
+                username=address.user,
+                password=self._server.password,
+                host=address.host,
+                port=address.port,
+                database=address.database,
+                query={"charset": "utf8mb4"},
+            ),
+            pool_size=self._server.pool,
+            max_overflow=0,
+            pool_use_lifo=True,
+            # The driver does not notice when the server closes a connection.
+            pool_pre_ping=True,
+            # A transaction that waited for a key must see what the previous holder committed.
+            isolation_level="READ COMMITTED",
+            connect_args={
+                "async_creator_fn": connect,
+                "ssl": self._ssl(),
+                "needs_tls": self._server.tls in ("verify", "require"),
+                "init_command": _SESSION.format(writer=self._server.writer),
+            },
+        )
+        event.listen(engine.sync_engine, "reset", _release_locks)
+        return engine
+
+    def _ssl(self) -> ssl.SSLContext | None:
+        if self._server.tls == "off":
+            return None
+        context = tls.create_context(self._server.ca)
+        if self._server.tls != "verify":
+            context.check_hostname = False
+            context.verify_mode = ssl.CERT_NONE
+        return context
+
+    def write_lock(self) -> nullcontext[None]:
+        """Return a no-op lock, because the server supports concurrent writers."""
+        return nullcontext()
+
+    async def begin_writing(self, connection: "AsyncConnection", remaining_s: float) -> None:
+        """Start a transaction that the server aborts if it stalls."""
+        await connection.begin()
+        await self._set_session_limits(connection, remaining_s, read_only=0)
+
+    async def begin_reading(self, connection: "AsyncConnection", remaining_s: float) -> None:
+        """Make the whole session read-only, because a DROP would end a read-only transaction."""
+        await connection.begin()
+        await self._set_session_limits(connection, remaining_s, read_only=1)
+
+    async def end_reading(self, connection: "AsyncConnection") -> None:
+        """Roll back the read-only transaction."""
+        await connection.rollback()
+
+    async def _set_session_limits(
+        self, connection: "AsyncConnection", remaining_s: float, *, read_only: int
+    ) -> None:
+        """Set all session limits in one statement, before the server starts the transaction."""
+        remaining_s = max(0.001, remaining_s)
+        lock_s = max(1, min(round(self._server.lock_ms / 1000), int(remaining_s)))
+        limits = f"innodb_lock_wait_timeout = {lock_s}"
+        if _is_mariadb(connection):
+            limits += f", max_statement_time = {remaining_s:.3f}, idle_transaction_timeout = {_IDLE_TIMEOUT_S}"
+            limits += f", tx_read_only = {read_only}"
+        else:
+            limits += f", max_execution_time = {int(remaining_s * 1000)}, wait_timeout = {_IDLE_TIMEOUT_S}"
+            limits += f", transaction_read_only = {read_only}"
+        await connection.exec_driver_sql(f"SET SESSION {limits}")
+
+    async def claim_effect_key(self, connection: "AsyncConnection", key: str) -> bool:
+        """Claim the key by inserting it into the effects table, creating that if necessary."""
+        from sqlalchemy import exc, text
+
+        if not self._has_tables:
+            await self._create_tables(connection)
+        try:
+            await connection.execute(
+                text(f"INSERT INTO {EFFECTS_TABLE} (effect_key) VALUES (:key)"),  # noqa: S608 - a constant
+                {"key": key.encode()},
+            )
+        except exc.IntegrityError as failure:
+            if mysql_errors.error_number(failure) != mysql_errors.DUPLICATE:
+                raise
+            return False
+        return True
+
+    async def _create_tables(self, connection: "AsyncConnection") -> None:
+        """Create the effects table and the results table together.
+
+        Creating the results table later would commit an effect without its result.
+        """
+        # MySQL fails if a table is inspected while another session is creating it.
+        await self.lock_row(connection, EFFECTS_TABLE)
+        for name, extra_column in (
+            (EFFECTS_TABLE, "applied_at TIMESTAMP DEFAULT CURRENT_TIMESTAMP"),
+            ("molecule_answers", f"answer {self.text_type}"),
+        ):
+            if not await self.read_columns(connection, name):
+                await connection.exec_driver_sql(
+                    f"CREATE TABLE IF NOT EXISTS {name} "
+                    f"(effect_key {self.key_type} PRIMARY KEY, {extra_column}) ENGINE = InnoDB"
+                )
+        await connection.exec_driver_sql(_RELEASE)
+        self._has_tables = True
+
+    async def read_columns(self, connection: "AsyncConnection", table: str) -> Mapping[str, str]:
+        """Return the declared type of each column, in lower case."""
+        from sqlalchemy import exc
+
+        try:
+            rows = await connection.exec_driver_sql(f"SHOW COLUMNS FROM `{table}`")
+        except exc.DBAPIError as failure:
+            if mysql_errors.error_number(failure) != mysql_errors.NO_TABLE:
+                raise
+            return {}
+        return {str(row["Field"]): str(row["Type"]).lower() for row in rows.mappings()}
+
+    async def lock_row(self, connection: "AsyncConnection", row: str) -> None:
+        """Take a named lock for the row, which need not exist. See `_release_locks`."""
+        from sqlalchemy import text
+
+        # Lock names are shared by all databases of the server and have at most 64 characters.
+        name = hashlib.sha256(f"{self._server.address.database}\0{row}".encode()).hexdigest()
+        connection.info[_LOCKS] = True
+        wait_s = max(1, round(self._server.lock_ms / 1000))
+        result = await connection.execute(
+            text("SELECT GET_LOCK(:name, :wait_s)"), {"name": name, "wait_s": wait_s}
+        )
+        if result.scalar() != 1:
+            raise transient_error(f"{row}: locked by another writer", "locked", sent=False)
+
+    async def check_no_id_reuse(
+        self, connection: "AsyncConnection", table: str, column: str
+    ) -> None:
+        """Do nothing, because InnoDB does not reuse the numbers of deleted rows."""
+
+    async def insert_row(
+        self, connection: "AsyncConnection", target: "TableClause", row: Any, wanted: Any
+    ) -> Mapping[str, Any]:
+        """Insert a row. MariaDB uses RETURNING; MySQL selects the row by its primary key."""
+        from sqlalchemy import column as sql_column
+        from sqlalchemy import quoted_name, select
+
+        if _is_mariadb(connection):
+            return await insert_returning(connection, target, row, wanted)
+        insert_result = await connection.execute(target.insert().values(row))
+        keys = await connection.exec_driver_sql(
+            f"SHOW COLUMNS FROM `{target.name}` WHERE `Key` = 'PRI'"
+        )
+        where = []
+        for column in keys.mappings():
+            name = str(column["Field"])
+            if name not in row and "auto_increment" not in str(column["Extra"]):
+                raise StepError(
+                    "returning: MySQL looks up the new row by its primary key; provide a "
+                    f"value for {name}",
+                    error_class=ErrorClass.PERMANENT,
+                    error_code="statement",
+                )
+            key: ColumnElement[Any] = sql_column(quoted_name(name, quote=True))
+            where.append(key == row.get(name, insert_result.lastrowid))
+        selected = await connection.execute(select(*wanted).where(*where))
+        return dict(selected.mappings().one())
+
+    def check_statement(self, statement: str) -> None:
+        """Reject statements such as DDL, which implicitly commit the whole transaction."""
+        if not _TRANSACTIONAL_STATEMENT.match(statement):
+            raise StepError(
+                "the database would commit this statement implicitly, so a failed step "
+                "could not roll it back; use only INSERT, UPDATE, DELETE, REPLACE, "
+                "SELECT or WITH, and `sql.call` for procedures",
+                error_class=ErrorClass.PERMANENT,
+                error_code="statement",
+            )
+
+    async def call(
+        self, connection: "AsyncConnection", routine: str, values: Mapping[str, Any]
+    ) -> "CursorResult[Any]":
+        """Call a stored function or procedure and return its rows."""
+        return await mysql_routines.call(connection, routine, values)
+
+    def value(self, name: str, value: Any, declared: str) -> Any:
+        """Convert a value for a column of the declared type."""
+        return column_value(name, value, declared)
+
+    def classify_error(self, error_: Exception, *, committing: bool) -> StepError:
+        """Classify a database error by its error number."""
+        return mysql_errors.classify_error(error_, committing=committing)
+
+
+def _is_mariadb(connection: "AsyncConnection") -> bool:
+    return bool(getattr(connection.dialect, "is_mariadb", False))
+
+
+def _release_locks(connection: Any, record: Any, state: Any) -> None:
+    """Release named locks, which outlive transactions, when a connection is checked in."""
+    if record.info.pop(_LOCKS, False) and state.asyncio_safe and not state.terminate_only:
+        cursor = connection.cursor()
+        cursor.execute(_RELEASE)
+        cursor.close()

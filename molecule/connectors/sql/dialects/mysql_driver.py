@@ -1,0 +1,61 @@
+"""Open hardened `aiomysql` connections to MariaDB and MySQL.
+
+By default the driver falls back to plain text if the server claims to have no TLS, which a man in
+the middle can fake. This module prevents that, and decodes values as documents need them.
+"""
+
+from datetime import UTC, datetime
+from typing import Any
+
+import orjson
+
+
+async def connect(*, needs_tls: bool, **options: Any) -> Any:
+    """Open a connection. With `needs_tls`, send nothing to a server that offers no TLS."""
+    import aiomysql
+    from pymysql.constants import CLIENT, CR  # type: ignore[import-untyped]
+
+    class TlsCheckingConnection(aiomysql.Connection):  # type: ignore[misc]  # Untyped library.
+        """Checks the server's TLS capability before it sends credentials."""
+
+        async def open(self) -> "TlsCheckingConnection":
+            await self._connect()
+            return self
+
+        def escape(self, value: Any) -> Any:
+            """Escape bytes here, because aiomysql 0.3.2 fails on them with PyMySQL 1.2."""
+            if isinstance(value, bytes):
+                return f"_binary X'{value.hex()}'"
+            return super().escape(value)
+
+        async def _request_authentication(self) -> None:
+            self.client_flag &= ~CLIENT.MULTI_STATEMENTS
+            if not self.server_capabilities & CLIENT.SSL:
+                if needs_tls:
+                    message = (
+                        "the server does not support TLS; set `tls: off` to connect without "
+                        "encryption"
+                    )
+                    raise aiomysql.OperationalError(CR.CR_SSL_CONNECTION_ERROR, message)
+                self.client_flag &= ~CLIENT.SSL
+            await super()._request_authentication()
+
+    return await TlsCheckingConnection(conv=_decoders(), **options).open()
+
+
+def _decoders() -> dict[int, Any]:
+    from pymysql.constants import FIELD_TYPE
+    from pymysql.converters import decoders  # type: ignore[import-untyped]
+
+    def decode_timestamp(text: str) -> datetime | str:
+        """Decode a TIMESTAMP as UTC, which is the session's time zone."""
+        decoded = decoders[FIELD_TYPE.TIMESTAMP](text)
+        return decoded.replace(tzinfo=UTC) if isinstance(decoded, datetime) else str(decoded)
+
+    return {
+        **decoders,
+        FIELD_TYPE.TIMESTAMP: decode_timestamp,
+        FIELD_TYPE.TIME: str,
+        FIELD_TYPE.BIT: int.from_bytes,
+        FIELD_TYPE.JSON: orjson.loads,
+    }

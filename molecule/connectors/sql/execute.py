@@ -1,0 +1,79 @@
+"""The `sql.execute` operation, which runs a statement that modifies data."""
+
+from molecule.component.config import Config
+from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.registry import operation
+from molecule.component.spec import Example, Field, Spec
+from molecule.connectors.sql.connector import Sql
+from molecule.connectors.sql.rows import EXACTLY_ONCE
+from molecule.connectors.sql.statement import Statement
+from molecule.model.document import Document
+from molecule.model.effect import Effect
+
+
+@operation(
+    "sql.execute",
+    Spec(
+        summary="Run a statement in its own transaction for each document.",
+        fields={
+            "statement": Field.text("SQL statement with `:name` placeholders."),
+            "parameters": Field.mapping("Map of placeholder names to expressions.", required=False),
+            "exactly_once": EXACTLY_ONCE,
+        },
+        effect=None,
+        connection=True,
+        errors=(
+            "transient.definite: lock timeout, pool exhausted, or timeout before the "
+            "commit. transient.unknown: timeout during the commit. data: invalid value "
+            "or constraint violation. permanent: a statement that is rejected, or that "
+            "MariaDB and MySQL cannot roll back."
+        ),
+        across_failover=(
+            "With `exactly_once`, the statement is safely retried. Otherwise it is never "
+            "retried automatically."
+        ),
+        example=Example(
+            config="""
+                type: sql.execute
+                connection: warehouse
+                statement: "UPDATE stock SET left = left - :qty WHERE article = :article"
+                parameters: {qty: qty, article: article}
+                exactly_once: true
+            """,
+            given=({"article": "A1", "qty": 2},),
+            gives=(
+                (
+                    "UPDATE stock SET left = left - :qty WHERE article = :article",
+                    {"qty": 2, "article": "A1"},
+                ),
+            ),
+        ),
+    ),
+)
+class SqlExecute:
+    """Runs a statement. Its effect is `once` by default, as it may not be idempotent."""
+
+    default_output = "keep"
+
+    def __init__(self, config: Config) -> None:
+        self._statement = Statement(config)
+        self._exactly_once = config.boolean("exactly_once")
+        self.effect = Effect.IDEMPOTENT if self._exactly_once else Effect.ONCE
+
+    def prepare(self, document: Document, context: StepContext) -> Request:
+        """Build the request from the statement's parameter values."""
+        return Request(self._statement.summary, self._statement.values(document, context))
+
+    async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
+        """Return the number of changed rows, or 0 if the effect key was already claimed."""
+        from sqlalchemy import text
+
+        client.dialect.check_statement(self._statement.text)
+        async with client.write_transaction(call) as connection:
+            if self._exactly_once and not await client.claim_effect_key(
+                connection, call.effect_key
+            ):
+                return Reply(({"rows": 0, "repeated": True},), "already done")
+            result = await connection.execute(text(self._statement.text), request.body)
+            rows = max(result.rowcount, 0)
+        return Reply(({"rows": rows, "repeated": False},), f"{rows} rows")

@@ -1,0 +1,161 @@
+"""The `sql.insert` operation, which inserts one or more rows per document atomically."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import groupby
+from typing import TYPE_CHECKING, Any, Final
+
+from molecule.component.config import Config
+from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.registry import operation
+from molecule.component.spec import Example, Field, Spec
+from molecule.connectors.sql import stored_results
+from molecule.connectors.sql.connector import Sql
+from molecule.connectors.sql.dialects.base import check_columns, check_identifier, to_document_value
+from molecule.connectors.sql.rows import EXACTLY_ONCE, as_row, table_clause
+from molecule.expression.expression import NOTHING
+from molecule.model.document import Document
+from molecule.model.effect import Effect
+
+if TYPE_CHECKING:
+    from sqlalchemy.ext.asyncio import AsyncConnection
+
+_VALUES_MAX: Final = 1_000
+"""The limit per statement. Databases accept some tens of thousands of values, but building the
+statement blocks the event loop.
+"""
+
+
+@operation(
+    "sql.insert",
+    Spec(
+        summary="Insert each document as a row, or a list of rows in one transaction.",
+        fields={
+            "table": Field.text("Table to insert into."),
+            "values": Field.mapping(
+                "Map of columns to expressions, or one expression that returns a row or "
+                "a list of rows. Defaults to the document.",
+                required=False,
+                or_expression=True,
+            ),
+            "returning": Field.texts(
+                "Columns to output as the database filled them, such as a generated key. "
+                "A list of rows outputs a list in the same order.",
+                required=False,
+            ),
+            "exactly_once": EXACTLY_ONCE,
+        },
+        effect=None,
+        connection=True,
+        errors=(
+            "transient.definite: lock timeout, pool exhausted, or timeout before the "
+            "commit. transient.unknown: timeout during the commit. data: invalid value, "
+            "unknown column, or constraint violation. permanent: table not found."
+        ),
+        across_failover=(
+            "With `exactly_once`, the insert is safely retried and `returning` outputs "
+            "the same values. Otherwise it is never retried automatically."
+        ),
+        example=Example(
+            config="""
+                type: sql.insert
+                connection: warehouse
+                table: orders
+                values: {customer: name, amount: total}
+                returning: id
+                output: {into: order}
+                exactly_once: true
+            """,
+            given=({"name": "Ada", "total": 12},),
+            gives=(("insert orders", {"customer": "Ada", "amount": 12}),),
+        ),
+    ),
+)
+class SqlInsert:
+    """Inserts rows. Its effect is `once` by default, as a retry would duplicate them."""
+
+    default_output = "keep"
+
+    def __init__(self, config: Config) -> None:
+        self._table = check_identifier(config.text("table"), "table")
+        self._returning = tuple(
+            check_identifier(name, "returning") for name in config.texts("returning")
+        )
+        self._rows_expression = None
+        self._values = None
+        if config.has("values") and config.is_one_expression("values"):
+            self._rows_expression = config.expression("values")
+        elif config.has("values"):
+            self._values = config.expressions("values")
+        self._exactly_once = config.boolean("exactly_once")
+        self.effect = Effect.IDEMPOTENT if self._exactly_once else Effect.ONCE
+
+    def prepare(self, document: Document, context: StepContext) -> Request:
+        """Build the request from the row or list of rows."""
+        value = document.value
+        if self._rows_expression is not None:
+            value = self._rows_expression.value(document, context.names)
+        elif self._values is not None:
+            value = self._values.values(document, context.names)
+        if isinstance(value, list):
+            rows = [as_row(row) for row in value]
+            return Request(f"insert {self._table}: {len(rows)} rows", rows)
+        return Request(f"insert {self._table}", as_row(None if value is NOTHING else value))
+
+    async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
+        """Insert the rows and return the `returning` columns, or else the row count."""
+        is_list = isinstance(request.body, list)
+        input_rows: list[dict[str, Any]] = request.body if is_list else [request.body]
+        async with client.write_transaction(call) as connection:
+            if self._exactly_once and not await client.claim_effect_key(
+                connection, call.effect_key
+            ):
+                return await self._reply_for_repeat(client, connection, call)
+            rows = [await client.convert_row(connection, self._table, row) for row in input_rows]
+            if not self._returning:
+                for names, batch in _batches(rows):
+                    target = table_clause(self._table, names)
+                    if connection.dialect.supports_multivalues_insert:
+                        await connection.execute(target.insert().values(batch))
+                    else:
+                        await connection.execute(target.insert(), batch)
+                return Reply(({"rows": len(rows), "repeated": False},), f"{len(rows)} rows")
+            filled = await self._insert_returning(client, connection, rows)
+            result = filled if is_list else filled[0]
+            if self._exactly_once:
+                await stored_results.store_result(client, connection, call.effect_key, result)
+        return Reply((result,), f"{len(rows)} rows")
+
+    async def _reply_for_repeat(
+        self, client: Sql, connection: "AsyncConnection", call: CallContext
+    ) -> Reply:
+        detail = "already done"
+        if not self._returning:
+            return Reply(({"rows": 0, "repeated": True},), detail)
+        return Reply(
+            (await stored_results.load_result(client, connection, call.effect_key),), detail
+        )
+
+    async def _insert_returning(
+        self, client: Sql, connection: "AsyncConnection", rows: Sequence[Mapping[str, Any]]
+    ) -> list[dict[str, Any]]:
+        """Insert one row per statement, because multi-row results have no guaranteed order."""
+        columns = await client.columns(connection, self._table, self._returning)
+        check_columns(self._returning, columns)
+        results = []
+        for row in rows:
+            target = table_clause(self._table, {*row, *self._returning})
+            wanted = [target.c[name] for name in self._returning]
+            filled = await client.dialect.insert_row(connection, target, row, wanted)
+            results.append({name: to_document_value(filled[name]) for name in self._returning})
+        return results
+
+
+def _batches(
+    rows: Sequence[dict[str, Any]],
+) -> Iterator[tuple[frozenset[str], list[dict[str, Any]]]]:
+    """Batch consecutive rows with the same columns, so omitted columns keep defaults."""
+    for names, group in groupby(rows, frozenset):
+        group_rows = list(group)
+        size = max(1, _VALUES_MAX // len(names))
+        for start in range(0, len(group_rows), size):
+            yield names, group_rows[start : start + size]

@@ -1,0 +1,1 @@
+"""Code that connectors share: TLS, broker addresses, error classification and file protection."""

@@ -1,0 +1,150 @@
+"""Prevent connections from accessing the node's own keys, tokens and data.
+
+Any user who may apply configuration can name folders, databases and PEM files, and the node opens
+them as its own OS user. Every such path must therefore pass `NODE.checked` immediately before it is
+opened, written, moved or deleted.
+
+Invariant: the node's files are rejected under any name, through any link and under any root. Other
+files next to them are allowed, even in the data directory.
+"""
+
+import errno
+import os
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Final
+
+from molecule.config import NodeConfig
+from molecule.model.naming.members_file import FILE as MEMBERS
+
+REFUSED: Final = "belongs to the node; connections cannot access its keys, tokens or data"
+IN_DATA: Final = (
+    "CURRENT",
+    "documents",
+    "generations",
+    "identity.json",
+    "lock",
+    MEMBERS,
+    "reserve",
+)
+"""The node's own entries in its data directory. Users may keep other folders there."""
+_FILE_PREFIX: Final = "file:"
+_DIGEST_SUFFIX: Final = ".sha256"
+_PROC: Final = Path("/proc")
+_PROC_SELF_NAMES: Final = frozenset({"self", "thread-self"})
+
+
+class NodeFiles:
+    """The set of paths that belong to a node. Empty until `keep` is called."""
+
+    def __init__(self) -> None:
+        self._protected_paths: tuple[Path, ...] = ()
+        self._resolved_paths: frozenset[Path] = frozenset()
+
+    def keep(self, config: NodeConfig) -> None:
+        """Protect the files of this node and of the peers in the same local cluster."""
+        data = Path(config.data)
+        backup = config.backup.credential if config.backup else None
+        own_paths = [
+            *keys_of(config),
+            *_referenced_file(backup),
+            *(data / name for name in IN_DATA),
+        ]
+        nodes = {config.id, *(peer.id for peer in config.peers)}
+        self._protected_paths = tuple(
+            {
+                equivalent
+                for path in own_paths
+                for equivalent in _equivalent_paths(path, config.id, nodes)
+            }
+        )
+        self._resolved_paths = frozenset(
+            resolved
+            for path in self._protected_paths
+            for resolved in (path.absolute(), Path(_real_path(path)))
+        )
+
+    def checked(self, path: Path) -> Path:
+        """Return `path` unchanged, or raise `PermissionError` if it leads to a protected file.
+
+        Blocks on file system calls.
+        """
+        if self._protected_paths and (
+            _is_process_path(path) or self._is_protected(Path(_real_path(path)))
+        ):
+            raise PermissionError(errno.EACCES, REFUSED, str(path))
+        return path
+
+    def names_in(self, folder: Path) -> frozenset[str]:
+        """Return the protected names in `folder`, which a listing must omit."""
+        if not self._protected_paths:
+            return frozenset()
+        real = Path(_real_path(folder))
+        return frozenset(place.name for place in self._resolved_paths if place.parent == real)
+
+    def _is_protected(self, real: Path) -> bool:
+        ancestors = (real, *real.parents)
+        if not self._resolved_paths.isdisjoint(ancestors) or _is_process_path(real):
+            return True
+        # Compare inodes to catch hard links, and symlinks whose target changed on key renewal.
+        protected_inodes = {inode for path in self._protected_paths if (inode := _inode(path))}
+        return any(_inode(path) in protected_inodes for path in ancestors)
+
+
+NODE: Final = NodeFiles()
+"""The protected files of the node that this process belongs to."""
+
+
+def keys_of(config: NodeConfig) -> Iterator[Path]:
+    """Yield the paths of the key and token files that a node configuration refers to."""
+    yield Path(config.tls.key)
+    if config.http_tls is not None:
+        yield Path(config.http_tls.key)
+    if config.ca_key is not None:
+        yield Path(config.ca_key)
+    yield from _referenced_file(config.master_key)
+    yield from _referenced_file(config.backup.key if config.backup else None)
+    digest = Path(config.admin_token_file)
+    yield digest
+    if digest.suffix == _DIGEST_SUFFIX:
+        # A local cluster stores the token itself next to its digest.
+        yield digest.with_suffix("")
+
+
+def _referenced_file(reference: str | None) -> Iterator[Path]:
+    if reference is not None and reference.startswith(_FILE_PREFIX):
+        yield Path(reference.removeprefix(_FILE_PREFIX))
+
+
+def _equivalent_paths(path: Path, node: str, nodes: set[str]) -> Iterator[Path]:
+    """Yield `path` and its equivalent for each other node of a local cluster.
+
+    In a local cluster, each node's directory is named after the node.
+    """
+    yield path
+    if node in path.parts:
+        for other in nodes - {node}:
+            yield Path(*(other if part == node else part for part in path.parts))
+
+
+def _real_path(path: Path) -> str:
+    return os.path.realpath(path)
+
+
+def _inode(path: Path) -> tuple[int, int] | None:
+    try:
+        status = path.stat()
+    except OSError:
+        return None
+    return status.st_dev, status.st_ino
+
+
+def _is_process_path(path: Path) -> bool:
+    """Return whether `path` is under `/proc/<pid>`, which exposes process secrets.
+
+    System-wide entries of `/proc` are not secret.
+    """
+    if _PROC not in path.parents:
+        return False
+    name = path.relative_to(_PROC).parts[0]
+    return name.isdigit() or name in _PROC_SELF_NAMES

@@ -1,0 +1,1 @@
+"""Lint rules and the JSON Schemas that editors use."""

@@ -1,0 +1,113 @@
+"""Check a repository offline, without a cluster.
+
+The errors are those that `apply` would report, for every environment. Lint reports more warnings
+than `apply` does.
+"""
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from pathlib import PurePosixPath
+from typing import Final
+
+from molecule.component.registry import Registry
+from molecule.config import Limits
+from molecule.definition import package
+from molecule.definition.authoring import hardcoded_secrets, large_files, overwritten_files
+from molecule.definition.authoring.likely_mistakes import KnownFields, MistakeChecker
+from molecule.definition.syntax.findings import Findings
+from molecule.definition.syntax.safe_yaml import YamlNode, load
+from molecule.model.errors import Finding
+
+_SCANNED_FOLDERS: Final = ("processes", "connections", "environments")
+
+
+@dataclass(frozen=True, slots=True)
+class LintResult:
+    """The errors and warnings of a repository, deduplicated and sorted by position."""
+
+    faults: tuple[Finding, ...]
+    warnings: tuple[Finding, ...]
+
+
+def lint(files: Mapping[str, bytes], registry: Registry, limits: Limits) -> LintResult:
+    """Return the errors and warnings for `files`, keyed by path from the repository root."""
+    read = package.read(files, registry, limits)
+    errors, warnings = list(read.findings), list(read.warnings)
+    for file in map(PurePosixPath, sorted(files)):
+        if file.parts[0] == "environments" and file.suffix == ".yaml":
+            built = package.build(files, file.stem, registry, limits)
+            errors += built.findings
+            warnings += built.warnings
+    roots = {path: root for path in sorted(files) if (root := _load_root(files, path, limits))}
+    input_fields = _input_fields_by_process(roots)
+    for path, root in roots.items():
+        folder = path.partition("/")[0]
+        if folder in _SCANNED_FOLDERS:
+            findings = Findings(path, limit=limits.findings_max)
+            hardcoded_secrets.warn(root, findings, folder)
+            warnings += findings.warnings_in_order()
+    warnings += [
+        Finding(
+            path,
+            1,
+            1,
+            "",
+            "this file is ignored because its extension is .yml",
+            "rename it to end in .yaml",
+        )
+        for path in files
+        if path.endswith(".yml")
+    ]
+    for definition in read.definitions.values():
+        findings = Findings(definition.file, limit=limits.findings_max)
+        checker = MistakeChecker(definition, roots[definition.file], findings, read.tables, limits)
+        checker.check(input_fields.get(definition.name))
+        overwritten_files.warn(definition, findings)
+        large_files.warn(definition, roots[definition.file], findings)
+        warnings += findings.warnings_in_order()
+    error_positions = {(finding.file, finding.line, finding.column) for finding in errors}
+    other_warnings = [
+        finding
+        for finding in warnings
+        if (finding.file, finding.line, finding.column) not in error_positions
+    ]
+    return LintResult(_sorted_unique(errors), _sorted_unique(other_warnings))
+
+
+def _load_root(files: Mapping[str, bytes], path: str, limits: Limits) -> YamlNode | None:
+    if not path.endswith(".yaml"):
+        return None
+    root = load(files[path], Findings(path, limit=1), limits)
+    return root if root is not None and root.kind == "map" else None
+
+
+def _input_fields_by_process(roots: Mapping[str, YamlNode]) -> dict[str, KnownFields]:
+    """Return the input document fields of each process, as inferred from its test cases."""
+    by_process: dict[str, KnownFields] = {}
+    for path, root in roots.items():
+        process, cases = root.items.get("process"), root.items.get("cases")
+        if not path.startswith("tests/") or process is None or cases is None:
+            continue
+        for case in cases.elements:
+            input_node = case.items.get("input")
+            if input_node is None or (input_node.kind == "list" and not input_node.elements):
+                continue  # The case has no input document, so it says nothing about fields.
+            fields = _fields(input_node.elements if input_node.kind == "list" else [input_node])
+            before = by_process.get(process.text, frozenset())
+            merged = None if fields is None or before is None else fields | before
+            by_process[process.text] = merged
+    return by_process
+
+
+def _fields(documents: Iterable[YamlNode]) -> KnownFields:
+    names: set[str] = set()
+    for document in documents:
+        if document.kind != "map":
+            return None
+        names.update(document.items)
+    return frozenset(names)
+
+
+def _sorted_unique(findings: Iterable[Finding]) -> tuple[Finding, ...]:
+    unique = dict.fromkeys(findings)
+    return tuple(sorted(unique, key=lambda finding: (finding.file, finding.line, finding.column)))

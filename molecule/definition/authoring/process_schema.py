@@ -1,0 +1,299 @@
+"""Generate the JSON Schema of process files from the component specs.
+
+Editors use it for completion and inline validation. It checks structure only: the parser rejects
+everything that the schema rejects, and more. It uses draft 7, which editors support best.
+"""
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+from molecule.component.registry import Component, Registry
+from molecule.component.spec import Field, FieldKind, Spec
+from molecule.definition.process import options as process_options
+from molecule.definition.process import parser
+from molecule.definition.process.common_step_fields import COMMON_FIELDS
+from molecule.definition.process.model import OnError
+from molecule.model.effect import Effect
+from molecule.model.naming.credential_references import REFERENCE_PATTERN
+
+Schema = dict[str, Any]
+
+DRAFT: Final = "http://json-schema.org/draft-07/schema#"
+_TEXT: Final[Schema] = {"type": "string", "not": {"pattern": r"\$\{"}}
+_EXPRESSION: Final[Schema] = {"type": ["string", "number", "boolean"]}
+_DURATION: Final[Schema] = {"type": "string", "pattern": "^[0-9]{1,9}(ms|s|m|h|d)$"}
+_STEPS: Final[Schema] = {"$ref": "#/definitions/steps"}
+_SCALAR: Final[Schema] = {"type": ["string", "number", "boolean"]}
+_TEXTS: Final[Schema] = {"anyOf": [_TEXT, {"type": "array", "items": _TEXT}]}
+_OPERATION_ONLY_FIELDS: Final = frozenset({"effect", "effect_key", "target_honours_key", "verify"})
+
+
+def _object_schema(
+    properties: Mapping[str, Schema], required: tuple[str, ...] = (), *, doc: str = ""
+) -> Schema:
+    schema: Schema = {
+        "type": "object",
+        "properties": dict(properties),
+        "additionalProperties": False,
+        "required": list(required),
+    }
+    return {"description": doc, **schema} if doc else schema
+
+
+def _enum_schema(*choices: str, doc: str = "") -> Schema:
+    return {"enum": list(choices), **({"description": doc} if doc else {})}
+
+
+_COMMON: Final[dict[str, Schema]] = {
+    "id": {
+        "type": "string",
+        "pattern": "^[a-z0-9][a-z0-9_-]{0,62}$",
+        "description": "The step's ID: a short name that is unique in the process.",
+    },
+    "label": {**_TEXT, "description": "A human-readable label for the step."},
+    "when": {
+        **_EXPRESSION,
+        "description": ("A condition. If it is false, the document skips this step unchanged."),
+    },
+    "output": {
+        "description": (
+            "What to do with the step's result: `replace` the document, `keep` the "
+            "document, or store the result in a field with `into`."
+        ),
+        "anyOf": [_enum_schema("replace", "keep"), _object_schema({"into": _TEXT}, ("into",))],
+    },
+    "retry": _object_schema(
+        {
+            "max": {"type": "integer", "minimum": 0},
+            "first": _DURATION,
+            "cap": _DURATION,
+            "errors": _TEXTS,
+        },
+        ("max",),
+        doc=("The retry policy: how many retries, for which errors, and the delay between them."),
+    ),
+    "timeout": {**_DURATION, "description": "The time limit for one attempt."},
+    "on_error": _enum_schema(
+        *(each.value for each in OnError), doc="What happens to a document when this step fails."
+    ),
+    "effect": _enum_schema(
+        *(each.value for each in Effect),
+        doc=("The step's effect class, which determines whether it is safe to repeat."),
+    ),
+    "effect_key": {
+        **_EXPRESSION,
+        "description": (
+            "An expression for the key that identifies this effect at the target system."
+        ),
+    },
+    "target_honours_key": {
+        "type": "boolean",
+        "description": "True if the target system applies each `effect_key` only once.",
+    },
+    "verify": _object_schema(
+        {
+            "steps": _STEPS,
+            "done_if": _EXPRESSION,
+            "not_done_if": _EXPRESSION,
+            "after": _DURATION,
+        },
+        ("steps", "done_if"),
+        doc=("Steps that ask the target system whether an in-doubt effect happened."),
+    ),
+}
+_OPTIONS: Final[dict[str, Schema]] = {
+    "failover": _enum_schema(
+        "resume",
+        "restart",
+        "hold",
+        "fail",
+        doc="What happens to an execution when its node is lost.",
+    ),
+    "hold_for": _DURATION,
+    "isolation": _enum_schema(
+        "shared",
+        "process",
+        doc=("Whether attempts share a worker (`shared`) or each get their own (`process`)."),
+    ),
+    "concurrency": _object_schema(
+        {
+            "by": _EXPRESSION,
+            "limit": {"type": "integer", "minimum": 1},
+            "on_park": _enum_schema("block", "pass"),
+        },
+        ("by",),
+        doc="Limits how many executions with the same key run at a time.",
+    ),
+    "overlap": _enum_schema("allow", "queue", "skip", "replace"),
+    "priority": {"type": "integer", "minimum": 0, "maximum": 9},
+    "share": {"type": "integer", "minimum": 1, "maximum": 100},
+    "placement": _object_schema(
+        {
+            "require": {"type": "object", "additionalProperties": _SCALAR},
+            "prefer": {"type": "object", "additionalProperties": _SCALAR},
+            "zone": _TEXT,
+            "spread": _enum_schema("node", "zone"),
+        }
+    ),
+    "timeout": {**_DURATION, "description": "The time limit for the whole execution."},
+    "expires": _DURATION,
+    "dedup_window": _DURATION,
+    "retain": {**_DURATION, "description": "How long a finished execution is fully retained."},
+    "deadline": _object_schema(
+        {
+            "at": {"type": "string", "pattern": "^[0-2][0-9]:[0-5][0-9]$"},
+            "zone": _TEXT,
+            "within": _DURATION,
+            "documents": {"type": "array", "items": {"type": "integer"}, "minItems": 2},
+            "notify": _TEXT,
+        },
+        doc=(
+            "When an execution should finish and how many documents it should have. "
+            "Breaches are reported but do not stop the execution."
+        ),
+    ),
+    "crash_budget": {"type": "integer", "minimum": 1, "maximum": 100},
+    "on_dead_letter": _enum_schema("continue", "hold_key"),
+    "max_failed": {
+        "type": ["integer", "string"],
+        "description": (
+            "How many documents may fail before the execution fails: a count, or a "
+            "percentage such as 5%."
+        ),
+    },
+    "track": {"type": "object", "additionalProperties": _EXPRESSION},
+    "durability": _enum_schema("durable", "volatile"),
+}
+
+
+def process_schema(registry: Registry) -> Schema:
+    """Return the JSON Schema of a process file that uses the registry's components."""
+    steps = {name: _component_schema(entry) for name, entry in sorted(registry.steps.items())}
+    triggers = {name: _component_schema(entry) for name, entry in sorted(registry.triggers.items())}
+    properties: dict[str, Schema] = {
+        "molecule": {
+            "const": parser.LANGUAGE_VERSION,
+            "description": "The version of the process language.",
+        },
+        "process": {
+            "type": "string",
+            "pattern": f"^{parser.PROCESS_NAME.pattern}$",
+            "description": "The name of the process.",
+        },
+        "description": _TEXT,
+        "owner": {**_TEXT, "description": "The person or team to contact when the process fails."},
+        "trigger": {"$ref": "#/definitions/trigger"},
+        "options": _object_schema(
+            {name: _OPTIONS.get(name, {}) for name in process_options.OPTION_NAMES}
+        ),
+        "steps": _STEPS,
+    }
+    root = _object_schema(
+        {name: properties.get(name, {}) for name in parser.TOP_LEVEL_FIELDS},
+        ("molecule", "process"),
+    )
+    root["required"].append("steps")
+    return {
+        "$schema": DRAFT,
+        "title": "Molecule process",
+        **root,
+        "definitions": {
+            "steps": {"type": "array", "minItems": 1, "items": {"$ref": "#/definitions/step"}},
+            "step": _select_by_type("step", steps, ("id", "type")),
+            "trigger": _select_by_type("trigger", triggers, ("type",)),
+            **{f"step.{name}": entry for name, entry in steps.items()},
+            **{f"trigger.{name}": entry for name, entry in triggers.items()},
+        },
+    }
+
+
+def _select_by_type(
+    kind: str, components: Mapping[str, Schema], required: tuple[str, ...]
+) -> Schema:
+    """Return a schema in which the value of `type` selects the schema of the other fields."""
+    return {
+        "type": "object",
+        "required": list(required),
+        "properties": {"type": {"enum": list(components)}},
+        "allOf": [
+            {
+                "if": {"properties": {"type": {"const": name}}, "required": ["type"]},
+                "then": {"$ref": f"#/definitions/{kind}.{name}"},
+            }
+            for name in components
+        ],
+    }
+
+
+def _component_schema(component: Component) -> Schema:
+    spec = component.spec
+    if not isinstance(spec, Spec):
+        return {}
+    fields: dict[str, Schema] = {"type": {"const": component.type}}
+    required = [name for name, declared in spec.fields.items() if declared.required]
+    if component.kind != "trigger":
+        left_out = frozenset() if component.kind == "operation" else _OPERATION_ONLY_FIELDS
+        fields |= {
+            name: _COMMON.get(name, {}) for name in sorted(COMMON_FIELDS - left_out - {"type"})
+        }
+        if component.kind != "operation" and not spec.has_timeout:
+            del fields["timeout"]
+        fields |= _path_schemas(spec)
+        required += [*spec.required_paths, *((spec.named_paths,) if spec.named_paths else ())]
+    if spec.connection:
+        fields["connection"] = {
+            **_TEXT,
+            "description": "The name of a connection defined in connections/.",
+        }
+        required.append("connection")
+    fields |= {name: _field_schema(declared) for name, declared in spec.fields.items()}
+    return _object_schema(fields, tuple(required), doc=spec.summary)
+
+
+def _path_schemas(spec: Spec) -> dict[str, Schema]:
+    schemas = dict.fromkeys(spec.paths, _STEPS)
+    if spec.catch_path:
+        catch = _object_schema({"errors": _TEXTS, "steps": _STEPS}, ("steps",))
+        schemas[spec.catch_path] = {"type": "array", "items": catch}
+    if spec.named_paths:
+        path_fields = {name: _field_schema(declared) for name, declared in spec.path_fields.items()}
+        path = (
+            _object_schema({"steps": _STEPS, **path_fields}, ("steps",)) if path_fields else _STEPS
+        )
+        schemas[spec.named_paths] = {
+            "type": "object",
+            "minProperties": 1,
+            "additionalProperties": path,
+        }
+    return schemas
+
+
+def _field_schema(declared: Field) -> Schema:
+    annotations: Schema = {"description": declared.doc}
+    if declared.default not in (None, (), {}):
+        annotations["default"] = declared.default
+    return {**_value_schema(declared), **annotations}
+
+
+def _value_schema(declared: Field) -> Schema:
+    inside = {"anyOf": [_EXPRESSION, {"type": "object"}]} if declared.or_expression else _EXPRESSION
+    mapping: Schema = {"type": "object", "minProperties": 1, "additionalProperties": inside}
+    rule = _object_schema({"name": _TEXT, "that": _EXPRESSION}, ("name", "that"))
+    number: Schema = {"type": "integer", "minimum": declared.minimum, "maximum": declared.maximum}
+    is_choice_or_number = declared.kind is FieldKind.CHOICE and declared.maximum is not None
+    choice = _enum_schema(*declared.choices)
+    return {
+        FieldKind.EXPRESSION: _EXPRESSION,
+        FieldKind.MAPPING: {"anyOf": [_EXPRESSION, mapping]} if declared.or_expression else mapping,
+        FieldKind.TEXT: _TEXT,
+        FieldKind.INTEGER: number,
+        FieldKind.BOOLEAN: {"type": "boolean"},
+        FieldKind.DURATION: _DURATION,
+        FieldKind.CHOICE: {"anyOf": [choice, number]} if is_choice_or_number else choice,
+        FieldKind.TEXTS: _TEXTS,
+        FieldKind.TEXT_MAP: {"type": "object", "additionalProperties": _SCALAR},
+        FieldKind.TABLE: _TEXT,
+        FieldKind.CREDENTIAL: {"type": "string", "pattern": REFERENCE_PATTERN},
+        FieldKind.RULES: {"type": "array", "minItems": 1, "items": rule},
+        FieldKind.SCHEMA: {"type": ["object", "boolean"]},
+    }.get(declared.kind, {})

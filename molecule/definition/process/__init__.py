@@ -1,0 +1,1 @@
+"""The process model, its parser and the checks on steps and options."""

@@ -1,0 +1,199 @@
+"""Parse the fields that all steps share, such as `output`, `retry` and `on_error`."""
+
+import re
+from dataclasses import dataclass
+from typing import Final
+
+from molecule.definition.process.model import OnError, Output, OutputMode, RetryPolicy, WhenEmpty
+from molecule.definition.syntax.findings import did_you_mean
+from molecule.definition.syntax.safe_yaml import YamlNode
+from molecule.definition.syntax.value_reader import ValueReader
+from molecule.model.effect import Effect, ErrorClass
+
+COMMON_FIELDS: Final = frozenset(
+    {
+        "id",
+        "type",
+        "label",
+        "when",
+        "when_empty",
+        "output",
+        "retry",
+        "timeout",
+        "on_error",
+        "effect",
+        "effect_key",
+        "target_honours_key",
+        "verify",
+        "undo",
+    }
+)
+_RETRY_FIELDS: Final = ("max", "first", "cap", "errors")
+_CODE: Final = re.compile(r"[A-Za-z][A-Za-z0-9_-]{0,63}")
+_CLASSES: Final = tuple(error.value for error in ErrorClass)
+_DEFAULT_RETRY_ERRORS: Final = {
+    Effect.ONCE: (ErrorClass.TRANSIENT_DEFINITE.value,),
+    Effect.IDEMPOTENT: (ErrorClass.TRANSIENT_DEFINITE.value, ErrorClass.TRANSIENT_UNKNOWN.value),
+    Effect.PURE: (ErrorClass.TRANSIENT_DEFINITE.value, ErrorClass.TRANSIENT_UNKNOWN.value),
+}
+
+
+@dataclass(frozen=True, slots=True)
+class CommonFieldReader:
+    """Reads the common fields of one step."""
+
+    reader: ValueReader
+    node: YamlNode
+    where: str
+
+    def label(self) -> str:
+        """Return the step's human-readable label, or "" if it has none."""
+        field_node = self.node.items.get("label")
+        return (self.reader.text(field_node, f"{self.where}.label") or "") if field_node else ""
+
+    def output(self, default: str) -> Output:
+        """Read `output`, which is `replace`, `keep` or `{into: NAME}`."""
+        field_node, where = self.node.items.get("output"), f"{self.where}.output"
+        if field_node is None:
+            return Output(OutputMode(default))
+        if field_node.kind != "map":
+            value = self.reader.choice(field_node, where, ("replace", "keep"))
+            return Output(OutputMode(value or default))
+        self.reader.reject_unknown_fields(field_node, ("into",), where)
+        into = field_node.items.get("into")
+        if into is None:
+            self.reader.report(field_node, where, "into is missing", "write `output: {into: NAME}`")
+            return Output(OutputMode(default))
+        return Output(OutputMode.INTO, self.reader.text(into, f"{where}.into") or "")
+
+    def retry(self, effect: Effect) -> RetryPolicy | None:
+        """Read `retry`. By default, it covers the errors that are safe to retry for `effect`."""
+        field_node, where = self.node.items.get("retry"), f"{self.where}.retry"
+        if field_node is None or not self.reader.is_map(field_node, where):
+            return None
+        self.reader.reject_unknown_fields(field_node, _RETRY_FIELDS, where)
+        items = field_node.items
+        max_ = None
+        if "max" not in items:
+            self.reader.report(
+                field_node,
+                where,
+                "max is missing",
+                "add the maximum number of retries, such as `max: 3`",
+            )
+        else:
+            max_ = self.reader.integer(
+                items["max"],
+                f"{where}.max",
+                minimum=0,
+                maximum=self.reader.limits.retry_attempts_max,
+            )
+        first = self._duration(field_node, where, "first", 1_000)
+        cap = self._duration(field_node, where, "cap", 60_000)
+        errors = (
+            self.errors(items["errors"], f"{where}.errors")
+            if "errors" in items
+            else _DEFAULT_RETRY_ERRORS[effect]
+        )
+        unknown = ErrorClass.TRANSIENT_UNKNOWN.value
+        if effect is Effect.ONCE and unknown in errors:
+            self.reader.report(
+                items["errors"],
+                f"{where}.errors",
+                f"a step with effect once cannot be retried on {unknown}, because the "
+                "effect may already have happened",
+                "add `verify` instead, or set `effect_key` and `target_honours_key: true`",
+            )
+        return RetryPolicy(max_ if max_ is not None else 1, first, max(cap, first), errors)
+
+    def errors(self, node: YamlNode, where: str) -> tuple[str, ...]:
+        """Read a list of error classes and codes, reporting misspelled classes."""
+        names: list[str] = []
+        for at, item in enumerate(node.elements if node.kind == "list" else [node]):
+            name = self.reader.text(item, f"{where}[{at}]")
+            if name is None:
+                continue
+            if name not in _CLASSES and ("." in name or not _CODE.fullmatch(name)):
+                hint = did_you_mean(name, _CLASSES)
+                self.reader.report(
+                    item,
+                    f"{where}[{at}]",
+                    f"{name} is not an error class or a valid error code",
+                    hint,
+                )
+            names.append(name)
+        return tuple(names)
+
+    def on_error(self, *, inside_foreach: bool) -> OnError:
+        """Read `on_error`, whose default depends on whether the step is inside a `foreach`."""
+        field_node = self.node.items.get("on_error")
+        default = OnError.FAIL_DOCUMENT if inside_foreach else OnError.FAIL
+        if field_node is None:
+            return default
+        choices = tuple(choice.value for choice in OnError)
+        value = self.reader.choice(field_node, f"{self.where}.on_error", choices)
+        return OnError(value) if value else default
+
+    def when_empty(self, *, reads: bool) -> WhenEmpty | None:
+        """Read `when_empty`. `reads` is True if the step's result replaces its document."""
+        field_node, where = self.node.items.get("when_empty"), f"{self.where}.when_empty"
+        if field_node is None:
+            return None
+        value = self.reader.choice(field_node, where, tuple(choice.value for choice in WhenEmpty))
+        if value == WhenEmpty.HAND_ON and not reads:
+            what = "pass is only allowed on steps that read data and output what they find"
+            self.reader.report(
+                field_node,
+                where,
+                what,
+                "use `when_empty: run` to run this step with an empty document",
+            )
+        return WhenEmpty(value) if value else None
+
+    def timeout_ms(self) -> int | None:
+        """Return the step's `timeout` in milliseconds, or None if it has none."""
+        field_node = self.node.items.get("timeout")
+        return self.reader.duration(field_node, f"{self.where}.timeout") if field_node else None
+
+    def effect(self, declared: Effect, *, is_operation: bool) -> Effect:
+        """Return the effect class after applying `effect` and `target_honours_key`."""
+        items = self.node.items
+        for name in ("effect", "effect_key", "target_honours_key", "verify"):
+            if name in items and not is_operation:
+                self.reader.report(
+                    items[name],
+                    f"{self.where}.{name}",
+                    f"{name} is only allowed on connector operations; this step has no "
+                    "external effect",
+                )
+        if not is_operation:
+            return declared
+        effect = declared
+        if "effect" in items:
+            choices = tuple(choice.value for choice in Effect)
+            value = self.reader.choice(items["effect"], f"{self.where}.effect", choices)
+            effect = Effect(value) if value else declared
+        return self._apply_honoured_key(effect)
+
+    def _apply_honoured_key(self, effect: Effect) -> Effect:
+        field_node = self.node.items.get("target_honours_key")
+        if field_node is None:
+            return effect
+        where = f"{self.where}.target_honours_key"
+        if not isinstance(field_node.value, bool):
+            self.reader.report(field_node, where, "must be true or false")
+            return effect
+        if field_node.value and "effect_key" not in self.node.items:
+            self.reader.report(
+                field_node,
+                where,
+                "requires `effect_key`",
+                "add an expression for the key by which the target system deduplicates requests",
+            )
+        return Effect.IDEMPOTENT if field_node.value and effect is Effect.ONCE else effect
+
+    def _duration(self, node: YamlNode, where: str, name: str, default: int) -> int:
+        field_node = node.items.get(name)
+        if field_node is None:
+            return default
+        return self.reader.duration(field_node, f"{where}.{name}") or default

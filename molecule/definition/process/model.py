@@ -1,0 +1,227 @@
+"""The immutable model of a parsed and validated process, which the engine executes.
+
+Only the parser builds it. Every step holds its component instance, so a definition has passed all
+checks: it has no unknown fields, and all its expressions compile.
+"""
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+from enum import StrEnum
+from typing import Any
+
+from molecule.component.config import Config
+from molecule.component.listener_protocols import ListenerSettings
+from molecule.component.queue_clients import EndSubscription
+from molecule.component.spec import Spec
+from molecule.expression.expression import Expression, Expressions
+from molecule.model.alerting.deadline import Deadline
+from molecule.model.effect import Effect
+from molecule.model.naming.ids import ProcessName, StepId
+from molecule.model.settings.gate_policy import NO_GATE, GatePolicy
+
+
+@dataclass(frozen=True, slots=True)
+class SourceLocation:
+    """A position in a user's file. Line and column are 1-based."""
+
+    file: str
+    line: int
+    column: int
+
+
+class OnError(StrEnum):
+    """What happens to a document when its step fails after all retries."""
+
+    FAIL_DOCUMENT = "fail_document"
+    FAIL = "fail"
+    CONTINUE = "continue"
+    DROP = "drop"
+    DEAD_LETTER = "dead_letter"
+
+
+class WhenEmpty(StrEnum):
+    """The `when_empty` setting. Without it, a step that receives no documents does nothing."""
+
+    RUN = "run"
+    """Run the step with one empty document."""
+    FAIL = "fail"
+    HAND_ON = "pass"
+    """For a step that reads: if it finds nothing, the input document continues unchanged."""
+
+
+class OutputMode(StrEnum):
+    """How a step's result is applied to the document."""
+
+    REPLACE = "replace"
+    KEEP = "keep"
+    INTO = "into"
+
+
+@dataclass(frozen=True, slots=True)
+class Output:
+    """A step's `output` setting. `into` is the document field that receives the result."""
+
+    mode: OutputMode
+    into: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class RetryPolicy:
+    """Retry up to `max_` times, doubling the delay from `first_ms` up to `cap_ms`."""
+
+    max_: int
+    first_ms: int
+    cap_ms: int
+    errors: tuple[str, ...]
+    """The error classes or codes that are retried."""
+
+
+@dataclass(frozen=True, slots=True)
+class Verify:
+    """The steps and conditions that check whether a `once` effect happened.
+
+    If neither condition is true, the execution becomes IN_DOUBT.
+    """
+
+    steps: tuple["StepNode", ...]
+    done_if: Expression
+    not_done_if: Expression | None
+    after_ms: int = 0
+
+
+@dataclass(frozen=True, slots=True)
+class StepNode:
+    """One step. `path` joins the IDs from the top (`late/store`); `component` is its instance."""
+
+    id: StepId
+    path: str
+    type: str
+    label: str
+    spec: Spec
+    kind: str
+    """Either `step` or `operation`."""
+    component: Any
+    config: Config
+    place: SourceLocation
+    paths: Mapping[str, tuple["StepNode", ...]] = field(default_factory=dict)
+    """The nested steps by path, in file order. `catch` items are named `catch.0`, `catch.1` and so
+    on.
+    """
+    connections: tuple[str, ...] = ()
+    """The names of the connections that the step uses, starting with its `connection` field."""
+    when: Expression | None = None
+    retry: RetryPolicy | None = None
+    timeout_ms: int | None = None
+    on_error: OnError = OnError.FAIL
+    effect: Effect = Effect.PURE
+    """The effective class, after applying the `effect` override and `target_honours_key`."""
+    effect_key: Expression | None = None
+    verify: Verify | None = None
+    output: Output = Output(OutputMode.REPLACE)
+    when_empty: WhenEmpty | None = None
+    guard: GatePolicy = NO_GATE
+    """For a step with a connection: the gate of the enclosing `guard`."""
+    undo: tuple["StepNode", ...] = ()
+    """The compensation steps. They see this step's document and its `$result`."""
+
+    @property
+    def connection(self) -> str | None:
+        """The primary connection, whose gate applies to this step."""
+        return self.connections[0] if self.connections else None
+
+    def all_steps(self) -> Iterator["StepNode"]:
+        """Yield this step and all nested steps in file order, with `verify` and `undo` last."""
+        yield self
+        for steps in self.paths.values():
+            for inner in steps:
+                yield from inner.all_steps()
+        for inner in (*(self.verify.steps if self.verify else ()), *self.undo):
+            yield from inner.all_steps()
+
+
+@dataclass(frozen=True, slots=True)
+class MaxFailed:
+    """The number or percentage of documents that may fail before the execution is FAILED."""
+
+    count: int = 0
+    percent: float | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Options:
+    """The options of a process, with defaults filled in."""
+
+    failover: str = "resume"
+    hold_for_ms: int = 0
+    """How long `failover: hold` waits for the lost node; 0 uses the cluster's default."""
+    isolation: str = "shared"
+    concurrency_by: Expression | None = None
+    concurrency_limit: int = 0
+    priority: int = 0
+    require: Mapping[str, str] = field(default_factory=dict)
+    prefer: Mapping[str, str] = field(default_factory=dict)
+    timeout_ms: int = 0
+    expires_ms: int = 0
+    dedup_window_ms: int = 0
+    retain_ms: int = 0
+    """How long a finished execution is fully retained; 0 uses the cluster's default."""
+    deadline: Deadline | None = None
+    crash_budget: int = 3
+    on_dead_letter: str = "continue"
+    overlap: str = ""
+    """If empty, the policy is `queue` with a concurrency key and `allow` without one."""
+    on_park: str = "block"
+    share: int = 1
+    zone: str = ""
+    spread: str = ""
+    max_failed: MaxFailed = MaxFailed()
+    track: Expressions | None = None
+    durability: str = "durable"
+    """With `volatile`, executions run and return a result, but nothing about them is stored."""
+
+
+@dataclass(frozen=True, slots=True)
+class TriggerNode:
+    """The trigger of a process, with its component instance."""
+
+    type: str
+    component: Any
+    config: Config
+    connection: str | None
+    place: SourceLocation
+    consumes: bool
+    """True if the trigger must run on exactly one node; False if it only accepts requests
+    (`manual`).
+    """
+    listening: ListenerSettings | None = None
+    """The HTTP endpoint that the gateways serve for this trigger."""
+    hearing: EndSubscription | None = None
+    """The process whose finished executions this trigger subscribes to."""
+
+
+@dataclass(frozen=True, slots=True)
+class ProcessDefinition:
+    """A complete process. `connections` and `tables` are the names of those it uses."""
+
+    name: ProcessName
+    description: str
+    owner: str
+    trigger: TriggerNode
+    options: Options
+    steps: tuple[StepNode, ...]
+    connections: tuple[str, ...]
+    tables: tuple[str, ...]
+    file: str
+    calls: tuple[str, ...] = ()
+    """The files of the processes that it calls."""
+    reads_parent: bool = True
+    """False if no expression in the process reads `$parent`."""
+
+    def types_used(self) -> tuple[str, ...]:
+        """Return the sorted component types of the trigger and all steps."""
+        return tuple(sorted({self.trigger.type, *(step.type for step in self.all_steps())}))
+
+    def all_steps(self) -> Iterator[StepNode]:
+        """Yield every step, including nested ones, in file order."""
+        for step in self.steps:
+            yield from step.all_steps()

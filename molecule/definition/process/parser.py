@@ -1,0 +1,243 @@
+"""Parse a process file into a `ProcessDefinition`, reporting all its errors at once."""
+
+import re
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+from typing import Final
+
+from molecule.component.listener_protocols import ListeningTrigger
+from molecule.component.queue_clients import EndSubscription
+from molecule.component.registry import Registry
+from molecule.component.spec import Spec
+from molecule.config import Limits
+from molecule.definition.process import (
+    collect_checks,
+    compensation,
+    spread_checks,
+    subprocess_calls,
+    volatile_checks,
+)
+from molecule.definition.process.model import ProcessDefinition, SourceLocation, TriggerNode
+from molecule.definition.process.options import read_options
+from molecule.definition.process.step_parser import StepParser
+from molecule.definition.process.step_scope import StepScope
+from molecule.definition.process.subprocess_calls import ProcessIndex
+from molecule.definition.syntax import type_suggestions, unsupported_features
+from molecule.definition.syntax.findings import Findings
+from molecule.definition.syntax.safe_yaml import YamlNode, load
+from molecule.definition.syntax.value_reader import ValueReader
+from molecule.model.errors import Finding, UnknownComponent
+from molecule.model.naming.ids import ProcessName
+
+LANGUAGE_VERSION: Final = 1
+PROCESS_NAME: Final = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?")
+TOP_LEVEL_FIELDS: Final = (
+    "molecule",
+    "process",
+    "description",
+    "owner",
+    "trigger",
+    "options",
+    "steps",
+)
+
+
+@dataclass(frozen=True, slots=True)
+class ParseResult:
+    """The result of parsing. `definition` is None if and only if there are findings."""
+
+    definition: ProcessDefinition | None
+    findings: tuple[Finding, ...]
+    warnings: tuple[Finding, ...]
+
+
+def parse_process(
+    content: bytes,
+    file: str,
+    registry: Registry,
+    limits: Limits,
+    *,
+    connections: Mapping[str, str] | None = None,
+    tables: Collection[str] | None = None,
+    processes: ProcessIndex | None = None,
+) -> ParseResult:
+    """Parse one process file.
+
+    `connections` (name to connector type) and `tables` are those that the repository defines. If
+    they are None, references are not checked. `processes` are the processes that this one may call.
+    """
+    findings = Findings(file, limit=limits.findings_max)
+    definition = None
+    root = load(content, findings, limits)
+    if root is not None:
+        reader = ValueReader(findings, registry.expressions, limits, tables)
+        steps = StepParser(reader, registry, file, connections)
+        steps.processes = processes or steps.processes
+        definition = _ProcessParser(root, reader, steps).read()
+    errors = findings.in_order()
+    return ParseResult(None if errors else definition, errors, findings.warnings_in_order())
+
+
+@dataclass(frozen=True, slots=True)
+class _ProcessParser:
+    root: YamlNode
+    reader: ValueReader
+    steps: StepParser
+
+    def read(self) -> ProcessDefinition | None:
+        if not self.reader.is_map(self.root, ""):
+            return None
+        self.reader.reject_unknown_fields(self.root, TOP_LEVEL_FIELDS, "")
+        self._check_language_version()
+        name = self._name()
+        trigger = self._trigger()
+        options = read_options(self.root.items.get("options"), self.reader)
+        if (
+            trigger is not None
+            and trigger.type == subprocess_calls.CALLED_TRIGGER
+            and "options" in self.root.items
+        ):
+            what = "a called process cannot have options"
+            self.reader.report(
+                self.root.items["options"],
+                "options",
+                what,
+                "remove them; the options of the calling process apply",
+            )
+        field_node = self.root.items.get("steps")
+        if field_node is None:
+            self.reader.report(
+                self.root, "", "steps is missing", "add `steps:` with at least one step"
+            )
+            return None
+        steps = self.steps.steps(field_node, "steps", StepScope())
+        compensation.check_options(self.root, self.reader, options, steps)
+        collect_checks.check_options(self.root, self.reader, options, steps)
+        spread_checks.check(
+            self.root, self.reader, options=options, steps=steps, file=self.steps.file
+        )
+        volatile_checks.check(
+            self.root,
+            self.reader,
+            options=options,
+            trigger=trigger,
+            steps=steps,
+            file=self.steps.file,
+        )
+        if trigger is None:
+            return None
+        return ProcessDefinition(
+            ProcessName(name),
+            self._text("description"),
+            self._text("owner"),
+            trigger,
+            options,
+            steps,
+            tuple(sorted(self.steps.used_connections)),
+            tuple(sorted(self.steps.used_tables)),
+            self.steps.file,
+            tuple(sorted(self.steps.used_processes)),
+            reads_parent="parent" in self.reader.engine.read,
+        )
+
+    def _check_language_version(self) -> None:
+        field_node = self.root.items.get("molecule")
+        hint = f"set `molecule: {LANGUAGE_VERSION}`"
+        if field_node is None:
+            self.reader.report(self.root, "molecule", "the language version is missing", hint)
+        elif field_node.value != LANGUAGE_VERSION or isinstance(field_node.value, bool):
+            self.reader.report(
+                field_node, "molecule", f"unsupported language version {field_node.text}", hint
+            )
+
+    def _name(self) -> str:
+        field_node = self.root.items.get("process")
+        if field_node is None:
+            self.reader.report(
+                self.root, "process", "the process name is missing; add `process: NAME`"
+            )
+            return ""
+        name = self.reader.text(field_node, "process") or ""
+        if name and not PROCESS_NAME.fullmatch(name):
+            self.reader.report(
+                field_node,
+                "process",
+                f"{name!r} is not a valid process name",
+                "use at most 63 of a-z, 0-9 and -, with no hyphen at either end",
+            )
+        return name
+
+    def _text(self, name: str) -> str:
+        field_node = self.root.items.get(name)
+        return (self.reader.text(field_node, name) or "") if field_node else ""
+
+    def _trigger(self) -> TriggerNode | None:
+        node = self.root.items.get("trigger")
+        if node is None:
+            # A process without a trigger is started manually.
+            node = YamlNode("map", self.root.line, self.root.column)
+            node.items["type"] = YamlNode("scalar", node.line, node.column, "manual", "manual")
+        if node.kind != "map":
+            self.reader.report(node, "trigger", "must be a map", "for example {type: manual}")
+            return None
+        field_node = node.items.get("type")
+        type_ = self.reader.text(field_node, "trigger.type") if field_node else None
+        if field_node is None:
+            self.reader.report(
+                node,
+                "trigger",
+                "type is missing",
+                "add a trigger type, such as manual or file.watch",
+            )
+        if field_node is None or type_ is None:
+            return None
+        registry = self.steps.registry
+        try:
+            component = registry.trigger(type_)
+        except UnknownComponent:
+            is_reserved = type_ in unsupported_features.TRIGGERS
+            what = (
+                f"the trigger {type_} is not supported in this release"
+                if is_reserved
+                else f"unknown trigger type {type_}"
+            )
+            hint = type_suggestions.suggest_type(
+                type_, type_suggestions.TRIGGERS, registry.triggers
+            )
+            self.reader.report(field_node, "trigger.type", what, "" if is_reserved else hint)
+            return None
+        spec = component.spec
+        if not isinstance(spec, Spec):
+            return None
+        allowed = ("type", *spec.fields, *(("connection",) if spec.connection else ()))
+        self.reader.reject_unknown_fields(node, allowed, "trigger")
+        connection = None
+        if spec.connection or spec.may_name:
+            connection = self.steps.connection(node, component, "trigger", spec.may_name)
+        config = self.reader.config(node, spec.fields, "trigger")
+        instance = self.steps.create_component(component, config, node, "trigger")
+        if config is None or instance is None:
+            return None
+        location = SourceLocation(self.steps.file, node.line, node.column)
+        listening = instance.listening if isinstance(instance, ListeningTrigger) else None
+        subscription: EndSubscription | None = getattr(instance, "hearing", None)
+        name_node = self.root.items.get("process")
+        if (
+            subscription is not None
+            and name_node is not None
+            and name_node.text == subscription.process
+        ):
+            what = (
+                "a process cannot be triggered by its own executions, because it would run forever"
+            )
+            self.reader.report(node, "trigger.process", what, "name another process")
+        return TriggerNode(
+            type_,
+            instance,
+            config,
+            connection,
+            location,
+            consumes=spec.runs,
+            listening=listening,
+            hearing=subscription,
+        )

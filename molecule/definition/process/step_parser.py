@@ -1,0 +1,486 @@
+"""Parse steps: look up each type, validate its fields and create its component.
+
+A component's constructor does the final validation, and its errors become findings at the step.
+Step IDs are unique in the whole process, so an ID alone identifies a step in logs, tests and
+responses.
+"""
+
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from typing import Any, Final
+
+from molecule.component.config import Config
+from molecule.component.registry import Component, Registry
+from molecule.component.spec import Spec
+from molecule.config import Limits
+from molecule.definition.process import compensation, guard_steps, ignored_fields
+from molecule.definition.process.common_step_fields import COMMON_FIELDS, CommonFieldReader
+from molecule.definition.process.model import (
+    Output,
+    OutputMode,
+    RetryPolicy,
+    SourceLocation,
+    StepNode,
+    Verify,
+)
+from molecule.definition.process.named_paths import NamedPathParser
+from molecule.definition.process.step_scope import StepScope
+from molecule.definition.process.subprocess_calls import CallParser, ProcessIndex
+from molecule.definition.syntax import type_suggestions, unsupported_features
+from molecule.definition.syntax.findings import Findings, did_you_mean
+from molecule.definition.syntax.safe_yaml import YamlNode
+from molecule.definition.syntax.value_reader import ValueReader
+from molecule.model.effect import Effect
+from molecule.model.errors import InvalidConfig, UnknownComponent
+from molecule.model.naming.ids import StepId
+from molecule.model.settings.gate_policy import NO_GATE
+
+_ID: Final = re.compile(r"[a-z0-9][a-z0-9_-]{0,62}")
+_VERIFY_FIELDS: Final = ("steps", "done_if", "not_done_if", "after")
+_NOT_WITH_WAIT: Final = frozenset({"effect", "effect_key", "target_honours_key", "verify"})
+_SECOND_CONNECTION_FIELD: Final = "to_connection"
+_CATCH_FIELDS: Final = ("errors", "steps")
+
+
+_Catches = list[tuple[tuple[str, ...], tuple[StepNode, ...]]]
+"""The error classes and codes of each `catch` item, with its steps."""
+
+
+@dataclass(slots=True)
+class StepParser:
+    """Parses the steps of one process and records the IDs, connections and tables they use."""
+
+    reader: ValueReader
+    registry: Registry
+    file: str
+    connections: Mapping[str, str] | None
+    """The connector type of each connection, by name. If None, names are not checked."""
+    ids: dict[str, int] = field(default_factory=dict)
+    used_connections: set[str] = field(default_factory=set)
+    used_tables: set[str] = field(default_factory=set)
+    processes: ProcessIndex = field(default_factory=lambda: ProcessIndex({}, Limits()))
+    """The processes that may be called."""
+    used_processes: set[str] = field(default_factory=set)
+    """The files of the processes that are called."""
+    total: list[int] = field(default_factory=lambda: [0])
+    """The number of steps parsed so far, shared with the parsers of called processes."""
+
+    def steps(self, node: YamlNode, where: str, scope: StepScope) -> tuple[StepNode, ...]:
+        """Parse a list of steps, omitting the invalid ones."""
+        if node.kind != "list":
+            self.reader.report(
+                node, where, "must be a list of steps", "start each step with `- id: NAME`"
+            )
+            return ()
+        if not node.elements:
+            self.reader.report(node, where, "must contain at least one step")
+        parsed = [
+            self._step(item, f"{where}[{at}]", scope) for at, item in enumerate(node.elements)
+        ]
+        return tuple(step for step in parsed if step is not None)
+
+    def for_called_process(self, file: str, findings: Findings) -> "StepParser":
+        """Return a parser for a called process, with its own step IDs and findings."""
+        return replace(self, reader=replace(self.reader, findings=findings), file=file, ids={})
+
+    def connection(
+        self, node: YamlNode, component: Component, where: str, may_name: str = ""
+    ) -> str | None:
+        """Validate and return the name of the connection that a step or trigger uses."""
+        if (field_node := node.items.get("connection")) is None:
+            if not may_name:
+                self.reader.report(
+                    node,
+                    where,
+                    "connection is missing",
+                    "add the name of a connection defined in connections/",
+                )
+            return None
+        connector = may_name or component.connector
+        return self._check_connection(field_node, f"{where}.connection", connector, component.type)
+
+    def _connections(self, node: YamlNode, component: Component, where: str) -> tuple[str, ...]:
+        """Return a step's connections. A missing second one is reported with the other fields."""
+        spec = component.spec
+        if not isinstance(spec, Spec) or not spec.connection:
+            return ()
+        names = [self.connection(node, component, where)]
+        if spec.second and _SECOND_CONNECTION_FIELD in node.items:
+            second = node.items[_SECOND_CONNECTION_FIELD]
+            names.append(
+                self._check_connection(
+                    second, f"{where}.{_SECOND_CONNECTION_FIELD}", spec.second, component.type
+                )
+            )
+        return tuple(name for name in names if name is not None)
+
+    def _check_connection(
+        self, field_node: YamlNode, where: str, connector: str, component_type: str
+    ) -> str | None:
+        name = self.reader.text(field_node, where)
+        if name is None:
+            return None
+        self.used_connections.add(name)
+        if self.connections is None:
+            return name
+        if name not in self.connections:
+            hint = did_you_mean(name, self.connections) or f"create connections/{name}.yaml"
+            self.reader.report(field_node, where, f"unknown connection {name}", hint)
+        elif self.connections[name] != connector:
+            what = f"the connection {name} uses the {self.connections[name]} connector"
+            self.reader.report(
+                field_node,
+                where,
+                what,
+                f"{component_type} requires a connection with `connector: {connector}`",
+            )
+        return name
+
+    def create_component(
+        self, component: Component, config: Config | None, node: YamlNode, where: str
+    ) -> Any:
+        """Create the component instance. Return None if its configuration is invalid."""
+        if config is None:
+            return None
+        try:
+            instance = component.make(config)
+        except InvalidConfig as error:
+            self.reader.report_invalid_config(node, where, error)
+            return None
+        if getattr(instance, "waits_for_end", False):
+            for name in sorted(_NOT_WITH_WAIT & set(node.items)):
+                what = (
+                    f"{name} has no effect with `wait: true`, because the cluster tracks the "
+                    "started execution itself"
+                )
+                self.reader.report(node.items[name], f"{where}.{name}", what, "remove it")
+        return instance
+
+    def _step(self, node: YamlNode, where: str, scope: StepScope) -> StepNode | None:
+        if not self.reader.is_map(node, where):
+            return None
+        id_, component = self._id(node, where), self._component(node, where)
+        if component is None or not isinstance(component.spec, Spec):
+            return None
+        spec = component.spec
+        path = f"{scope.path}/{id_}" if scope.path else id_
+        fields = CommonFieldReader(self.reader, node, where)
+        self._check_fields(node, spec, where, scope)
+        nested_scope = self._nested_scope(node, spec, where, replace(scope, path=path))
+        paths = self._paths(node, spec, where, nested_scope)
+        named = NamedPathParser(self, node, spec, where).read(nested_scope, paths)
+        called = CallParser(self, node, spec, where).read(nested_scope)
+        catches = self._catches(node, spec, where, nested_scope, fields)
+        paths |= (called or {}) | _catch_paths(catches)
+        config = self.reader.config(
+            node,
+            spec.fields,
+            where,
+            paths=paths,
+            in_verify=scope.verify,
+            catches=tuple(errors for errors, _ in catches),
+            named=named or {},
+        )
+        instance = self.create_component(
+            component, None if None in (named, called) else config, node, where
+        )
+        connections = self._connections(node, component, where)
+        is_operation = component.kind == "operation"
+        effect = _effect(fields, spec, instance, is_operation=is_operation)
+        retry = self._retry(fields, spec, effect, is_operation=is_operation)
+        verify = self._verify(node, where, StepScope(path, verify=True), effect)
+        if config is None or instance is None:
+            self._check_common_fields(fields, spec, scope, is_operation=is_operation)
+            return None
+        self._record_tables(spec, config)
+        self._check_scope(node, where, scope, component, effect)
+        return StepNode(
+            StepId(id_),
+            path,
+            component.type,
+            fields.label(),
+            spec,
+            component.kind,
+            instance,
+            config,
+            SourceLocation(self.file, node.line, node.column),
+            paths,
+            connections=connections,
+            when=self._expression(node, where, "when"),
+            retry=retry,
+            timeout_ms=self._timeout(fields, spec, is_operation=is_operation),
+            on_error=fields.on_error(inside_foreach=scope.foreach),
+            effect=effect,
+            effect_key=self._expression(node, where, "effect_key"),
+            verify=verify,
+            output=_output(fields, instance, is_operation=is_operation, inside=scope),
+            when_empty=fields.when_empty(reads=_replaces_document(instance)),
+            guard=scope.guard if spec.connection else NO_GATE,
+            undo=compensation.read_undo(
+                self, node, where, inside=StepScope(path, undo=True), effect=effect
+            ),
+        )
+
+    def _nested_scope(self, node: YamlNode, spec: Spec, where: str, here: StepScope) -> StepScope:
+        # Inside a block with `catch`, a failure must fail the body so that it reaches the handler.
+        is_each = spec.per == "block:each" or (here.foreach and spec.catch_path is None)
+        branches, gate = here.branches or spec.per == "block:paths", here.guard
+        if spec.guards:
+            gate = guard_steps.read_guard(node, self.reader, where, around=gate)
+        return StepScope(here.path, is_each, here.verify, branches, guard=gate)
+
+    def _retry(
+        self, fields: CommonFieldReader, spec: Spec, effect: Effect, *, is_operation: bool
+    ) -> RetryPolicy | None:
+        """Read `retry`, and warn if the step ignores `retry` or `output`."""
+        node, findings = fields.node, self.reader.findings
+        ignored_fields.warn(node, spec, findings, fields.where, is_operation=is_operation)
+        return fields.retry(effect)
+
+    def _check_common_fields(
+        self, fields: CommonFieldReader, spec: Spec, scope: StepScope, *, is_operation: bool
+    ) -> None:
+        """Validate the common fields of an already invalid step, so all errors appear at once."""
+        for name in ("when", "effect_key"):
+            self._expression(fields.node, fields.where, name)
+        self._timeout(fields, spec, is_operation=is_operation)
+        fields.on_error(inside_foreach=scope.foreach)
+        fields.output("replace")
+
+    def _check_return_allowed(
+        self, node: YamlNode, spec: Spec, where: str, scope: StepScope
+    ) -> None:
+        if spec.hands_back and scope.verify:
+            self.reader.report(node, where, "a return step is not allowed inside `verify`")
+        elif spec.hands_back and scope.branches:
+            what = "a return step is not allowed inside a path of branch or parallel"
+            self.reader.report(
+                node,
+                where,
+                what,
+                "the other paths process the same documents; move it after the block",
+            )
+
+    def _check_scope(
+        self, node: YamlNode, where: str, scope: StepScope, component: Component, effect: Effect
+    ) -> None:
+        if scope.path and isinstance(component.spec, Spec) and component.spec.at_top:
+            what = f"{component.type} must be a top-level step of the process"
+            self.reader.report(
+                node,
+                where,
+                what,
+                "move it out of the enclosing block; the steps after it process the whole list",
+            )
+        if scope.undo:
+            compensation.check_step(self.reader, node, where, component)
+        if scope.verify and isinstance(component.spec, Spec) and component.spec.waits:
+            what = f"steps inside `verify` cannot wait, but {component.type} does"
+            self.reader.report(node, where, what)
+        if scope.verify and effect is not Effect.PURE:
+            self.reader.report(
+                node,
+                where,
+                f"steps inside `verify` must be read-only, but this step has effect {effect}",
+            )
+
+    def _id(self, node: YamlNode, where: str) -> str:
+        self.total[0] += 1
+        field_node = node.items.get("id")
+        if field_node is None:
+            self.reader.report(
+                node, where, "id is missing", "add a short name that is unique in the process"
+            )
+            return "?"
+        id_ = self.reader.text(field_node, f"{where}.id")
+        if id_ is None:
+            return "?"
+        if not _ID.fullmatch(id_):
+            self.reader.report(
+                field_node,
+                f"{where}.id",
+                f"{id_!r} is not a valid step ID",
+                "use at most 63 of a-z, 0-9, - and _, starting with a letter or digit",
+            )
+        if id_ in self.ids:
+            self.reader.report(
+                field_node,
+                f"{where}.id",
+                f"duplicate step ID {id_}, first used on line {self.ids[id_]}",
+            )
+        self.ids.setdefault(id_, field_node.line)
+        if len(self.ids) == self.reader.limits.steps_per_process_max + 1:
+            self.reader.report(
+                field_node,
+                where,
+                f"the process has more than the limit of {len(self.ids) - 1} steps "
+                "(steps_per_process_max)",
+            )
+        return id_
+
+    def _component(self, node: YamlNode, where: str) -> Component | None:
+        field_node = node.items.get("type")
+        if field_node is None:
+            self.reader.report(
+                node, where, "type is missing", "add a step type, such as map or http.request"
+            )
+            return None
+        type_ = self.reader.text(field_node, f"{where}.type")
+        if type_ is None:
+            return None
+        try:
+            return self.registry.step(type_)
+        except UnknownComponent:
+            if type_ in unsupported_features.STEPS:
+                self.reader.report(
+                    field_node,
+                    f"{where}.type",
+                    f"the step {type_} is not supported in this release",
+                )
+            else:
+                hint = type_suggestions.suggest_type(
+                    type_, type_suggestions.STEPS, self.registry.steps
+                )
+                self.reader.report(field_node, f"{where}.type", f"unknown step type {type_}", hint)
+            return None
+
+    def _check_fields(self, node: YamlNode, spec: Spec, where: str, scope: StepScope) -> None:
+        self._check_return_allowed(node, spec, where, scope)
+        allowed = {*COMMON_FIELDS, *spec.fields, *spec.paths}
+        if spec.connection:
+            allowed.add("connection")
+        allowed.update(name for name in (spec.catch_path, spec.named_paths) if name)
+        unsupported = unsupported_features.STEP_FIELDS.get(node.items["type"].text)
+        if spec.per == "list" and spec.inside and "when" in node.items:
+            what = "`when` is not allowed here, because this step always takes the whole list"
+            self.reader.report(
+                node.items["when"], f"{where}.when", what, "add a filter step before it"
+            )
+        self.reader.reject_unknown_fields(node, allowed, where, unsupported)
+
+    def _paths(
+        self, node: YamlNode, spec: Spec, where: str, nested_scope: StepScope
+    ) -> dict[str, tuple[StepNode, ...]]:
+        paths: dict[str, tuple[StepNode, ...]] = {}
+        for name in spec.paths:
+            if name in node.items:
+                paths[name] = self.steps(node.items[name], f"{where}.{name}", nested_scope)
+            elif name in spec.required_paths:
+                self.reader.report(node, where, f"{name} is missing", "add it with a list of steps")
+        return paths
+
+    def _catches(
+        self,
+        node: YamlNode,
+        spec: Spec,
+        where: str,
+        nested_scope: StepScope,
+        fields: CommonFieldReader,
+    ) -> _Catches:
+        catch = node.items.get(spec.catch_path) if spec.catch_path else None
+        if catch is None:
+            return []
+        where = f"{where}.{spec.catch_path}"
+        if catch.kind != "list":
+            self.reader.report(catch, where, "must be a list of {errors, steps}")
+            return []
+        catches: _Catches = []
+        for at, item in enumerate(catch.elements):
+            here = f"{where}[{at}]"
+            if not self.reader.is_map(item, here):
+                continue
+            self.reader.reject_unknown_fields(item, _CATCH_FIELDS, here)
+            errors = item.items.get("errors")
+            caught = fields.errors(errors, f"{here}.errors") if errors else ()
+            if "steps" not in item.items:
+                self.reader.report(
+                    item, here, "steps is missing", "add `steps:` with at least one step"
+                )
+                continue
+            catches.append((caught, self.steps(item.items["steps"], f"{here}.steps", nested_scope)))
+        return catches
+
+    def _verify(
+        self, node: YamlNode, where: str, scope: StepScope, effect: Effect
+    ) -> Verify | None:
+        field_node, here = node.items.get("verify"), f"{where}.verify"
+        if field_node is None:
+            if effect is Effect.ONCE and not scope.path.startswith("?"):
+                self.reader.findings.warn(
+                    (node.line, node.column),
+                    where,
+                    "this step has effect once but no `verify`, so an unknown outcome "
+                    "must be resolved by an operator",
+                    "add `verify` with steps that ask the target system whether the "
+                    "effect happened",
+                )
+            return None
+        if not self.reader.is_map(field_node, here):
+            return None
+        self.reader.reject_unknown_fields(field_node, _VERIFY_FIELDS, here)
+        missing = [name for name in ("steps", "done_if") if name not in field_node.items]
+        for name in missing:
+            self.reader.report(field_node, here, f"{name} is missing")
+        steps = (
+            self.steps(field_node.items["steps"], f"{here}.steps", scope)
+            if "steps" in field_node.items
+            else ()
+        )
+        done_if = self._expression(field_node, here, "done_if")
+        not_done_if = self._expression(field_node, here, "not_done_if")
+        after = field_node.items.get("after")
+        after_ms = self.reader.duration(after, f"{here}.after") if after else 0
+        if done_if is None:
+            return None
+        return Verify(steps, done_if, not_done_if, after_ms or 0)
+
+    def _expression(self, node: YamlNode, where: str, name: str) -> Any:
+        field_node = node.items.get(name)
+        return self.reader.expression(field_node, f"{where}.{name}", name) if field_node else None
+
+    def _timeout(self, fields: CommonFieldReader, spec: Spec, *, is_operation: bool) -> int | None:
+        # If the step's own spec declares `timeout`, the field has a step-specific meaning.
+        timeout_ms = None if "timeout" in spec.fields else fields.timeout_ms()
+        if timeout_ms is not None and not is_operation and not spec.has_timeout:
+            self.reader.report(
+                fields.node.items["timeout"],
+                f"{fields.where}.timeout",
+                "timeout is only allowed on connector operations and on steps that wait",
+                "use options.timeout to limit the whole execution",
+            )
+        if timeout_ms is None and is_operation:
+            return self.reader.limits.operation_timeout_default_ms
+        return timeout_ms
+
+    def _record_tables(self, spec: Spec, config: Config) -> None:
+        for name, declared in spec.fields.items():
+            if declared.kind == "table" and config.has(name):
+                self.used_tables.add(config.text(name))
+            elif declared.kind == "tables":
+                self.used_tables.update(config.texts(name))
+
+
+def _catch_paths(catches: _Catches) -> dict[str, tuple[StepNode, ...]]:
+    return {f"catch.{at}": steps for at, (_, steps) in enumerate(catches)}
+
+
+def _replaces_document(instance: Any) -> bool:
+    return getattr(instance, "default_output", "") == "replace"
+
+
+def _effect(fields: CommonFieldReader, spec: Spec, instance: Any, *, is_operation: bool) -> Effect:
+    """Return the effect class from the step's override, its configuration or its spec."""
+    declared = instance.effect if is_operation and instance is not None else spec.effect
+    return fields.effect(declared or Effect.PURE, is_operation=is_operation)
+
+
+def _output(
+    fields: CommonFieldReader, instance: Any, *, is_operation: bool, inside: StepScope
+) -> Output:
+    if is_operation and inside.verify:
+        return Output(OutputMode.REPLACE)
+    into = getattr(instance, "default_into", "")
+    if into and "output" not in fields.node.items:
+        return Output(OutputMode.INTO, into)
+    return fields.output(instance.default_output if is_operation else "replace")

@@ -1,0 +1,22 @@
+"""The enclosing context of a list of steps, which determines what they may do."""
+
+from dataclasses import dataclass
+
+from molecule.model.settings.gate_policy import NO_GATE, GatePolicy
+
+
+@dataclass(frozen=True, slots=True)
+class StepScope:
+    """The path of a list of steps and the blocks that enclose it."""
+
+    path: str = ""
+    foreach: bool = False
+    verify: bool = False
+    branches: bool = False
+    """True inside one of several paths that receive the same documents (`branch`, `parallel`)."""
+    undo: bool = False
+    guard: GatePolicy = NO_GATE
+
+    def for_called_process(self) -> "StepScope":
+        """Return the scope for a called process, which inherits only `verify` and the guard."""
+        return StepScope(self.path, verify=self.verify, guard=self.guard)

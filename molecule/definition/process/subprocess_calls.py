@@ -1,0 +1,186 @@
+"""Resolve `call` steps by inlining the steps of the called process.
+
+A version contains every process it calls, so its behavior never changes.
+
+Invariant: no process calls itself, directly or indirectly, and the total number of steps is
+limited.
+"""
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+from pathlib import PurePosixPath
+from typing import TYPE_CHECKING, Final
+
+from molecule.component.spec import Spec
+from molecule.config import Limits
+from molecule.definition.process.model import StepNode
+from molecule.definition.syntax.findings import Findings, did_you_mean
+from molecule.definition.syntax.safe_yaml import YamlNode, load
+
+if TYPE_CHECKING:
+    from molecule.definition.process.step_parser import StepParser
+    from molecule.definition.process.step_scope import StepScope
+
+CALLED_TRIGGER: Final = "called"
+PROCESS: Final = "process"
+RETURNS: Final = "returns"
+
+
+@dataclass(slots=True)
+class ProcessIndex:
+    """The processes of a repository by name. Their files are parsed on first use."""
+
+    files: Mapping[str, bytes]
+    limits: Limits
+    _roots: dict[str, tuple[str, YamlNode]] | None = None
+    _depths: dict[str, int] = field(default_factory=dict)
+
+    def by_name(self) -> Mapping[str, tuple[str, YamlNode]]:
+        """Return each process's file and YAML root by name. For duplicates, the first file wins."""
+        if self._roots is None:
+            self._roots = {}
+            for file in sorted(self.files):
+                path = PurePosixPath(file)
+                if path.parts[:1] != ("processes",) or path.suffix != ".yaml":
+                    continue
+                root = load(self.files[file], Findings(file, limit=1), self.limits)
+                if root is not None and root.kind == "map" and "process" in root.items:
+                    self._roots.setdefault(root.items["process"].text, (file, root))
+        return self._roots
+
+    def find_cycle(self, name: str) -> list[str]:
+        """Return a call cycle that is reachable from this process, or an empty list."""
+        chain: list[str] = []
+        done: set[str] = set()
+
+        def visit(at: str) -> list[str]:
+            if at in chain:
+                return [*chain[chain.index(at) :], at]
+            if at in done or len(chain) > self.limits.call_depth_max:
+                return []
+            chain.append(at)
+            for called in self._callees(at):
+                if cycle := visit(called):
+                    return cycle
+            chain.pop()
+            done.add(at)
+            return []
+
+        return visit(name)
+
+    def depth(self, name: str) -> int:
+        """Return the call depth, counting this process, capped at one above the limit."""
+        depth = self._depths.get(name)
+        if depth is None:
+            depth_cap = self.limits.call_depth_max + 1
+            self._depths[name] = depth_cap  # Ends the recursion if the process calls itself.
+            inner = max((self.depth(called) for called in self._callees(name)), default=0)
+            depth = self._depths[name] = min(inner + 1, depth_cap)
+        return depth
+
+    def _callees(self, name: str) -> list[str]:
+        entry = self.by_name().get(name)
+        return sorted(set(_called_names(entry[1]))) if entry else []
+
+
+@dataclass(frozen=True, slots=True)
+class CallParser:
+    """Parses the steps of the process that one step calls."""
+
+    steps: "StepParser"
+    node: YamlNode
+    spec: Spec
+    where: str
+
+    def read(self, scope: "StepScope") -> dict[str, tuple[StepNode, ...]] | None:
+        """Return the path `process`, plus `returns` if the result has a schema; None on error."""
+        if self.spec.calls is None:
+            return {}
+        field_node = self.node.items.get(self.spec.calls)
+        if field_node is None or not isinstance(field_node.value, str):
+            return None  # Reported together with the step's other fields.
+        name, where, reader = field_node.value, f"{self.where}.{self.spec.calls}", self.steps.reader
+        problem = self._check_callable(name)
+        if problem is not None:
+            reader.report(field_node, where, *problem)
+            return None
+        file, root = self.steps.processes.by_name()[name]
+        findings = Findings(file, limit=1)
+        inner = self.steps.for_called_process(file, findings)
+        paths = self._paths(inner, root, scope)
+        if findings.errors:
+            message = f"the called process {name} has errors"
+            reader.report(field_node, where, message, f"first error: {findings.errors[0]}")
+            return None
+        self.steps.used_processes.add(file)
+        return paths
+
+    def _check_callable(self, name: str) -> tuple[str, str] | None:
+        processes, limits = self.steps.processes, self.steps.reader.limits
+        if name not in processes.by_name():
+            hint = did_you_mean(name, processes.by_name()) or f"create processes/{name}.yaml"
+            return f"unknown process {name}", hint
+        cycle = processes.find_cycle(name)
+        if cycle:
+            return (
+                f"recursive calls are not allowed: {' calls '.join(cycle)}",
+                "remove one of the calls; use foreach or repeat to loop",
+            )
+        if processes.depth(name) > limits.call_depth_max:
+            return (
+                f"calls are nested deeper than the limit of {limits.call_depth_max} "
+                "(call_depth_max)"
+            ), ""
+        trigger = processes.by_name()[name][1].items.get("trigger")
+        type_ = trigger.items.get("type") if trigger is not None else None
+        if type_ is None or type_.text != CALLED_TRIGGER:
+            return (
+                f"the process {name} cannot be called, because its trigger is not `{CALLED_TRIGGER}`",
+                f"set `trigger: {{type: {CALLED_TRIGGER}}}` in that process",
+            )
+        if self.steps.total[0] > limits.steps_per_process_max:
+            message = (
+                "the process and those it calls have more than the limit of "
+                f"{limits.steps_per_process_max} steps"
+            )
+            return f"{message} (steps_per_process_max)", ""
+        return None
+
+    def _paths(
+        self, inner: "StepParser", root: YamlNode, scope: "StepScope"
+    ) -> dict[str, tuple[StepNode, ...]]:
+        called_scope = scope.for_called_process()
+        steps_node = root.items.get("steps")
+        if steps_node is None:
+            inner.reader.report(root, "", "steps is missing", "add `steps:` with at least one step")
+            return {}
+        steps = inner.steps(steps_node, "steps", called_scope)
+        paths = {PROCESS: (*self._validation_step(inner, root, "input", called_scope), *steps)}
+        returns = self._validation_step(inner, root, RETURNS, called_scope)
+        return {**paths, RETURNS: returns} if returns else paths
+
+    def _validation_step(
+        self, inner: "StepParser", root: YamlNode, name: str, scope: "StepScope"
+    ) -> tuple[StepNode, ...]:
+        schema = root.items["trigger"].items.get(name)
+        if schema is None or (schema.kind == "scalar" and schema.value is None):
+            return ()
+        position = (schema.line, schema.column)
+        items = {
+            "id": YamlNode("scalar", *position, f"{name}-schema", f"{name}-schema"),
+            "type": YamlNode("scalar", *position, "validate", "validate"),
+            "schema": schema,
+        }
+        node = YamlNode("map", *position, items=items, keys=dict.fromkeys(items, position))
+        return inner.steps(YamlNode("list", *position, elements=[node]), f"trigger.{name}", scope)
+
+
+def _called_names(root: YamlNode) -> Iterator[str]:
+    stack = [root]
+    while stack:
+        node = stack.pop()
+        stack.extend(node.elements)
+        stack.extend(node.items.values())
+        type_, process = node.items.get("type"), node.items.get("process")
+        if type_ is not None and type_.text == "call" and process is not None:
+            yield process.text

@@ -1,0 +1,1 @@
+"""Connections, environments, routes, tables and functions, and the results of building them."""

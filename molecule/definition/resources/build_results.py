@@ -1,0 +1,242 @@
+"""The results of building and opening packages, shared by the worker, node and engine."""
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from molecule.component.config import Config
+from molecule.component.contract import Connector, Table
+from molecule.component.listener_protocols import AdmittingTrigger, ListenerSettings
+from molecule.component.queue_clients import EndSubscription
+from molecule.component.registry import Component
+from molecule.component.spec import FieldKind
+from molecule.component.triggering import TRIGGER_PROPERTY, Stamp
+from molecule.config import Limits
+from molecule.definition.process.model import Options, ProcessDefinition
+from molecule.expression.expression import NOTHING, data_error
+from molecule.expression.names import Names
+from molecule.model.alerting.deadline import Deadline
+from molecule.model.document import Document
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import Finding, StepError
+from molecule.model.naming.ids import ProcessName, VersionId
+from molecule.model.settings.gate_policy import NO_GATE, GatePolicy
+
+
+@dataclass(frozen=True, slots=True)
+class BuiltOptions:
+    """The process options that the cluster stores. Mirrors protobuf's `VersionOptions`."""
+
+    failover: str
+    keyed: bool
+    concurrency_limit: int
+    timeout_ms: int
+    crash_budget: int
+    priority: int
+    require: Mapping[str, str]
+    prefer: Mapping[str, str]
+    has_trigger: bool
+    on_dead_letter: str
+    tracked: bool
+    hold_for_ms: int
+    isolation: str
+    overlap: str = ""
+    on_park: str = "block"
+    share: int = 1
+    zone: str = ""
+    spread: str = ""
+    expires_ms: int = 0
+    dedup_window_ms: int = 0
+    listening: ListenerSettings | None = None
+    gates: tuple[GatePolicy, ...] = ()
+    durability: str = "durable"
+    hearing: EndSubscription | None = None
+    retain_ms: int = 0
+    deadline: Deadline | None = None
+
+    @classmethod
+    def from_definition(
+        cls, definition: ProcessDefinition, gates: tuple[GatePolicy, ...]
+    ) -> "BuiltOptions":
+        """Collect the options of a process. `gates` are those of its connections and guards."""
+        options = definition.options
+        return cls(
+            options.failover,
+            options.concurrency_by is not None,
+            options.concurrency_limit,
+            options.timeout_ms,
+            options.crash_budget,
+            options.priority,
+            options.require,
+            options.prefer,
+            definition.trigger.consumes,
+            options.on_dead_letter,
+            bool(options.track),
+            options.hold_for_ms,
+            options.isolation,
+            options.overlap,
+            options.on_park,
+            options.share,
+            options.zone,
+            options.spread,
+            options.expires_ms,
+            options.dedup_window_ms,
+            definition.trigger.listening,
+            gates,
+            options.durability,
+            definition.trigger.hearing,
+            options.retain_ms,
+            options.deadline,
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class BuiltVersion:
+    """One immutable process version. `version` is the SHA-256 of `package`."""
+
+    process: ProcessName
+    version: VersionId
+    options: BuiltOptions
+    package: bytes
+    trigger_on: bool
+    components: tuple[str, ...] = ()
+    """The types of the process's trigger and steps, sorted."""
+
+
+@dataclass(frozen=True, slots=True)
+class BuildResult:
+    """The result of building a repository. Nothing is built unless `findings` is empty."""
+
+    versions: tuple[BuiltVersion, ...]
+    environment_settings: bytes
+    findings: tuple[Finding, ...]
+    warnings: tuple[Finding, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class ParsedRepository:
+    """A repository parsed without an environment. Invalid processes are omitted."""
+
+    definitions: Mapping[ProcessName, ProcessDefinition]
+    files: Mapping[ProcessName, tuple[str, ...]]
+    """The files that a version of each process would contain."""
+    tables: Mapping[str, Table]
+    findings: tuple[Finding, ...]
+    warnings: tuple[Finding, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Environment:
+    """A deployment target: expression values, connection settings, trigger switches and routes."""
+
+    name: str
+    values: Mapping[str, Any] = field(default_factory=dict)
+    connections: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
+    triggers: Mapping[str, bool] = field(default_factory=dict)
+    routes: Mapping[str, Any] = field(default_factory=dict)
+    """The notification routes, in the stored form that `molecule.model.alerting.notification_routes` reads."""
+
+    @property
+    def expression_value(self) -> dict[str, Any]:
+        """The value of `$environment` in expressions, with the keys `name` and `values`."""
+        return {"name": self.name, "values": dict(self.values)}
+
+
+@dataclass(frozen=True, slots=True)
+class Connection:
+    """A connection with its settings for one environment."""
+
+    name: str
+    connector: Component
+    config: Config
+    gate: GatePolicy = NO_GATE
+
+    @property
+    def credentials(self) -> tuple[str, ...]:
+        """The secret references that it uses, such as `crm-token`, `env:NAME` or `file:PATH`."""
+        return tuple(
+            self.config.text(name)
+            for name, declared in self.connector.spec.fields.items()
+            if declared.kind is FieldKind.CREDENTIAL and self.config.has(name)
+        )
+
+    def client(self, credential: Callable[[str], str]) -> Connector:
+        """Create an unopened client. `credential` resolves a reference to its secret."""
+        instance: Connector = self.connector.build(self.config, credential)
+        return instance
+
+
+@dataclass(frozen=True, slots=True)
+class ProcessStamper:
+    """Evaluates `concurrency.by` and `track` on the first document of a submission.
+
+    The trigger's own input checks apply only to submissions that came through that trigger.
+    """
+
+    options: Options
+    environment: Environment
+    process: ProcessName
+    version: VersionId
+    limits: Limits
+    trigger: Any = None
+    """The trigger's component instance."""
+
+    def stamp(self, documents: Sequence[Document], *, now_ms: int) -> Stamp:
+        """Return the stamp of a submission, which is empty if there are no documents.
+
+        Raises a `StepError` that names the field. Its class is `data` if a value cannot be used as
+        a string and `limit` if it is too long.
+        """
+        if not documents:
+            return Stamp()
+        first = documents[0]
+        names = Names(
+            trigger=first.properties.get(TRIGGER_PROPERTY),
+            execution={"process": self.process, "version": self.version},
+            environment=self.environment.expression_value,
+            now_ms=now_ms,
+        )
+        idempotency_key = ""
+        if isinstance(self.trigger, AdmittingTrigger) and TRIGGER_PROPERTY in first.properties:
+            idempotency_key = self.trigger.admit(first, names)
+        by, track = self.options.concurrency_by, self.options.track
+        key = by.text(first, names) if by else ""
+        texts = _tracked_strings(track.values(first, names)) if track else {}
+        limits = self.limits
+        _check_length("options.concurrency.by", key, "concurrency_key_length_max", limits)
+        for name, text in texts.items():
+            _check_length(f"options.track.{name}", text, "track_value_length_max", limits)
+        return Stamp(key, texts, idempotency_key)
+
+
+def _check_length(field: str, text: str, limit: str, limits: Limits) -> None:
+    # Every voter keeps these values in memory until the execution finishes.
+    allowed: int = getattr(limits, limit)
+    if len(text) > allowed:
+        message = (
+            f"{field} returned {len(text)} characters, which exceeds the limit of {allowed} "
+            f"({limit})"
+        )
+        raise StepError(message, error_class=ErrorClass.LIMIT, field=field, limit=limit)
+
+
+def _tracked_strings(values: Mapping[str, Any]) -> dict[str, str]:
+    strings: dict[str, str] = {}
+    for name, value in values.items():
+        if value is NOTHING or isinstance(value, dict | list):
+            raise data_error(f"options.track.{name} must return a string or a number", field=name)
+        if value is not None:
+            strings[name] = value if isinstance(value, str) else str(value)
+    return strings
+
+
+@dataclass(frozen=True, slots=True)
+class RunnableProcess:
+    """A version opened for one environment, with everything a worker needs to run it."""
+
+    definition: ProcessDefinition
+    version: VersionId
+    environment: Environment
+    connections: Mapping[str, Connection]
+    tables: Mapping[str, Table]
+    door: ProcessStamper

@@ -1,0 +1,212 @@
+"""Parse the connection and environment files of a repository.
+
+`connections/NAME.yaml` holds the settings that are the same everywhere. `environments/NAME.yaml`
+holds addresses, values and secret references. A connection's settings are the merge of both, and
+neither file ever contains a secret.
+"""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from typing import Any
+
+from molecule.component.registry import Component, Registry
+from molecule.component.spec import ConnectorSpec, FieldKind
+from molecule.config import Limits
+from molecule.definition.process import gate_settings
+from molecule.definition.resources.build_results import Connection, Environment
+from molecule.definition.resources.notification_routes import read_routes
+from molecule.definition.syntax import unsupported_features
+from molecule.definition.syntax.findings import Findings, did_you_mean
+from molecule.definition.syntax.safe_yaml import YamlNode, load
+from molecule.definition.syntax.value_reader import ValueReader
+from molecule.model.errors import InvalidConfig, UnknownComponent
+from molecule.model.settings.gate_policy import GatePolicy
+
+_CONNECTION_FIELDS = (
+    "connection",
+    "connector",
+    "description",
+    "options",
+    "auth",
+    "breaker",
+    "rate",
+    "at_once",
+)
+_ENVIRONMENT_FIELDS = ("environment", "values", "connections", "triggers", "routes")
+_SWITCH = {"on": True, "off": False, "true": True, "false": False}
+
+
+@dataclass(frozen=True, slots=True)
+class ConnectionFile:
+    """A parsed connection file, with the settings that all environments share."""
+
+    name: str
+    connector: Component
+    spec: ConnectorSpec
+    file: str
+    settings: YamlNode
+    gate: GatePolicy
+
+
+def read_connection(
+    content: bytes, findings: Findings, *, stem: str, file: str, registry: Registry, limits: Limits
+) -> ConnectionFile | None:
+    """Parse the connection file `stem`.yaml. Return None if it is too invalid to use."""
+    root = load(content, findings, limits)
+    reader = ValueReader(findings, registry.expressions, limits)
+    if root is None or not reader.is_map(root, ""):
+        return None
+    reader.reject_unknown_fields(root, _CONNECTION_FIELDS, "")
+    _check_name(root, "connection", stem, reader)
+    field_node = root.items.get("connector")
+    type_ = reader.text(field_node, "connector") if field_node else None
+    if field_node is None:
+        reader.report(root, "", "connector is missing", did_you_mean("", registry.connectors))
+    if field_node is None or type_ is None:
+        return None
+    try:
+        component = registry.connector(type_)
+    except UnknownComponent:
+        hint = did_you_mean(type_, registry.connectors)
+        reader.report(field_node, "connector", f"unknown connector {type_}", hint)
+        return None
+    spec = component.spec
+    if not isinstance(spec, ConnectorSpec):
+        return None
+    settings = _shared_settings(root, reader)
+    for name in spec.addresses:
+        if name in settings.items:
+            reader.report(
+                settings.items[name],
+                f"options.{name}",
+                "an address cannot be set in a connection file; move it to "
+                f"connections.{stem} in each file in environments/",
+            )
+    allowed = {name for name in spec.fields if name not in spec.addresses}
+    others = {name: at for name, at in settings.keys.items() if name not in spec.addresses}
+    reader.reject_unknown_fields(replace(settings, keys=others), allowed, "options")
+    gate = gate_settings.read_gate(root, reader, connection=stem)
+    return ConnectionFile(stem, component, spec, file, settings, gate)
+
+
+def resolve_connection(
+    connection: ConnectionFile,
+    overrides: YamlNode,
+    findings: Findings,
+    *,
+    registry: Registry,
+    limits: Limits,
+) -> Connection | None:
+    """Merge a connection file with an environment's `overrides`. Return None on error."""
+    where = f"connections.{connection.name}"
+    reader = ValueReader(findings, registry.expressions, limits)
+    reader.reject_unknown_fields(overrides, connection.spec.fields, where)
+    merged = replace(overrides, items={**connection.settings.items, **overrides.items})
+    config = reader.config(merged, connection.spec.fields, where)
+    if config is None:
+        return None
+    try:
+        connection.connector.make(config, lambda _: "")
+    except InvalidConfig as error:
+        findings.add((overrides.line, overrides.column), where, error.message)
+        return None
+    for caution in connection.spec.cautions(config) if connection.spec.cautions else ():
+        findings.warn((overrides.line, overrides.column), where, caution)
+    return Connection(connection.name, connection.connector, config, connection.gate)
+
+
+def read_environment(
+    content: bytes, findings: Findings, *, stem: str, registry: Registry, limits: Limits
+) -> tuple[Environment, dict[str, YamlNode]]:
+    """Parse the environment file `stem`.yaml. Also return the YAML node of each connection."""
+    root = load(content, findings, limits)
+    reader = ValueReader(findings, registry.expressions, limits)
+    if root is None or not reader.is_map(root, ""):
+        return Environment(stem), {}
+    reader.reject_unknown_fields(
+        root, _ENVIRONMENT_FIELDS, "", unsupported_features.ENVIRONMENT_FIELDS
+    )
+    _check_name(root, "environment", stem, reader)
+    triggers: dict[str, bool] = {}
+    for name, item in _optional_map(root, "triggers", reader).items():
+        word = reader.choice(item, f"triggers.{name}", tuple(_SWITCH))
+        triggers[name] = _SWITCH.get(word or "off", False)
+    connections = {
+        name: item
+        for name, item in _optional_map(root, "connections", reader).items()
+        if reader.is_map(item, f"connections.{name}")
+    }
+    plain = {name: item.plain() for name, item in connections.items()}
+    values = {name: item.plain() for name, item in _optional_map(root, "values", reader).items()}
+    routes = read_routes(_optional_map(root, "routes", reader), reader, environment=stem)
+    return Environment(stem, values, plain, triggers, routes), connections
+
+
+def preserve_literal_strings(
+    environment: Environment,
+    connection_nodes: Mapping[str, YamlNode],
+    files: Mapping[str, ConnectionFile],
+) -> Environment:
+    """Return the environment with the string maps of its connections exactly as written.
+
+    YAML reads a header value such as `0042` as a number, which would lose its zeros. All other
+    values are unchanged, so existing settings still encode to the same bytes.
+    """
+    connections = dict(environment.connections)
+    for name, overrides in connection_nodes.items():
+        fields = files[name].spec.fields if name in files else {}
+        for field, node in overrides.items.items():
+            is_texts = field in fields and fields[field].kind is FieldKind.TEXT_MAP
+            if is_texts and node.kind == "map":
+                texts = {key: _as_written(item) for key, item in node.items.items()}
+                connections[name] = {**connections[name], field: texts}
+    return replace(environment, connections=connections)
+
+
+def _as_written(node: YamlNode) -> Any:
+    is_same = node.value is None or as_node(node.value).text == node.text
+    return node.plain() if is_same else node.text
+
+
+def _shared_settings(root: YamlNode, reader: ValueReader) -> YamlNode:
+    options = root.items.get("options")
+    settings = YamlNode("map", root.line, root.column)
+    if options is not None and reader.is_map(options, "options"):
+        settings.items.update(options.items)
+        settings.keys.update(options.keys)
+    if "auth" in root.items:
+        settings.items["auth"] = root.items["auth"]
+        settings.keys["auth"] = root.keys["auth"]
+    return settings
+
+
+def _check_name(root: YamlNode, field: str, stem: str, reader: ValueReader) -> None:
+    field_node = root.items.get(field)
+    if field_node is None:
+        reader.report(root, "", f"{field} is missing", f"add `{field}: {stem}`")
+    elif field_node.text != stem:
+        reader.report(
+            field_node,
+            field,
+            f"the name {field_node.text} does not match the file name {stem}",
+            "rename one to match the other",
+        )
+
+
+def _optional_map(root: YamlNode, name: str, reader: ValueReader) -> dict[str, YamlNode]:
+    field_node = root.items.get(name)
+    if field_node is None or (field_node.kind == "scalar" and field_node.value is None):
+        return {}
+    return field_node.items if reader.is_map(field_node, name) else {}
+
+
+def as_node(value: Any) -> YamlNode:
+    """Wrap a plain value in a YAML node that has no source position."""
+    if isinstance(value, Mapping):
+        items = {str(key): as_node(item) for key, item in value.items()}
+        return YamlNode("map", 1, 1, items=items, keys=dict.fromkeys(items, (1, 1)))
+    if isinstance(value, list | tuple):
+        return YamlNode("list", 1, 1, elements=[as_node(item) for item in value])
+    if isinstance(value, bool):
+        return YamlNode("scalar", 1, 1, value, "true" if value else "false")
+    return YamlNode("scalar", 1, 1, value, "" if value is None else str(value))

@@ -1,0 +1,96 @@
+"""Encode and decode the environment settings that the cluster stores.
+
+The settings include the connection files that notification routes use, because those files may not
+be in any process's package. An environment without routes encodes to the same bytes as in earlier
+releases.
+"""
+
+from collections.abc import Mapping
+from typing import Any
+
+import orjson
+
+from molecule.component.registry import Registry
+from molecule.config import Limits
+from molecule.definition.resources.build_results import Connection, Environment
+from molecule.definition.resources.connection_files import (
+    as_node,
+    read_connection,
+    resolve_connection,
+)
+from molecule.definition.syntax.findings import Findings
+from molecule.model.alerting.notification_routes import Route, routes_from_settings
+from molecule.model.errors import DamagedData, InvalidProcess, NotFound
+
+
+def encode(environment: Environment, files: Mapping[str, str]) -> bytes:
+    """Encode an environment. `files` holds the connection files its routes use, by path."""
+    stored: dict[str, Any] = {
+        "environment": environment.name,
+        "values": environment.values,
+        "connections": environment.connections,
+        "triggers": environment.triggers,
+    }
+    if environment.routes:
+        stored |= {"routes": environment.routes, "route_files": dict(files)}
+    return orjson.dumps(stored, option=orjson.OPT_SORT_KEYS)
+
+
+def decode(settings: bytes) -> Environment:
+    """Decode stored environment settings. Raises `DamagedData`."""
+    try:
+        stored = orjson.loads(settings)
+        return Environment(
+            stored["environment"],
+            stored["values"],
+            stored["connections"],
+            stored["triggers"],
+            stored.get("routes", {}),
+        )
+    except (orjson.JSONDecodeError, KeyError, TypeError):
+        raise DamagedData(
+            "the stored environment settings are corrupt or in an unknown format"
+        ) from None
+
+
+def open_route(
+    settings: bytes, name: str, registry: Registry, limits: Limits
+) -> tuple[Route, Connection]:
+    """Return a notification route and its connection.
+
+    Raises `NotFound` if either is missing, or `InvalidProcess` if the connection is invalid.
+    """
+    stored = orjson.loads(settings)
+    route = next(
+        (
+            candidate
+            for candidate in routes_from_settings(stored["environment"], stored.get("routes", {}))
+            if candidate.name == name
+        ),
+        None,
+    )
+    if route is None:
+        raise NotFound(f"environment {stored['environment']} has no route {name}")
+    for file, text in stored["route_files"].items():
+        stem = file.rpartition("/")[2].removesuffix(".yaml")
+        if stem != route.connection:
+            continue
+        findings = Findings(file, limit=limits.findings_max)
+        connection_file = read_connection(
+            text.encode(), findings, stem=stem, file=file, registry=registry, limits=limits
+        )
+        overrides = as_node(stored["connections"].get(stem, {}))
+        connection = (
+            resolve_connection(
+                connection_file, overrides, findings, registry=registry, limits=limits
+            )
+            if connection_file
+            else None
+        )
+        if connection is None:
+            raise InvalidProcess(tuple(findings.in_order()))
+        return route, connection
+    raise NotFound(
+        f"the environment settings do not include the connection {route.connection} used by "
+        f"route {name}"
+    )

@@ -1,0 +1,45 @@
+"""Generate an environment file that parses back to the same stored settings.
+
+The cluster does not store comments or key order, so the original ones are not reproduced.
+"""
+
+import math
+import re
+from collections.abc import Mapping
+from typing import Any, Final
+
+import yaml
+
+_PLAIN: Final = re.compile(r"[A-Za-z][A-Za-z0-9_.-]*")
+
+
+def format_environment(settings: Mapping[str, Any]) -> str:
+    """Return the text of `environments/NAME.yaml` for these settings, omitting empty sections."""
+    parts: dict[str, Any] = {"environment": settings["environment"]}
+    parts |= {name: settings[name] for name in ("values", "connections") if settings[name]}
+    if settings.get("routes"):
+        parts["routes"] = {name: route["written"] for name, route in settings["routes"].items()}
+    text: str = yaml.dump(
+        parts, Dumper=_Dumper, sort_keys=False, allow_unicode=True, width=math.inf
+    )
+    if settings["triggers"]:
+        text += "triggers:\n"
+        for process, is_on in sorted(settings["triggers"].items()):
+            text += f"  {process}: {'on' if is_on else 'off'}\n"
+    return text
+
+
+class _Dumper(yaml.SafeDumper):
+    """Quotes every string that another YAML version could read as a different type."""
+
+    def ignore_aliases(self, data: Any) -> bool:  # noqa: ARG002 - the library's signature
+        """Never write aliases, because the parser rejects them."""
+        return True
+
+
+def _represent_string(dumper: yaml.SafeDumper, text: str) -> yaml.ScalarNode:
+    style = None if _PLAIN.fullmatch(text) else '"'
+    return dumper.represent_scalar("tag:yaml.org,2002:str", text, style=style)
+
+
+_Dumper.add_representer(str, _represent_string)

@@ -1,0 +1,61 @@
+"""Check notification routes against connections and processes before deployment.
+
+Invariant: every route that a deployed process names exists and has a usable connection.
+"""
+
+from collections.abc import Mapping
+from typing import Final
+
+from molecule.definition.process.model import ProcessDefinition
+from molecule.definition.resources.build_results import Environment
+from molecule.definition.resources.connection_files import ConnectionFile
+from molecule.model.alerting import notification_routes
+from molecule.model.errors import Finding
+
+_ROUTE_FIELDS: Final = {"notify": "route", "approval": "notify"}
+"""The field that names a route, by step type."""
+
+
+def check_connections(
+    environment: Environment, files: Mapping[str, ConnectionFile], findings: list[Finding]
+) -> tuple[str, ...]:
+    """Return the connections that routes use, reporting unknown ones and wrong connectors."""
+    used = []
+    for route in notification_routes.routes_from_settings(environment.name, environment.routes):
+        file, where = f"environments/{route.environment}.yaml", f"routes.{route.name}.connection"
+        kind = "mail" if route.by == "mail" else "http"
+        connection_file = files.get(route.connection)
+        if connection_file is None:
+            what, hint = (
+                f"unknown connection {route.connection}",
+                f"create connections/{route.connection}.yaml",
+            )
+            findings.append(Finding(file, 1, 1, where, what, hint))
+        elif connection_file.connector.type != kind:
+            what = (
+                f"the connection {route.connection} uses the {connection_file.connector.type} "
+                f"connector, but a {route.by} route requires {kind}"
+            )
+            findings.append(Finding(file, 1, 1, where, what))
+        else:
+            used.append(route.connection)
+    return tuple(dict.fromkeys(used))
+
+
+def check_route_references(
+    definition: ProcessDefinition, environment: Environment, findings: list[Finding]
+) -> None:
+    """Report each route that the process names but the environment does not define."""
+    deadline = definition.options.deadline
+    references = (
+        [("options.deadline.notify", deadline.notify, 1, 1)] if deadline and deadline.notify else []
+    )
+    for step in definition.all_steps():
+        field = _ROUTE_FIELDS.get(step.type)
+        if field and (name := step.config.optional_text(field)):
+            references.append((f"{step.path}.{field}", name, step.place.line, step.place.column))
+    for where, name, line, column in references:
+        if name not in environment.routes:
+            what = f"environment {environment.name} has no route {name}"
+            hint = f"add it under `routes` in environments/{environment.name}.yaml"
+            findings.append(Finding(definition.file, line, column, where, what, hint))

@@ -1,0 +1,67 @@
+"""Collect all errors and warnings in a user's file instead of stopping at the first."""
+
+import difflib
+from collections.abc import Iterable
+
+from molecule.model.errors import Finding
+
+
+class Findings:
+    """The errors and warnings of one file.
+
+    Each list holds up to `limit` entries, followed by one that notes the overflow.
+    """
+
+    def __init__(self, file: str, *, limit: int) -> None:
+        self.file = file
+        self._limit = limit
+        self.errors: list[Finding] = []
+        self.warnings: list[Finding] = []
+
+    def add(self, position: tuple[int, int], where: str, what: str, hint: str = "") -> None:
+        """Record an error. Nothing is built from a file that has one."""
+        self._append(self.errors, position, where, what, hint)
+
+    def warn(self, position: tuple[int, int], where: str, what: str, hint: str = "") -> None:
+        """Record a warning about something that is valid but risky."""
+        self._append(self.warnings, position, where, what, hint)
+
+    def in_order(self) -> tuple[Finding, ...]:
+        """Return all errors, sorted by position."""
+        return tuple(sorted(self.errors, key=_by_position))
+
+    def warnings_in_order(self) -> tuple[Finding, ...]:
+        """Return all warnings, sorted by position."""
+        return tuple(sorted(self.warnings, key=_by_position))
+
+    def _append(
+        self, to: list[Finding], position: tuple[int, int], where: str, what: str, hint: str
+    ) -> None:
+        if len(to) < self._limit:
+            to.append(Finding(self.file, *position, where, what, hint))
+        elif len(to) == self._limit:
+            to.append(
+                Finding(
+                    self.file,
+                    *position,
+                    "",
+                    "too many findings; the rest are not shown",
+                    "fix the ones above first",
+                )
+            )
+
+
+def did_you_mean(word: str, candidates: Iterable[str], *, or_all: bool = True) -> str:
+    """Return a hint that suggests the closest match for `word`.
+
+    If nothing is close, the hint lists all candidates, or is empty if `or_all` is false.
+    """
+    words = sorted(candidates)
+    near = difflib.get_close_matches(word, words, n=1, cutoff=0.6)
+    if near:
+        return f"did you mean {near[0]}?"
+    return f"available: {', '.join(words)}" if words and or_all else ""
+
+
+def _by_position(finding: Finding) -> tuple[str, int, int]:
+    return finding.file, finding.line, finding.column

@@ -1,0 +1,261 @@
+"""Parse untrusted YAML into nodes with positions, rejecting anchors, aliases and tags.
+
+Only PyYAML's event stream is used, not its recursive composer or its object constructors. Scalars
+follow YAML 1.2, so `NO` is a string.
+
+Invariant: time and memory are bounded by the size of the text, whatever it contains.
+"""
+
+import math
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from typing import Any, Final, Literal
+
+import yaml
+
+from molecule.config import Limits
+from molecule.definition.syntax.findings import Findings
+
+Kind = Literal["map", "list", "scalar"]
+
+_NULL: Final = frozenset({"", "~", "null", "Null", "NULL"})
+_BOOLEAN: Final = {
+    "true": True, "True": True, "TRUE": True, "false": False, "False": False, "FALSE": False,
+}  # fmt: skip
+_INTEGER: Final = re.compile(r"[-+]?[0-9]+")
+_DIGITS_MAX: Final = 18
+_FLOAT: Final = re.compile(r"[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]{1,3})?")
+_EXACT_MAX: Final = 2**53 - 1
+
+
+@dataclass(slots=True)
+class YamlNode:
+    """A YAML value and its 1-based position. The `items` of a map are in file order.
+
+    `text` is a scalar's string form. `offset` is the distance from `column` to its first character,
+    or None if the scalar is folded or escaped, so that offsets cannot be mapped to columns.
+    """
+
+    kind: Kind
+    line: int
+    column: int
+    value: Any = None
+    text: str = ""
+    offset: int | None = None
+    items: dict[str, "YamlNode"] = field(default_factory=dict)
+    keys: dict[str, tuple[int, int]] = field(default_factory=dict)
+    elements: list["YamlNode"] = field(default_factory=list)
+
+    def plain(self) -> Any:
+        """Return the value as plain Python data, without positions."""
+        if self.kind == "map":
+            return {key: item.plain() for key, item in self.items.items()}
+        if self.kind == "list":
+            return [item.plain() for item in self.elements]
+        return self.value
+
+
+class _Rejected(Exception):
+    pass
+
+
+def load(content: bytes, findings: Findings, limits: Limits) -> YamlNode | None:
+    """Parse a single YAML document. On any error, record findings and return None."""
+    if len(content) > limits.yaml_bytes_max:
+        findings.add(
+            (1, 1),
+            "",
+            f"the file is larger than the limit of {limits.yaml_bytes_max} bytes (yaml_bytes_max)",
+        )
+        return None
+    try:
+        text = content.decode("utf-8-sig")
+    except UnicodeDecodeError as error:
+        line = content[: error.start].count(b"\n") + 1
+        findings.add((line, 1), "", "the file is not valid UTF-8")
+        return None
+    builder = _NodeBuilder(findings, limits)
+    before = len(findings.errors)
+    try:
+        root = builder.document(_events(text))
+    except yaml.YAMLError as error:
+        position = _error_position(error, text)
+        findings.add(position, "", f"invalid YAML: {_problem(error)}", _hint(text, *position))
+        return None
+    except _Rejected:
+        return None
+    return root if len(findings.errors) == before else None
+
+
+def _events(text: str) -> Iterator[Any]:
+    loader = yaml.CSafeLoader if yaml.__with_libyaml__ else yaml.SafeLoader
+    yield from yaml.parse(text, Loader=loader)
+
+
+class _NodeBuilder:
+    """Builds nodes from parser events with an explicit stack, so nesting needs no recursion."""
+
+    def __init__(self, findings: Findings, limits: Limits) -> None:
+        self._findings = findings
+        self._limits = limits
+        self._stack: list[YamlNode] = []
+        self._keys: list[tuple[str, tuple[int, int]] | None] = []
+        self._root: YamlNode | None = None
+        self._documents = 0
+
+    def document(self, events: Iterator[Any]) -> YamlNode | None:
+        for count, event in enumerate(events):
+            if count >= self._limits.yaml_events_max:
+                self._reject(
+                    event,
+                    "the file has more YAML elements than the limit of "
+                    f"{self._limits.yaml_events_max} (yaml_events_max)",
+                )
+            self._handle_event(event)
+        if self._root is None and not self._findings.errors:
+            self._findings.add((1, 1), "", "the file is empty")
+        return self._root
+
+    def _handle_event(self, event: Any) -> None:
+        if isinstance(event, yaml.DocumentStartEvent):
+            self._documents += 1
+            if self._documents > 1:
+                self._reject(
+                    event,
+                    "the file contains more than one YAML document",
+                    "put each document in its own file",
+                )
+        elif isinstance(event, yaml.AliasEvent):
+            self._reject(
+                event,
+                f"YAML aliases are not supported: *{event.anchor}",
+                "repeat the value instead, or quote a string that starts with *",
+            )
+        elif isinstance(event, yaml.ScalarEvent):
+            self._reject_anchor_or_tag(event)
+            self._scalar(event)
+        elif isinstance(event, yaml.MappingStartEvent | yaml.SequenceStartEvent):
+            self._reject_anchor_or_tag(event)
+            kind: Kind = "map" if isinstance(event, yaml.MappingStartEvent) else "list"
+            node = YamlNode(kind, *_position(event))
+            self._add(node, event)
+            if len(self._stack) >= self._limits.yaml_depth_max:
+                self._reject(
+                    event,
+                    "the YAML is nested deeper than the limit of "
+                    f"{self._limits.yaml_depth_max} levels (yaml_depth_max)",
+                )
+            self._stack.append(node)
+            self._keys.append(None)
+        elif isinstance(event, yaml.MappingEndEvent | yaml.SequenceEndEvent):
+            self._stack.pop()
+            self._keys.pop()
+
+    def _reject_anchor_or_tag(self, event: Any) -> None:
+        if event.anchor:
+            self._reject(
+                event,
+                f"YAML anchors are not supported: &{event.anchor}",
+                "remove the anchor and repeat the value where it is needed",
+            )
+        if event.tag and event.tag != "!":
+            self._reject(
+                event,
+                f"YAML tags are not supported: {event.tag}",
+                "remove the tag, or quote a string that starts with !",
+            )
+
+    def _scalar(self, event: Any) -> None:
+        parent = self._stack[-1] if self._stack else None
+        if parent is not None and parent.kind == "map" and self._keys[-1] is None:
+            self._keys[-1] = (event.value, _position(event))
+            return
+        line, column = _position(event)
+        on_one_line = event.start_mark.line == event.end_mark.line
+        offset: int | None = None
+        if on_one_line and event.style in {None, "", "'", '"'}:
+            source_length = event.end_mark.column - event.start_mark.column
+            quotes = 1 if event.style in {"'", '"'} else 0
+            # A value shorter than its source contained escapes, so offsets cannot be mapped.
+            offset = quotes if source_length == len(event.value) + 2 * quotes else None
+        value = (
+            _resolve_scalar(event.value) if not event.style and event.implicit[0] else event.value
+        )
+        self._add(YamlNode("scalar", line, column, value, event.value, offset), event)
+
+    def _add(self, node: YamlNode, event: Any) -> None:
+        if not self._stack:
+            self._root = node
+            return
+        parent = self._stack[-1]
+        if parent.kind == "list":
+            parent.elements.append(node)
+            return
+        pending_key = self._keys[-1]
+        if pending_key is None:
+            self._reject(event, "a map key must be a string")
+            return
+        key, position = pending_key
+        self._keys[-1] = None
+        if key in parent.items:
+            first = parent.keys[key]
+            self._findings.add(
+                position,
+                key,
+                f"duplicate key {key!r}, first used on line {first[0]}",
+                "remove one of them",
+            )
+            return
+        parent.items[key] = node
+        parent.keys[key] = position
+
+    def _reject(self, event: Any, what: str, hint: str = "") -> None:
+        self._findings.add(_position(event), "", what, hint)
+        raise _Rejected
+
+
+def _resolve_scalar(text: str) -> Any:
+    if text in _NULL:
+        return None
+    if text in _BOOLEAN:
+        return _BOOLEAN[text]
+    if _INTEGER.fullmatch(text):
+        # A larger integer would lose digits in expressions, so it stays a string.
+        is_exact = len(text) <= _DIGITS_MAX and abs(int(text)) <= _EXACT_MAX
+        return int(text) if is_exact else text
+    # A float that overflows would become null in JSON, so it stays a string.
+    is_number = _FLOAT.fullmatch(text) and math.isfinite(float(text))
+    return float(text) if is_number else text
+
+
+def _position(event: Any) -> tuple[int, int]:
+    return event.start_mark.line + 1, event.start_mark.column + 1
+
+
+def _error_position(error: yaml.YAMLError, text: str) -> tuple[int, int]:
+    if isinstance(error, yaml.reader.ReaderError):
+        # A `ReaderError` has a byte offset instead of a mark.
+        before = text.encode()[: error.position].decode(errors="ignore")
+        return before.count("\n") + 1, len(before) - before.rfind("\n")
+    mark = getattr(error, "problem_mark", None)
+    return (mark.line + 1, mark.column + 1) if mark else (1, 1)
+
+
+def _hint(text: str, line: int, column: int) -> str:
+    """Return a hint for fixing the syntax error at this position."""
+    line_text = (text.split("\n")[line - 1 :] or [""])[0]
+    character = line_text[column - 1 : column]
+    if "\t" in line_text[: len(line_text) - len(line_text.lstrip())]:
+        return "indent with spaces, not tabs"
+    if character in {"`", "@", "%"}:
+        return f"put quotes around a string that starts with {character}"
+    if character and not character.isprintable():
+        return f"remove the non-printable character {ord(character):#04x}"
+    return "check the indentation, and put quotes around strings that contain , : # [ ] { or }"
+
+
+def _problem(error: yaml.YAMLError) -> str:
+    problem = getattr(error, "problem", None) or getattr(error, "reason", None)
+    context = getattr(error, "context", None)
+    return f"{problem} ({context})" if context else str(problem or error)

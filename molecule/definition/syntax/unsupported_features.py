@@ -1,0 +1,29 @@
+"""Fields and types that are reserved in the language but not supported in this release.
+
+They are rejected with a specific message, so they are neither mistaken for typos nor silently
+ignored.
+"""
+
+from collections.abc import Mapping
+from typing import Final
+
+_REMOVE_HINT: Final = "remove it"
+_ROLES_HINT: Final = (
+    "remove it; roles are not implemented yet, so every caller has the same permissions"
+)
+_REMIND_HINT: Final = (
+    "remove it, and configure reminders and escalation on the route that `notify` names"
+)
+STEP_FIELDS: Final[Mapping[str, Mapping[str, str]]] = {
+    "approval": {
+        "from": _ROLES_HINT,
+        "not_from": _ROLES_HINT,
+        "remind": _REMIND_HINT,
+        "escalate": _REMIND_HINT,
+    },
+}
+"""The unsupported fields of specific steps, with their hints, by step type."""
+ENVIRONMENT_FIELDS: Final = {"require": _REMOVE_HINT}
+
+STEPS: Final = frozenset[str]()
+TRIGGERS: Final = frozenset[str]()

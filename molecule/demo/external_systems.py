@@ -1,0 +1,131 @@
+"""The demo's external systems (inbox, database table, airline service) and process files.
+
+Everything is stored in one folder and recreated for each run. The table has no unique constraint,
+so it would accept any duplicate.
+"""
+
+import contextlib
+import csv
+import gzip
+import json
+import shutil
+import sqlite3
+import sys
+from collections.abc import Iterator
+from importlib import resources
+from pathlib import Path
+from typing import Any, Final
+
+from molecule.cli.local import cluster_folder, process_sessions
+from molecule.cli.local.process_sessions import ProcessIdentity
+from molecule.demo import reconciliation
+from molecule.demo.reconciliation import Counts, LateFlight
+
+ENVIRONMENT: Final = "demo"
+FLIGHTS_FILE: Final = "flights-2013-01.csv.gz"
+_PACKAGE: Final = resources.files("molecule.demo")
+
+_CREATE_TABLE: Final = (
+    "CREATE TABLE late_flights (flight TEXT NOT NULL, airline TEXT, minutes INTEGER, at TEXT)"
+)
+_CREATE_INDEX: Final = "CREATE INDEX late_flights_by_name ON late_flights (flight, at)"
+
+
+class ExternalSystems:
+    """The files and helper processes that act as external systems for one run."""
+
+    def __init__(self, folder: Path, environ: dict[str, str]) -> None:
+        self._folder = folder
+        self._environ = environ
+        self.inbox = folder / "inbox"
+        self._table = folder / "warehouse.db"
+        self._ledger = folder / "airline-desk.jsonl"
+        self._port = cluster_folder.free_ports(1, first=None)[0]
+        self.airline_url = f"http://{cluster_folder.HOST}:{self._port}"
+
+    def prepare(self) -> None:
+        """Create the folders and an empty table."""
+        self._folder.mkdir(parents=True, exist_ok=True)
+        self.inbox.mkdir()
+        with contextlib.closing(sqlite3.connect(self._table)) as database:
+            database.execute("PRAGMA journal_mode = WAL")
+            database.execute(_CREATE_TABLE)
+            database.execute(_CREATE_INDEX)
+            database.commit()
+
+    def start_airline_service(self) -> ProcessIdentity:
+        """Start the mock airline service as a separate process."""
+        command = [sys.executable, "-P", "-m", "molecule.demo.target", "--port", str(self._port)]
+        command += ["--file", str(self._ledger)]
+        log = self._folder / "airline-desk.log"
+        return process_sessions.start(command, log=log, environ=self._environ)
+
+    def deliver(self) -> None:
+        """Place the flight data file in the inbox atomically."""
+        arriving = self.inbox / f".{FLIGHTS_FILE}.part"
+        arriving.write_bytes((_PACKAGE / "data" / FLIGHTS_FILE).read_bytes())
+        arriving.rename(self.inbox / FLIGHTS_FILE)
+
+    def is_input_archived(self) -> bool:
+        """Return whether the trigger has moved the file, as it does once all executions finish."""
+        # A failed execution sends the file to `failed`. The run must still end so that the report
+        # shows it.
+        return any((self.inbox / place / FLIGHTS_FILE).exists() for place in ("done", "failed"))
+
+    def repository(self) -> dict[str, str]:
+        """Return the files to apply: the bundled ones, plus an environment for this run."""
+        files = dict(_bundled_files(_PACKAGE / "repository", ""))
+        addresses = {
+            "inbox": {"root": str(self.inbox)},
+            "warehouse": {"url": f"sqlite:///{self._table}"},
+            "airline-desk": {"base_url": self.airline_url},
+        }
+        environment = {
+            "environment": ENVIRONMENT,
+            "connections": addresses,
+            "triggers": {"late-flights": "on"},
+        }
+        # JSON is valid YAML and quotes paths correctly.
+        files[f"environments/{ENVIRONMENT}.yaml"] = json.dumps(environment, indent=2)
+        return files
+
+    def count(self) -> Counts:
+        """Compare the table and the airline's ledger with the flight data, after the run."""
+        names = (_PACKAGE / "repository/tables/airlines.csv").read_text(encoding="utf-8")
+        airlines = {row["carrier"]: row["name"] for row in csv.DictReader(names.splitlines())}
+        expected_flights = reconciliation.expected(flights(), airlines)
+        return reconciliation.compare(expected_flights, self._rows(), self._calls())
+
+    def _rows(self) -> list[LateFlight]:
+        with contextlib.closing(sqlite3.connect(self._table)) as database:
+            rows = database.execute("SELECT flight, airline, minutes, at FROM late_flights")
+            return [LateFlight(row[0], row[1], int(row[2]), row[3]) for row in rows]
+
+    def _calls(self) -> list[dict[str, Any]]:
+        if not self._ledger.exists():
+            return []
+        return [json.loads(line) for line in self._ledger.read_text(encoding="utf-8").splitlines()]
+
+
+def flights() -> list[dict[str, str]]:
+    """Return all rows of the bundled flight data."""
+    packed = (_PACKAGE / "data" / FLIGHTS_FILE).read_bytes()
+    return list(csv.DictReader(gzip.decompress(packed).decode().splitlines()))
+
+
+def clear(folder: Path) -> None:
+    """Delete an earlier run's folder. Raises `FileExistsError` if it is not a demo folder."""
+    if not folder.exists():
+        return
+    if any(folder.iterdir()) and not (folder / "inbox").is_dir():
+        message = f"{folder} is not empty and is not from an earlier demo; choose another folder"
+        raise FileExistsError(message)
+    shutil.rmtree(folder)
+
+
+def _bundled_files(folder: Any, prefix: str) -> Iterator[tuple[str, str]]:
+    for entry in folder.iterdir():
+        if entry.is_dir():
+            yield from _bundled_files(entry, f"{prefix}{entry.name}/")
+        elif entry.name.endswith((".yaml", ".csv")):
+            yield f"{prefix}{entry.name}", entry.read_text(encoding="utf-8")

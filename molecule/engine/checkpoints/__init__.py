@@ -1,0 +1,1 @@
+"""Serialization of frames as positions, and the commits that carry them."""

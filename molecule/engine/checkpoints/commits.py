@@ -1,0 +1,251 @@
+"""Build the commands that an execution sends: checkpoints with intents, and the final report.
+
+One commit is in flight at a time, and the next one batches everything that has accumulated since.
+
+Invariant: a commit's checkpoint contains exactly the effects that its confirmations confirm, and
+the request of each of its intents.
+"""
+
+from collections.abc import Sequence as SequenceOf
+from typing import Final
+
+from molecule.component.contract import Request
+from molecule.definition.process.model import MaxFailed, StepNode
+from molecule.engine.checkpoints import effect_codec, positions
+from molecule.engine.flow import compensation
+from molecule.engine.operations import child_executions, effects, request_deadlines, waits
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.instructions import Checkpoint, Commit, Finish, PlannedIntent
+from molecule.engine.state import document_lists
+from molecule.engine.state.document_lists import in_input_order, reinsert
+from molecule.engine.state.frames import Effects, Paused, Sequence
+from molecule.engine.state.run_state import Run, UnsentUpdates
+from molecule.model.document import Document
+from molecule.model.effect import Effect, ErrorClass
+from molecule.model.errors import invariant
+from molecule.model.naming.ids import Digest
+from molecule.model.runtime.execution_states import ExecutionState
+
+_RESUMABLE_STATES: Final = frozenset(
+    {ExecutionState.IN_DOUBT, ExecutionState.WAITING, ExecutionState.COMPENSATION_FAILED}
+)
+"""The states in which an attempt can end and from which a later attempt resumes."""
+
+
+class Committer:
+    """Emits the `Commit` and `Finish` instructions of one execution, driven by the interpreter."""
+
+    def __init__(self) -> None:
+        self._number = 0
+        self._stored: set[Digest] = set()
+        self.is_finished = False
+
+    def flush(self, run: Run) -> None:
+        """Emit a `Commit` or `Finish` instruction if one is due."""
+        if self._number or self.is_finished:
+            return
+        if run.is_busy and run.wants_commit:
+            self._commit(run)
+        elif not run.is_busy:
+            self.is_finished = True
+            run.instructions.append(self._finish(run))
+
+    def committed(self, run: Run, number: int) -> None:
+        """Send the requests that waited for this commit, unless they were dropped meanwhile."""
+        invariant(
+            number == self._number,
+            "received an acknowledgement for an unknown commit",
+            number=number,
+        )
+        self._number = 0
+        run.progress.committed = max(run.progress.committed, run.progress.checkpointed)
+        waiting, run.waiting = run.waiting, []
+        for frame in waiting:
+            if frame.node.effect is Effect.ONCE:
+                is_ready = frame.committing == number
+            else:
+                is_ready = frame.needs <= run.progress.committed
+            if not is_ready:
+                run.waiting.append(frame)
+            elif frame.sequence.dropped:
+                run.confirm(frame.key, "failed_definitely")
+            else:
+                effects.perform(run, frame)
+        run.wants_commit = run.wants_commit or bool(run.waiting)
+
+    def _commit(self, run: Run) -> None:
+        self._number = run.number()
+        run.progress.checkpointed = run.progress.results
+        run.wants_commit, run.progress.spent_us = False, 0
+        intents = tuple(
+            self._intent(run, frame) for frame in run.waiting if frame.node.effect is Effect.ONCE
+        )
+        checkpoint = self._checkpoint(run)
+        updates, run.unsent = run.unsent, UnsentUpdates()
+        run.instructions.append(
+            Commit(
+                self._number,
+                checkpoint,
+                tuple(updates.confirmations),
+                intents,
+                tuple(updates.notes),
+                tuple(updates.dead_letters),
+                updates.answer,
+            )
+        )
+
+    def _intent(self, run: Run, frame: Effects) -> PlannedIntent:
+        frame.committing = self._number
+        request = frame.request
+        invariant(request is not None, "an intent has no request", step=frame.node.path)
+        return PlannedIntent(
+            frame.key,
+            frame.node.path,
+            frame.sequence.documents[frame.next].id,
+            frame.node.effect,
+            request_deadlines.leaves_within_ms(run, frame),
+            request_deadlines.under_way_ms(run, frame),
+            target_of(frame.node, request),
+            document_lists.block_of(effect_codec.encode_request(request)).reference,
+            frame.node.verify is not None,
+        )
+
+    def _checkpoint(self, run: Run) -> Checkpoint:
+        run.sequence += 1
+        compensation.collect_from_dropped(run)
+        encoded = positions.encode(run, self._stored)
+        # Track only the referenced blobs, because the cluster may delete one that no position
+        # refers to before it is needed again.
+        self._stored = {reference.digest for reference in encoded.refers_to}
+        consumed, run.unsent.consumed = tuple(run.unsent.consumed), []
+        undo = compensation.checkpoint_status(run)
+        return Checkpoint(
+            run.sequence, encoded.content, encoded.blobs, encoded.refers_to, consumed, undo
+        )
+
+    def _finish(self, run: Run) -> Finish:
+        state, failure, wait_ms = attempt_outcome(run)
+        first = _first_paused(run)
+        is_resumable = state in _RESUMABLE_STATES
+        doubts = len(run.doubts) + len(run.open)
+        reasons = {
+            ExecutionState.IN_DOUBT: f"{_format_effect_count(doubts)} in doubt",
+            ExecutionState.WAITING: f"{_format_effect_count(doubts)} to be verified",
+        }
+        if state is ExecutionState.COMPENSATION_FAILED:
+            first = None
+        if first is not None:
+            reasons[ExecutionState.WAITING] = waits.reason_of(first).value
+        failed_now = run.documents_failed - run.reported_failed
+        run.reported_failed = run.documents_failed
+        checkpoint = self._checkpoint(run) if is_resumable else None
+        updates, run.unsent = run.unsent, UnsentUpdates()
+        return Finish(
+            state,
+            _result(run, state, failure),
+            checkpoint,
+            tuple(updates.confirmations),
+            tuple(updates.notes),
+            tuple(updates.dead_letters),
+            failed_now,
+            failure,
+            reasons.get(state, failure.code if failure else ""),
+            wait_ms,
+            first.node.path if first is not None else _reported_step(run, failure),
+            waits.due_ms(run, first) if first is not None else 0,
+            waits.awaited_signals(run.paused),
+            waits.gate_of(run.paused),
+            updates.answer,
+        )
+
+
+def target_of(node: StepNode, request: Request | None) -> str:
+    """Describe where a request was sent, for an operator who must check whether it arrived."""
+    target = request.target if request is not None else ""
+    return f"{node.connection}: {target}" if node.connection else target
+
+
+def attempt_outcome(run: Run) -> tuple[ExecutionState, Failure | None, int]:
+    """Return the state in which the attempt ends, its failure, and how long to wait.
+
+    In-doubt effects take precedence over final states, so that no result hides an unknown outcome.
+    Waits take precedence over in-doubt effects, because an in-doubt effect stops only its own
+    document.
+    """
+    # Intents of earlier owners that no step reached, because the step is gone or its key has
+    # changed.
+    unmet = [intent for intent in run.open.values() if intent.resolution in ("", "ask")]
+    if run.stuck and not run.doubts and not unmet:
+        return ExecutionState.COMPENSATION_FAILED, run.stuck[0].stuck, 0
+    if run.paused:
+        return ExecutionState.WAITING, None, 0
+    waits = [
+        request_deadlines.verify_delay_ms(run, frame)
+        for frame in run.doubts
+        if frame.is_fresh and frame.node.verify is not None
+    ]
+    if waits:
+        return ExecutionState.WAITING, None, max(waits)
+    if run.doubts or unmet:
+        failed = next((frame.failed for frame in run.doubts if frame.failed), None)
+        return ExecutionState.IN_DOUBT, failed, 0
+    if run.failure is not None:
+        ended = ExecutionState.CANCELLED if run.is_cancelled else ExecutionState.FAILED
+        return ended, run.failure, 0
+    allowed = _allowed_failures(run.process.definition.options.max_failed, len(run.inputs))
+    if run.documents_failed > allowed and not run.facts.part_of:
+        message = f"{run.documents_failed} documents failed, but max_failed allows only {allowed}"
+        return ExecutionState.FAILED, Failure(ErrorClass.DATA, "max_failed", message), 0
+    is_over = run.has_ended or all(root.dropped or root.inner is None for root in run.roots)
+    invariant(is_over, "the execution would complete while documents are still in progress")
+    return ExecutionState.COMPLETED, None, 0
+
+
+def _first_paused(run: Run) -> Effects | Paused | None:
+    """Return the paused frame that is due first; frames without a due time come last."""
+    dues = {frame: waits.due_ms(run, frame) for frame in run.paused}
+    timed = [frame for frame, due_ms in dues.items() if due_ms]
+    return min(timed, key=dues.__getitem__, default=next(iter(dues), None))
+
+
+def _allowed_failures(bound: MaxFailed, documents_in: int) -> int:
+    if bound.percent is not None:
+        return int(documents_in * bound.percent / 100)
+    return bound.count
+
+
+def _result(run: Run, state: ExecutionState, failure: Failure | None) -> tuple[Document, ...]:
+    ended = [root for root in run.roots if _is_at_end(root) and not run.has_ended]
+    if run.facts.part_of and state in (ExecutionState.COMPLETED, ExecutionState.FAILED):
+        return child_executions.pack_result(
+            run, () if failure else _merge_roots(run, ended, ()), failure
+        )
+    if state is not ExecutionState.COMPLETED:
+        return ()
+    return tuple(document.told() for document in _merge_roots(run, ended, run.returned.items))
+
+
+def _merge_roots(
+    run: Run, ended: list[Sequence], returned: SequenceOf[Document]
+) -> SequenceOf[Document]:
+    if len(ended) == 1 and not returned:
+        # Each step has kept its promised order; only detached documents would need reinserting.
+        return ended[0].documents.items
+    first = ended[0].documents if ended else ()
+    ordered = in_input_order(run.inputs, [*returned, *first])
+    detached = (document for root in ended[1:] for document in root.documents)
+    return reinsert(run.inputs, ordered, detached)
+
+
+def _is_at_end(root: Sequence) -> bool:
+    return root.inner is None and not root.dropped
+
+
+def _reported_step(run: Run, failure: Failure | None) -> str:
+    if failure is not None:
+        return failure.step
+    return run.doubts[0].node.path if run.doubts else ""
+
+
+def _format_effect_count(count: int) -> str:
+    return f"{count} effect" if count == 1 else f"{count} effects"

@@ -1,0 +1,90 @@
+"""Convert an operation's frame to and from its part of the position tree.
+
+Invariant: the request of an in-flight `once` effect is stored in the position, so that a repeat
+sends the same request. Other requests are computed again.
+"""
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from molecule.component.contract import Request
+from molecule.definition.process.model import StepNode
+from molecule.engine.protocol import failures
+from molecule.engine.state.document_lists import Block, DocumentList, block_of
+from molecule.engine.state.frames import Effects, Sequence
+from molecule.model.effect import Effect, ErrorClass
+from molecule.model.encoding import payload
+from molecule.model.naming.ids import EffectKey
+from molecule.model.runtime.execution_states import WaitReason
+
+
+def encode(
+    frame: Effects,
+    documents: Callable[[DocumentList], list[Any]],
+    block: Callable[[Block], dict[str, Any]],
+) -> dict[str, Any]:
+    """Return the tree of a frame; `documents` encodes a list and `block` encodes raw bytes."""
+    tree: dict[str, Any] = {
+        "next": frame.next,
+        "outputs": documents(frame.outputs),
+        "tries": frame.tries,
+        "retries": frame.retries,
+        "started": frame.started_at_ms,
+        "spent": frame.duration_us,
+        "executions": frame.started,
+    }
+    if frame.failed is not None:
+        tree["failed"] = frame.failed.to_dict()
+    if frame.may_be_done:
+        tree["unsure"] = True
+    if frame.due_ms:
+        tree["due"] = frame.due_ms
+        tree["held_by"] = frame.held_by.value
+        tree["held_at"] = frame.held_at
+    if frame.node.effect is Effect.ONCE and frame.request is not None and frame.key:
+        tree["key"] = frame.key
+        tree["request"] = block(block_of(encode_request(frame.request)))
+        if frame.is_known_not_done:
+            tree["known"] = True
+    return tree
+
+
+def restore(
+    sequence: Sequence,
+    node: StepNode,
+    tree: Mapping[str, Any],
+    *,
+    documents: Callable[[list[Any]], DocumentList],
+    request: Callable[[Mapping[str, Any]], Request],
+) -> Effects:
+    """Rebuild a frame from its tree; `documents` and `request` are the decoders."""
+    frame = Effects(sequence, node, tree["next"], documents(tree["outputs"]))
+    frame.tries, frame.retries = tree["tries"], tree.get("retries", 0)
+    frame.started_at_ms, frame.duration_us = tree.get("started", 0), tree.get("spent", 0)
+    frame.failed = failures.from_dict(tree["failed"]) if "failed" in tree else None
+    frame.may_be_done = tree.get("unsure", False) or _was_not_answered(frame)
+    frame.due_ms = tree.get("due", 0)
+    frame.started = tree.get("executions", {})
+    frame.held_at = tree.get("held_at", "")
+    frame.held_by = WaitReason(tree.get("held_by", WaitReason.RETRY))
+    if "request" in tree:
+        frame.key = EffectKey(tree["key"])
+        frame.request = request(tree["request"])
+        frame.is_known_not_done = tree.get("known", False)
+    return frame
+
+
+def encode_request(request: Request | None) -> bytes:
+    """Encode a request as the bytes from which its intent's digest is computed."""
+    if request is None:
+        return b""
+    return payload.encode_value({"target": request.target, "body": request.body})
+
+
+def _was_not_answered(frame: Effects) -> bool:
+    """Return True if the last try of the current request ended with an unknown outcome.
+
+    Positions written by 0.1.0 record nothing else about whether the request may have happened.
+    """
+    failed = frame.failed if frame.tries else None
+    return failed is not None and failed.error_class is ErrorClass.TRANSIENT_UNKNOWN

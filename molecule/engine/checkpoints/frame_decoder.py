@@ -1,0 +1,191 @@
+"""Rebuild an execution's frames from the position tree that `positions.py` writes.
+
+Invariant: trees written by earlier releases remain readable, so every newer field has a default
+here.
+"""
+
+from collections.abc import Mapping
+from typing import Any
+
+import orjson
+
+from molecule.component.contract import Request
+from molecule.definition.process.model import StepNode
+from molecule.engine.checkpoints import effect_codec, paused_codec, stream_codec
+from molecule.engine.flow import compensation
+from molecule.engine.protocol import failures
+from molecule.engine.state.document_lists import DocumentList, Parents
+from molecule.engine.state.frames import (
+    UNDO,
+    Branches,
+    Compensation,
+    Foreach,
+    Inner,
+    Paths,
+    Repeat,
+    Scope,
+    Sequence,
+    Try,
+)
+from molecule.engine.state.run_state import Run
+from molecule.engine.state.stream_frame import Streamed
+from molecule.model.document import Document
+from molecule.model.encoding import payload
+from molecule.model.errors import DamagedData
+from molecule.model.naming.ids import Digest, DocumentId
+
+
+class FrameDecoder:
+    """Rebuilds frames from one position tree."""
+
+    def __init__(
+        self,
+        blobs: Mapping[Digest, bytes],
+        run: Run | None = None,
+        parts: Mapping[int, tuple[Document, ...]] | None = None,
+    ) -> None:
+        self._blobs, self._run, self._parts = blobs, run, parts or {}
+
+    def documents(self, blocks: list[Any]) -> DocumentList:
+        """Decode a document list from its blocks."""
+        decoded = DocumentList()
+        for block in blocks:
+            decoded.extend(payload.decode_documents(self._content(block)))
+        return decoded
+
+    def sequence(
+        self,
+        tree: Mapping[str, Any],
+        steps: tuple[StepNode, ...],
+        parent: Scope | Compensation | None,
+        name: str = "",
+        documents: DocumentList | None = None,
+    ) -> Sequence:
+        """Decode a sequence and all frames nested in it."""
+        error = tree.get("error")
+        sequence = Sequence(
+            steps,
+            self.documents(tree["documents"]) if documents is None else documents,
+            parent,
+            name,
+            tree["index"],
+            failures.from_dict(error) if error else None,
+            dropped=tree.get("dropped", False),
+            first=tree.get("first"),
+        )
+        sequence.is_incomplete = tree.get("lacks", False)
+        if "inner" in tree:
+            sequence.inner = self._inner(sequence, tree["inner"])
+        return sequence
+
+    def _inner(self, sequence: Sequence, tree: Mapping[str, Any]) -> Inner:
+        if "undoing" in tree:
+            return self._compensation(sequence, tree)
+        node = sequence.steps[sequence.index]
+        if "pending" in tree:
+            return paused_codec.restore(sequence, node, tree, self.documents)
+        if node.kind == "operation":
+            return effect_codec.restore(
+                sequence, node, tree, documents=self.documents, request=self.request
+            )
+        inputs = self.documents(tree["inputs"]) if "inputs" in tree else sequence.documents
+        block = self._block_of(sequence, node, tree, inputs)
+        block.outputs = self.documents(tree["handed"])
+        block.failing = failures.from_dict(tree["failing"]) if "failing" in tree else None
+        block.detached = {DocumentId(name) for name in tree.get("apart", ())}
+        block.lost = {DocumentId(name) for name in tree.get("lost", ())}
+        block.is_copy = tree.get("copy", False)
+        if not isinstance(block, Paths):
+            block.started_at_ms = tree.get("started", 0)
+        return block
+
+    def _block_of(
+        self, sequence: Sequence, node: StepNode, tree: Mapping[str, Any], inputs: DocumentList
+    ) -> Scope:
+        scope, per = tree["scope"], node.spec.per
+        if "streamed" in tree:
+            return self._streamed(Streamed(sequence, node, inputs, scope), tree)
+        if per == "block:each":
+            each = Foreach(
+                sequence, node, inputs, tree["size"], 0, scope, is_spread=tree.get("spread", False)
+            )
+            return self._foreach(each, tree)
+        if per == "block:paths":
+            return self._branches(Branches(sequence, node, inputs, scope, []), tree)
+        child = tree["child"]
+        if per == "block":
+            block = Try(sequence, node, inputs, scope, tree["stage"])
+            block.failure = failures.from_dict(tree["failure"]) if tree["failure"] else None
+            block.returned = self.documents(tree.get("returned", []))
+            block.done = self.documents(tree.get("done", []))
+            block.caught = self.documents(tree.get("caught", []))
+            block.uncaught = self.documents(tree.get("uncaught", []))
+            if child is not None:
+                steps = node.paths.get(block.stage, ())  # no steps during compensation
+                block.inner = self.sequence(child, steps, block, block.stage)
+            return block
+        if per == "block:rounds":
+            repeat = Repeat(sequence, node, inputs, scope, tree["round"])
+            repeat.parents = Parents(self.documents(tree["parents"]))
+            if child is not None:
+                path = tree["path"]
+                repeat.inner = self.sequence(child, repeat.steps(path), repeat, path)
+            return repeat
+        paths = Paths(sequence, node, inputs, self._named(tree["waiting"]), scope)
+        if child is not None:
+            path = tree["path"]
+            paths.inner = self.sequence(child, node.paths[path], paths, path)
+        return paths
+
+    def _compensation(self, sequence: Sequence, tree: Mapping[str, Any]) -> Compensation:
+        block = Compensation(sequence, self.documents(tree["undoing"]), tree["left"])
+        if self._run is not None and tree["child"] is not None:
+            steps = compensation.steps_of(self._run, block.current)
+            block.inner = self.sequence(tree["child"], steps, block, UNDO)
+        return block
+
+    def _streamed(self, block: Streamed, tree: Mapping[str, Any]) -> Streamed:
+        stream_codec.restore(block, tree)
+        block.parents = Parents(self.documents(tree["parents"]))
+        if tree["child"] is not None:
+            steps = (block.sequence.steps[block.sequence.index + 1],)
+            records = None if block.batch_start is None else DocumentList(self._parts[block.scope])
+            block.inner = self.sequence(tree["child"], steps, block, "parts", records)
+        return block
+
+    def _foreach(self, block: Foreach, tree: Mapping[str, Any]) -> Foreach:
+        block.at_once = block.node.component.at_once
+        block.next, block.done = tree["next"], tree["done"]
+        block.early = {int(n): self.documents(part) for n, part in tree["early"].items()}
+        for number, part in tree["active"].items():
+            block.active[int(number)] = self.sequence(part, block.steps, block, number)
+        return block
+
+    def _branches(self, block: Branches, tree: Mapping[str, Any]) -> Branches:
+        block.waiting = list(tree["waiting"])
+        block.ended = self._named(tree["ended"])
+        for name, listed in self._named(tree.get("parents", ())).items():
+            block.parents[name] = Parents(listed, of_path=True)
+        block.failed = {name: failures.from_dict(bound) for name, bound in tree["failed"]}
+        for name, part in tree["active"]:
+            block.active[name] = self.sequence(part, block.node.paths[name], block, name)
+        return block
+
+    def _named(self, lists: Any) -> dict[str, DocumentList]:
+        pairs = lists.items() if isinstance(lists, dict) else lists
+        return {name: self.documents(part) for name, part in pairs}
+
+    def request(self, block: Mapping[str, Any]) -> Request:
+        """Decode a request exactly as it was sent."""
+        stored = payload.decode_value(self._content(block))
+        return Request(stored["target"], stored["body"])
+
+    def _content(self, block: Mapping[str, Any]) -> bytes:
+        if "inline" in block:
+            return orjson.dumps(block["inline"])
+        try:
+            return self._blobs[Digest(block["digest"])]
+        except KeyError:
+            raise DamagedData(
+                f"the checkpoint position refers to blob {block['digest']}, which was not provided"
+            ) from None

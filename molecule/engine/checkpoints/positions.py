@@ -1,0 +1,328 @@
+"""Serialize an execution's frames as a position, from which another owner can resume.
+
+A position is versioned JSON. Small document lists are inline, and larger ones are referenced by
+digest. A running pure step is omitted, because it runs again from its input documents.
+
+Invariant: restoring an encoded position yields frames that produce the same requests.
+"""
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+from typing import Any, Final
+
+import orjson
+
+from molecule.component.contract import Request
+from molecule.engine.checkpoints import effect_codec, paused_codec, stream_codec
+from molecule.engine.checkpoints.frame_decoder import FrameDecoder
+from molecule.engine.checkpoints.stream_codec import RecordRange
+from molecule.engine.protocol import failures
+from molecule.engine.protocol.events import OpenIntent
+from molecule.engine.protocol.instructions import Blob
+from molecule.engine.state.document_lists import Block, DocumentList, Parents
+from molecule.engine.state.frames import (
+    NO_DOCUMENT,
+    Branches,
+    Compensation,
+    Effects,
+    Foreach,
+    Inner,
+    Local,
+    Paths,
+    Paused,
+    Repeat,
+    Scope,
+    Sequence,
+    Try,
+    walk,
+)
+from molecule.engine.state.run_state import Run
+from molecule.engine.state.stream_frame import Streamed
+from molecule.model.document import Document, DocumentRef
+from molecule.model.errors import DamagedData
+from molecule.model.naming.ids import Digest, DocumentId, EffectKey
+
+VERSION: Final = 2
+"""The format version. Version 1 stored paths in a mapping by name, and had neither failing blocks
+nor detached documents.
+"""
+_READABLE_VERSIONS: Final = (1, VERSION)
+
+
+@dataclass(frozen=True, slots=True)
+class EncodedPosition:
+    """An encoded position, its blobs that are not yet stored, and references to all its blobs."""
+
+    content: bytes
+    blobs: tuple[Blob, ...]
+    refers_to: tuple[DocumentRef, ...]
+
+
+def encode(run: Run, stored: Collection[Digest] = ()) -> EncodedPosition:
+    """Encode the execution's current position; `stored` lists blobs the cluster already has."""
+    writer = _FrameEncoder(stored)
+    roots = [
+        writer.sequence(root)
+        for place, root in enumerate(run.roots)
+        if place == 0 or not root.dropped or _has_open_work(root)
+    ]
+    tree = {
+        "version": VERSION,
+        "roots": roots,
+        "parents": writer.documents(run.parents.listed),
+        "done": writer.documents(run.done),
+        "undoable": run.undoable,
+        "returned": writer.documents(run.returned),
+        "documents_failed": run.documents_failed,
+        "told_failed": run.reported_failed,
+        # The cluster may forget resolved intents at a checkpoint, but steps that have not reached
+        # them yet still need the resolution.
+        "resolved": {
+            key: {"step": intent.step, "resolution": intent.resolution}
+            for key, intent in run.open.items()
+            if intent.resolution not in ("", "ask")
+        },
+        "notes": run.note_count,
+        "dead_letters": run.dead_letter_count,
+        "scopes": run.scopes,
+        "failure": run.failure.to_dict() if run.failure else None,
+        "ended": run.has_ended,
+    }
+    if run.may_repeat:
+        tree["may_repeat"] = True
+    if run.lost:
+        tree["lost"] = sorted(run.lost)
+    content = orjson.dumps(tree)
+    return EncodedPosition(content, tuple(writer.blobs.values()), tuple(writer.names.values()))
+
+
+def references(position: bytes) -> list[Digest]:
+    """Return the digests of the blobs that `restore` needs."""
+    digests: list[Digest] = []
+    waiting: list[Any] = [_parse(position)]
+    while waiting:
+        item = waiting.pop()
+        if isinstance(item, dict):
+            if item.keys() == {"digest", "size"}:
+                digests.append(Digest(item["digest"]))
+            elif "inline" not in item:
+                waiting.extend(item.values())
+        elif isinstance(item, list):
+            waiting.extend(item)
+    return list(dict.fromkeys(digests))
+
+
+def requests(position: bytes, blobs: Mapping[Digest, bytes]) -> dict[EffectKey, Request]:
+    """Return the requests of in-flight or in-doubt `once` effects by key, for an operator.
+
+    A large request is omitted unless `blobs` contains it.
+    """
+    by_key: dict[EffectKey, Request] = {}
+    reader = FrameDecoder(blobs)
+    waiting: list[Any] = list(_parse(position)["roots"])
+    while waiting:
+        item = waiting.pop()
+        if isinstance(item, list):
+            waiting.extend(item)
+        elif isinstance(item, dict) and "inline" not in item:
+            waiting.extend(item.values())
+            if "request" in item and item["request"].get("digest", "") in (*blobs, ""):
+                by_key[EffectKey(item["key"])] = reader.request(item["request"])
+    return by_key
+
+
+def records_to_reread(position: bytes, blobs: Mapping[Digest, bytes]) -> list[RecordRange]:
+    """Return the ranges of streamed records that must be read again for `restore`."""
+    return stream_codec.records_to_reread(_parse(position)["roots"], FrameDecoder(blobs).documents)
+
+
+def restore(
+    run: Run,
+    position: bytes,
+    blobs: Mapping[Digest, bytes],
+    parts: Mapping[int, tuple[Document, ...]] | None = None,
+) -> None:
+    """Load the frames of a position into a run that has none yet."""
+    tree = _parse(position)
+    reader = FrameDecoder(blobs, run, parts or {})
+    run.done, run.undoable = reader.documents(tree.get("done", [])), tree.get("undoable", 0)
+    run.parents = Parents(reader.documents(tree["parents"]))
+    run.returned = reader.documents(tree.get("returned", []))
+    run.documents_failed = tree["documents_failed"]
+    run.reported_failed = tree["told_failed"]
+    for key, entry in tree["resolved"].items():
+        intent = OpenIntent(EffectKey(key), entry["step"], entry["resolution"])
+        run.open.setdefault(intent.effect_key, intent)
+    run.note_count = tree["notes"]
+    run.dead_letter_count = tree["dead_letters"]
+    run.scopes = tree["scopes"]
+    run.failure = failures.from_dict(tree["failure"]) if tree["failure"] else None
+    run.has_ended = tree["ended"]
+    run.may_repeat |= tree.get("may_repeat", False)
+    run.lost = {DocumentId(name) for name in tree.get("lost", ())}
+    run.roots = [reader.sequence(root, run.steps, None) for root in tree["roots"]]
+
+
+def _has_open_work(root: Sequence) -> bool:
+    """Return True if a dropped root still has an open effect, child execution or compensation."""
+    return any(_is_open(part.inner) for part in walk(root))
+
+
+def _is_open(inner: Inner | None) -> bool:
+    if isinstance(inner, Paused):
+        return inner.is_part
+    return isinstance(inner, Compensation) or (isinstance(inner, Effects) and bool(inner.key))
+
+
+def _parse(position: bytes) -> dict[str, Any]:
+    try:
+        tree = orjson.loads(position)
+        version = tree["version"]
+    except (orjson.JSONDecodeError, KeyError, TypeError) as error:
+        raise DamagedData(f"the checkpoint position cannot be parsed: {error}") from None
+    if version not in _READABLE_VERSIONS:
+        raise DamagedData(
+            f"the checkpoint position has version {version}, but this release supports up to "
+            f"{VERSION}"
+        )
+    checked: dict[str, Any] = tree
+    return checked
+
+
+class _FrameEncoder:
+    """Builds one position tree and collects the blobs that it refers to."""
+
+    def __init__(self, stored: Collection[Digest]) -> None:
+        self._stored = stored
+        self.blobs: dict[Digest, Blob] = {}
+        self.names: dict[Digest, DocumentRef] = {}
+
+    def documents(self, listed: DocumentList) -> list[Any]:
+        return [self._block(block) for block in listed.blocks()]
+
+    def sequence(self, sequence: Sequence, *, is_unread: bool = False) -> dict[str, Any]:
+        tree: dict[str, Any] = {
+            "index": sequence.index,
+            "documents": [] if is_unread else self.documents(sequence.documents),
+        }
+        if sequence.first != (sequence.documents[0].id if sequence.documents else NO_DOCUMENT):
+            tree["first"] = sequence.first
+        if sequence.is_incomplete:
+            tree["lacks"] = True
+        if sequence.error is not None:
+            tree["error"] = sequence.error.to_dict()
+        if sequence.dropped:
+            tree["dropped"] = True
+        if sequence.inner is not None and not isinstance(sequence.inner, Local):
+            tree["inner"] = self._inner(sequence, sequence.inner)
+        return tree
+
+    def _inner(self, sequence: Sequence, inner: Inner) -> dict[str, Any]:
+        match inner:
+            case Effects():
+                return effect_codec.encode(inner, self.documents, self._block)
+            case Local():
+                return {}
+            case Paused():
+                return paused_codec.encode(inner, self.documents)
+            case Paths():
+                child = inner.inner
+                return self._block_of(inner) | {
+                    "waiting": self._named(inner.waiting),
+                    "path": child.name if child else "",
+                    "child": self.sequence(child) if child else None,
+                }
+            case Foreach():
+                return self._block_of(inner) | {
+                    **self._inputs(sequence, inner.inputs),
+                    "size": inner.size,
+                    "next": inner.next,
+                    "done": inner.done,
+                    "early": {str(n): self.documents(part) for n, part in inner.early.items()},
+                    "active": {str(n): self.sequence(part) for n, part in inner.active.items()},
+                }
+            case Try():
+                failed = {"caught": inner.caught, "uncaught": inner.uncaught}
+                return self._block_of(inner) | {
+                    **self._inputs(sequence, inner.inputs),
+                    **{name: self.documents(part) for name, part in failed.items() if part},
+                    "stage": inner.stage,
+                    "returned": self.documents(inner.returned),
+                    "done": self.documents(inner.done),
+                    "failure": inner.failure.to_dict() if inner.failure else None,
+                    "child": self.sequence(inner.inner) if inner.inner else None,
+                }
+            case Streamed():
+                return self._block_of(inner) | self._streamed(inner)
+            case Compensation():
+                return {
+                    "undoing": self.documents(inner.entries),
+                    "left": inner.left,
+                    "child": self.sequence(inner.inner) if inner.inner else None,
+                }
+            case Repeat():
+                child = inner.inner
+                return self._block_of(inner) | {
+                    **self._inputs(sequence, inner.inputs),
+                    "round": inner.round,
+                    "parents": self.documents(inner.parents.listed),
+                    "path": child.name if child else "",
+                    "child": self.sequence(child) if child else None,
+                }
+            case Branches():
+                return self._block_of(inner) | self._branches(sequence, inner)
+
+    def _streamed(self, block: Streamed) -> dict[str, Any]:
+        child, is_unread = block.inner, block.batch_start is not None
+        return {
+            **stream_codec.encode(block),
+            "parents": self.documents(block.parents.listed),
+            "child": self.sequence(child, is_unread=is_unread) if child else None,
+        }
+
+    def _block_of(self, block: Scope) -> dict[str, Any]:
+        tree: dict[str, Any] = {"scope": block.scope, "handed": self.documents(block.outputs)}
+        if block.failing is not None:
+            tree["failing"] = block.failing.to_dict()
+        if block.detached:
+            tree["apart"] = sorted(block.detached)
+        if block.lost:
+            tree["lost"] = sorted(block.lost)
+        if block.is_copy:
+            tree["copy"] = True
+        if isinstance(block, Foreach) and block.is_spread:
+            tree["spread"] = True
+        if not isinstance(block, Paths):
+            tree["started"] = block.started_at_ms
+        return tree
+
+    def _named(self, lists: Mapping[str, DocumentList]) -> list[list[Any]]:
+        # Use pairs, because a user-chosen name used as a key could be mistaken for a format key.
+        return [[name, self.documents(part)] for name, part in lists.items()]
+
+    def _branches(self, sequence: Sequence, block: Branches) -> dict[str, Any]:
+        split = {name: parents.listed for name, parents in block.parents.items() if parents.listed}
+        return {
+            **self._inputs(sequence, block.inputs),
+            "waiting": block.waiting,
+            "parents": self._named(split),
+            "ended": self._named(block.ended),
+            "failed": [[name, each.to_dict()] for name, each in block.failed.items()],
+            "active": [[name, self.sequence(part)] for name, part in block.active.items()],
+        }
+
+    def _inputs(self, sequence: Sequence, inputs: DocumentList) -> dict[str, Any]:
+        if len(inputs) == len(sequence.documents):
+            return {}
+        return {"inputs": self.documents(inputs)}
+
+    def _block(self, block: Block) -> dict[str, Any]:
+        self.names.update((part.digest, part) for part in block.holds)
+        if block.reference is None:
+            return {"inline": orjson.Fragment(block.content)}
+        digest = block.reference.digest
+        if digest not in self._stored:
+            self.blobs[digest] = Blob(digest, block.content)
+        block.release_content()
+        self.names[digest] = block.reference
+        return {"digest": digest, "size": block.reference.size_bytes}

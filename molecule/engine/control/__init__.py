@@ -1,0 +1,1 @@
+"""Control flow: sequences, blocks, loops, streaming and failure propagation."""

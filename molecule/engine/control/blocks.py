@@ -1,0 +1,367 @@
+"""Start, advance and fail blocks of steps: the paths of a step, `foreach`, `repeat` and `try`.
+
+A block receives its documents when it starts, and completes its step when its last child sequence
+has ended.
+
+Invariant: the output is in input order, or in the order that a step inside produced. It never
+depends on which child ended first, except in a `foreach` with `ordered: false`.
+"""
+
+from molecule.definition.process.model import OnError, StepNode
+from molecule.definition.process.subprocess_calls import PROCESS, RETURNS
+from molecule.engine.control import parallel_paths, repeat_loop
+from molecule.engine.flow import (
+    block_results,
+    compensation,
+    detached_branches,
+    early_return,
+    error_catching,
+    step_outcomes,
+)
+from molecule.engine.operations import child_executions
+from molecule.engine.protocol import failures
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.state.document_lists import DocumentList, lineage, merge_in_order
+from molecule.engine.state.frames import (
+    BODY,
+    DELAY,
+    FINALLY,
+    UNDO,
+    Branches,
+    Foreach,
+    Paths,
+    Repeat,
+    Scope,
+    Sequence,
+    Try,
+    children,
+)
+from molecule.engine.state.run_state import Run
+
+
+def start(
+    run: Run, sequence: Sequence, node: StepNode, inputs: DocumentList, passing: DocumentList
+) -> None:
+    """Start a block with `inputs`; the documents in `passing` bypass it unchanged."""
+    valid_inputs = block_results.check_inputs(run, sequence, node, inputs, passing)
+    if valid_inputs is None:
+        return
+    inputs = valid_inputs
+    if not inputs:
+        run.complete(sequence, passing)
+    elif node.spec.per == "block:paths":
+        parallel_paths.start(run, sequence, node, inputs, passing)
+    elif node.spec.per == "block:each":
+        size, at_once = node.component.size, node.component.at_once
+        is_spread = run.facts.spreads and node.component.spread and len(inputs) > size
+        frame = Foreach(
+            sequence,
+            node,
+            inputs,
+            size,
+            at_once,
+            run.next_scope(),
+            outputs=passing,
+            is_spread=is_spread,
+        )
+        frame.started_at_ms = run.now_ms
+        sequence.inner = frame
+        start_iterations(run, frame)
+    elif node.spec.per == "block:rounds":
+        repeat = Repeat(sequence, node, inputs, run.next_scope(), outputs=passing)
+        repeat.started_at_ms = run.now_ms
+        sequence.inner = repeat
+        repeat_loop.start_iteration(run, repeat, inputs)
+    else:
+        block = Try(sequence, node, inputs, run.next_scope(), outputs=passing)
+        block.started_at_ms = run.now_ms
+        sequence.inner = block
+        first = PROCESS if PROCESS in node.paths else BODY
+        _start_stage(run, block, first, inputs, None)
+
+
+def start_paths(
+    run: Run,
+    sequence: Sequence,
+    node: StepNode,
+    by_path: dict[str, DocumentList],
+    passing: DocumentList,
+) -> None:
+    """Send documents down the paths of a step, in the order in which the paths are defined."""
+    waiting = {name: by_path[name] for name in node.paths if name in by_path}
+    frame = Paths(sequence, node, sequence.documents, waiting, run.next_scope(), outputs=passing)
+    sequence.inner = frame
+    _start_next_path(run, frame)
+
+
+def on_child_ended(run: Run, block: Scope, child: Sequence) -> None:
+    """Continue a block after one of its child sequences has ended."""
+    match block:
+        case Paths():
+            if child.name not in block.node.spec.closed_paths:
+                block.outputs.extend(child.documents)
+            _start_next_path(run, block)
+        case Foreach():
+            _item_ended(run, block, child)
+        case Try():
+            _stage_ended(run, block, child)
+        case Repeat():
+            _repeat_iteration_ended(run, block, child)
+        case Branches():
+            parallel_paths.on_path_ended(run, block, child)
+
+
+def resume(run: Run, block: Scope) -> None:
+    """Resume a block that was restored from a checkpoint."""
+    if block.failing is not None:
+        run.drain(block)
+        return
+    match block:
+        case Foreach():
+            start_iterations(run, block)
+        case Branches():
+            if not block.active:
+                parallel_paths.advance(run, block)
+            elif parallel_paths.dropped_paths(block):
+                # Check the block only after all its frames have resumed, because its in-doubt
+                # effects are not discovered until then.
+                run.drain(block)
+        case Paths() | Try() | Repeat():
+            pass  # their only child is resumed separately
+
+
+def start_iterations(run: Run, block: Foreach) -> None:
+    """Start `foreach` iterations up to the concurrency limit; complete the block if none remain."""
+    while len(block.active) < block.at_once and block.next < block.items:
+        number = block.next
+        block.next += 1
+        start = number * block.size
+        item = DocumentList(block.inputs.items[start : start + block.size])
+        if block.is_spread:
+            child = child_executions.iteration_sequence(run, block, item, str(number))
+        else:
+            child = Sequence(block.steps, item, block, str(number))
+        block.active[number] = child
+        run.ready.append(child)
+    if not block.active:
+        _complete(run, block)
+
+
+def on_failure(run: Run, block: Scope, failure: Failure) -> None:
+    """Handle the failure of a whole step inside the block, once nothing in it is in flight."""
+    if isinstance(block, Try) and error_catching.catches_per_document(block):
+        compensation.move_to_enclosing(run, children(block))
+        error_catching.catch_all(run, block, failure)
+        _stage_ended(run, block, Sequence((), DocumentList(), block, block.stage))
+        return
+    detached_branches.rejoin_all(run, block)
+    compensation.move_to_enclosing(run, children(block))
+    if not isinstance(block, Try) or not compensation.start_for_body(run, block, failure):
+        _handle_failure(run, block, failure)
+
+
+def _handle_failure(run: Run, block: Scope, failure: Failure) -> None:
+    if isinstance(block, Try) and block.stage != FINALLY:
+        catch = error_catching.catch_for(block, failure)
+        if catch is not None and not _all_inputs_returned(run, block):
+            _start_stage(run, block, catch, _remaining_inputs(run, block), failure)
+            return
+        block.failure = failure
+        if FINALLY in block.node.paths:
+            _start_stage(run, block, FINALLY, _remaining_inputs(run, block), failure)
+            return
+    _fail(run, block, failure)
+
+
+def _start_next_path(run: Run, block: Paths) -> None:
+    if not block.waiting:
+        _complete(run, block)
+        return
+    name = next(iter(block.waiting))
+    block.inner = Sequence(block.node.paths[name], block.waiting.pop(name), block, name)
+    run.ready.append(block.inner)
+
+
+def _item_ended(run: Run, block: Foreach, child: Sequence) -> None:
+    number = int(child.name)
+    del block.active[number]
+    if not block.node.component.hands_on:
+        child.documents = DocumentList()
+    if block.node.component.ordered:
+        block.early[number] = child.documents
+    else:
+        block.outputs.extend(child.documents)
+        block.done += 1
+    while block.done in block.early:
+        block.outputs.extend(block.early.pop(block.done))
+        block.done += 1
+    if run.progress.results > run.progress.committed and block.next < block.items:
+        run.wants_commit = True
+    start_iterations(run, block)
+
+
+def _repeat_iteration_ended(run: Run, block: Repeat, child: Sequence) -> None:
+    remaining = _remaining_inputs(run, block)
+    if child.name == DELAY:
+        repeat_loop.start_iteration(run, block, remaining)
+        return
+    outcome: bool | Failure | None = not remaining or repeat_loop.is_done(run, block, child)
+    if outcome is False:
+        outcome = repeat_loop.wait_for_next(run, block, remaining)
+    if isinstance(outcome, Failure):
+        _fail(run, block, outcome)
+    elif outcome:
+        block.outputs.extend(child.documents)
+        for document in block.parents.listed:
+            run.register_parent(block.sequence, document)
+        _complete(run, block)
+
+
+def _stage_ended(run: Run, block: Try, child: Sequence) -> None:
+    if block.stage == PROCESS and RETURNS in block.node.paths:
+        inputs = block.sequence.documents.items
+        both = merge_in_order(inputs, child.documents.items, block.returned.items)
+        block.returned = DocumentList()
+        _start_stage(run, block, RETURNS, DocumentList(both), None)
+        return
+    if block.stage == UNDO and block.failure is not None:
+        block.stage, failure, block.failure = BODY, block.failure, None
+        _handle_failure(run, block, failure)
+        return
+    undone = DocumentList()
+    if block.stage == BODY:
+        block.inner = None
+        undone = compensation.take_caught_entries(block)
+        compensation.move_to_enclosing(run, [block.sequence])
+    _merge_output(block, block.returned)
+    if block.stage != FINALLY:
+        _merge_output(block, child.documents)
+        if undone:
+            compensation.start_with(run, block, undone)
+            return
+        following = error_catching.next_catch(block, _remaining_inputs(run, block))
+        if following is not None:
+            _start_stage(run, block, *following, None)
+            return
+        if FINALLY in block.node.paths:
+            # Detached documents run `finally` on their own branch.
+            here = DocumentList(item for item in block.inputs if item.id not in block.detached)
+            _start_stage(run, block, FINALLY, here, None)
+            return
+    if block.failure is not None:
+        _fail(run, block, block.failure)
+        return
+    if block.lost:
+        # Remove documents that the body had output but that then failed individually in `finally`.
+        outputs = block.outputs.items
+        block.outputs = DocumentList(
+            item for item in outputs if not block.lost.intersection(lineage(item.id))
+        )
+    if _apply_on_error_to_uncaught(run, block):
+        _complete(run, block)
+
+
+def _apply_on_error_to_uncaught(run: Run, block: Try) -> bool:
+    """Apply `on_error` to uncaught per-document failures; return False if the step fails."""
+    outputs = DocumentList()
+    for document in _remaining_inputs(run, block) if block.uncaught else ():
+        entry = block.uncaught.find(document.id)
+        if entry is None:
+            continue
+        failure = failures.from_dict(entry.value)
+        continuing = step_outcomes.apply_on_error(
+            run, block.sequence, block.node, document, failure
+        )
+        if continuing is None:
+            detached_branches.record_block_in_timeline(run, block, 0, failure)
+            return False
+        outputs.extend(continuing)
+    _merge_output(block, outputs)
+    return True
+
+
+def _merge_output(block: Try, documents: DocumentList) -> None:
+    """Merge the output of one stage into the block's output, in input order."""
+    if documents:
+        inputs = block.sequence.documents.items
+        block.outputs = DocumentList(merge_in_order(inputs, block.outputs.items, documents.items))
+
+
+def _start_stage(
+    run: Run, block: Try, stage: str, documents: DocumentList, error: Failure | None
+) -> None:
+    block.stage = stage
+    steps = block.node.paths[stage]
+    block.inner = Sequence(steps, DocumentList(documents), block, stage, error=error)
+    run.ready.append(block.inner)
+
+
+def _complete(run: Run, block: Scope) -> None:
+    if isinstance(block, Try) and block_results.into_field(block.node):
+        block.outputs = block_results.with_result(block, _remaining_inputs(run, block))
+    detached_branches.record_block_in_timeline(run, block, len(block.outputs))
+    if run.facts.part_of and block.sequence.parent is None:
+        run.lost |= block.lost
+    if _is_unordered(block):
+        run.progress.results += 1  # the next owner may see a different completion order
+    if isinstance(block, Paths):
+        run.complete_in_order(block.sequence, block.outputs)
+    elif len(block.inputs) == len(block.sequence.documents) or _is_unordered(block):
+        run.complete(block.sequence, block.outputs)  # keep the order that its steps produced
+    else:
+        inputs = block.sequence.documents.items
+        produced = [
+            document
+            for document in block.outputs
+            if block.inputs.find_ancestor(document.id) is not None
+        ]
+        passed = [
+            document
+            for document in block.outputs
+            if block.inputs.find_ancestor(document.id) is None
+        ]
+        run.complete(block.sequence, DocumentList(merge_in_order(inputs, passed, produced)))
+
+
+def _is_unordered(block: Scope) -> bool:
+    return isinstance(block, Foreach) and not block.node.component.ordered
+
+
+def _fail(run: Run, block: Scope, failure: Failure) -> None:
+    detached_branches.record_block_in_timeline(run, block, 0, failure)
+    if block.node.on_error is OnError.FAIL and _all_inputs_returned(run, block):
+        run.fail_step(block.sequence, failure)
+        return
+    outputs = DocumentList()
+    for document in _remaining_inputs(run, block):
+        continuing = step_outcomes.apply_on_error(
+            run, block.sequence, block.node, document, failure
+        )
+        if continuing is None:
+            return
+        outputs.extend(continuing)
+    # Documents that bypassed the block continue, whatever happened to the others.
+    inputs = {document.id for document in block.inputs}
+    outputs.extend(item for item in block.sequence.documents if item.id not in inputs)
+    run.complete_in_order(block.sequence, outputs)
+
+
+def _all_inputs_returned(run: Run, block: Scope) -> bool:
+    """Return True if every input has a descendant that left through `return`.
+
+    No input is then left to carry the failure, so it must propagate instead of being lost.
+    """
+    returned = early_return.returned_documents(run, block.sequence)
+    return bool(returned) and all(
+        returned.has_descendant_of(document.id) for document in block.inputs
+    )
+
+
+def _remaining_inputs(run: Run, block: Scope) -> DocumentList:
+    """Return the inputs that have not failed individually, been detached or been returned."""
+    gone, returned = (
+        block.detached | block.lost,
+        early_return.returned_documents(run, block.sequence),
+    )
+    left = (item for item in block.inputs if item.id not in gone)
+    return DocumentList(item for item in left if not returned.has_descendant_of(item.id))

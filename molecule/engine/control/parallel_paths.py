@@ -1,0 +1,178 @@
+"""Run `branch` and `parallel`, which send the same documents down several paths.
+
+The block completes when the required number of paths has ended. In the other paths nothing new
+starts, and work in flight is awaited.
+
+Invariant: a document that was detached in one path continues after the block exactly once, when all
+of its paths are done.
+"""
+
+from collections.abc import Iterable
+
+from molecule.definition.process.model import StepNode
+from molecule.engine.flow import block_results, compensation, detached_branches
+from molecule.engine.flow.missing_documents import mark_missing
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.state.document_lists import DocumentList, Parents, lineage, reinsert
+from molecule.engine.state.frames import Block, Branches, Sequence, root_of
+from molecule.engine.state.run_state import Run
+from molecule.model.document import Document
+from molecule.model.naming.ids import DocumentId
+
+
+def start(
+    run: Run, sequence: Sequence, node: StepNode, inputs: DocumentList, passing: DocumentList
+) -> None:
+    """Start the first path, or all paths; the documents in `passing` bypass the block."""
+    frame = Branches(sequence, node, inputs, run.next_scope(), list(node.paths), outputs=passing)
+    frame.started_at_ms = run.now_ms
+    sequence.inner = frame
+    advance(run, frame)
+
+
+def on_path_ended(run: Run, block: Branches, child: Sequence) -> None:
+    """Record the output of a path that has ended, and continue the block."""
+    del block.active[child.name]
+    is_kept = child.name == block.node.component.take or block_results.into_field(block.node)
+    outputs = child.documents if is_kept else ()
+    block.ended[child.name] = _merge_outputs(block, block.ended.get(child.name), outputs)
+    advance(run, block)
+
+
+def advance(run: Run, block: Branches) -> None:
+    """Start the next paths, or complete the block if enough paths have ended."""
+    if block.is_copy and not block.active and _merge_detached(run, block):
+        return
+    if len(block.ended) >= block.node.component.wanted and not block.is_copy:
+        run.drop(block.active.values())
+        if run.is_in_flight(block.active.values()):
+            run.drain(block)
+        else:
+            _finish(run, block)
+        return
+    while block.waiting and len(block.active) < block.node.component.at_once:
+        name = block.waiting.pop(0)
+        missing = block.detached | block.lost
+        documents = (item for item in block.inputs if item.id not in missing)
+        child = Sequence(block.node.paths[name], DocumentList(documents), block, name)
+        block.active[name] = child
+        run.ready.append(child)
+    if not block.active:
+        _finish(run, block)
+
+
+def on_path_failed(run: Run, block: Branches, name: str, failure: Failure) -> None:
+    """Record a tolerated path failure; the path is removed once nothing in it is in flight."""
+    block.failed[name] = failure
+    run.drop([block.active[name]])
+    run.drain(block)
+
+
+def dropped_paths(block: Branches) -> list[str]:
+    """Return the paths that were dropped because they failed or enough others ended.
+
+    This also applies to a detached branch, whose path may have been copied after it was dropped.
+    """
+    return [name for name, child in block.active.items() if child.dropped]
+
+
+def remove_drained_paths(run: Run, block: Branches) -> bool:
+    """Remove dropped paths with nothing in flight; return True if no dropped path remains."""
+    for name in dropped_paths(block):
+        if not run.is_in_flight([block.active[name]]):
+            compensation.move_to_enclosing(run, [block.active[name]])
+            del block.active[name]
+    return not dropped_paths(block)
+
+
+def _merge_detached(run: Run, block: Branches) -> bool:
+    """Handle a detached branch that ended its path; True if another frame continues for it."""
+    (document,) = block.inputs
+    others = detached_branches.copies_of(run, block, document.id)
+    if others:
+        detached_branches.return_outputs(block, others[0])
+        ours: Block | None = block
+        theirs: Block | None = others[0]
+        while ours is not None and theirs is not None:
+            if isinstance(ours, Branches) and isinstance(theirs, Branches):
+                _transfer(ours, theirs, ours.inputs[0])
+            ours, theirs = ours.sequence.parent, theirs.sequence.parent
+        run.drop([root_of(block.sequence)])
+        return True
+    if block.waiting:
+        return False
+    # While the other documents are still in the block, its other paths may hold this one too.
+    return any(not other.is_copy for other in detached_branches.sibling_frames(run, block))
+
+
+def _finish(run: Run, block: Branches) -> None:
+    compensation.move_to_enclosing(run, block.active.values())
+    if block.node.component.wanted < len(block.node.paths):
+        run.progress.results += 1  # other paths may end first for the next owner
+    here: list[Document] = []
+    receivers: list[Branches] = []
+    for document in block.inputs:
+        others = detached_branches.copies_of(run, block, document.id)
+        copies = [other for other in others if isinstance(other, Branches)]
+        if not copies:
+            if document.id not in block.detached | block.lost:
+                here.append(document)
+            continue
+        missing = {name for other in copies for name in (*other.active, *other.waiting)}
+        ended_paths = [name for name in block.ended if name not in missing]
+        is_lost = any(document.id in frame.lost for frame in (block, *copies))
+        if len(ended_paths) >= block.node.component.wanted or is_lost:
+            here.extend([] if is_lost else [document])
+            detached_branches.rejoin(run, block, document)
+        else:
+            _transfer(block, copies[0], document)
+            receivers.append(copies[0])
+            mark_missing(block.sequence, comes_back=lambda other: isinstance(other, Branches))
+    outputs = DocumentList(block.outputs)
+    take = block.node.component.take
+    if take:
+        for parent in block.parents[take].listed if take in block.parents else ():
+            run.register_parent(block.sequence, parent)
+        # If an input is still in progress on another branch, its output continues there with it.
+        ids = {document.id for document in here}
+        taken = block.ended.get(take, DocumentList())
+        outputs.extend(item for item in taken if _descends(item, ids))
+    elif block_results.into_field(block.node):
+        outputs.extend(block_results.with_path_results(block.node, here, block.ended))
+    else:
+        outputs.extend(here)
+    detached_branches.record_block_in_timeline(
+        run, block, len(outputs), next(iter(block.failed.values()), None)
+    )
+    run.complete_in_order(block.sequence, outputs)
+    for other in receivers:
+        if not other.active:
+            advance(run, other)
+
+
+def _transfer(block: Branches, other: Branches, document: Document) -> None:
+    """Transfer this block's results and remaining paths for `document` to `other`."""
+    for name, outputs in block.ended.items():
+        own = (item for item in outputs if _descends(item, {document.id}))
+        other.ended[name] = _merge_outputs(other, other.ended.get(name), own)
+    for name, path_parents in block.parents.items():
+        parents = other.parents.setdefault(name, Parents(of_path=True))
+        for parent in list(path_parents.listed):
+            if _descends(parent, {document.id}):
+                parents.add_if_absent(parent)
+    other.waiting.extend(name for name in block.waiting if name not in other.waiting)
+    other.detached.discard(document.id)
+    other.lost |= block.lost & {document.id}
+
+
+def _descends(document: Document, inputs: set[DocumentId]) -> bool:
+    return any(name in inputs for name in lineage(document.id))
+
+
+def _merge_outputs(
+    block: Branches, before: DocumentList | None, more: Iterable[Document]
+) -> DocumentList:
+    """Merge a path's outputs, which arrive in several batches if some were in doubt."""
+    if not before:
+        return DocumentList(more)
+    return DocumentList(reinsert(block.inputs.items, before.items, more))

@@ -1,0 +1,244 @@
+"""Move documents from step to step, and report the end of a sequence to its parent frame.
+
+Blocks are handled in `blocks.py` and operations in `operations/effects.py`.
+
+Invariant: nothing starts in a dropped sequence or a closing execution, except the steps of `verify`
+and `undo`.
+"""
+
+from typing import Final
+
+from molecule.component.contract import Emit, EndExecution, Pause, StepContext
+from molecule.definition.process.model import OutputMode, StepNode
+from molecule.engine.control import blocks, streaming
+from molecule.engine.flow import (
+    compensation,
+    detached_branches,
+    early_return,
+    empty_lists,
+    error_catching,
+    step_contexts,
+    step_outcomes,
+    whole_lists,
+)
+from molecule.engine.operations import effects, waits
+from molecule.engine.protocol.events import Outcome, StepRan
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.instructions import RunStep, StepNote
+from molecule.engine.state.document_lists import DocumentList, in_input_order, interleave
+from molecule.engine.state.frames import (
+    Branches,
+    Compensation,
+    Effects,
+    Foreach,
+    Local,
+    Paths,
+    Repeat,
+    Sequence,
+    Try,
+)
+from molecule.engine.state.run_state import Run
+from molecule.engine.state.stream_frame import Streamed
+from molecule.model.document import Document
+
+ANSWERED: Final = "the caller has already received a response, so this one is ignored"
+
+
+def advance(run: Run, sequence: Sequence) -> None:
+    """Start the sequence's current step, or end the sequence if no step or document is left."""
+    if sequence.inner is not None or not may_continue(run, sequence):
+        return
+    error_catching.remove_failed(sequence)
+    if not sequence.documents:
+        empty_lists.apply_when_empty(run, sequence)
+    if sequence.index >= len(sequence.steps) or not sequence.documents:
+        _end(run, sequence)
+        return
+    if detached_branches.must_wait_for_detached(run, sequence):
+        return
+    node = sequence.steps[sequence.index]
+    if node.kind == "operation":
+        if node.spec.per == "list" and (failure := whole_lists.join(sequence, node)) is not None:
+            run.fail_step(sequence, failure)
+            return
+        sequence.inner = operation = Effects(sequence, node, started_at_ms=run.now_ms)
+        effects.proceed(run, operation)
+        return
+    if streaming.should_stream(sequence):
+        streaming.start(run, sequence)
+        return
+    frame = Local(sequence, node)
+    for place, document in enumerate(sequence.documents):
+        wanted = step_contexts.should_run(run, sequence, node, document)
+        if isinstance(wanted, Failure):
+            frame.refused[place] = wanted
+        elif wanted:
+            frame.chosen.append(place)
+    sequence.inner = frame
+    if frame.refused and (node.spec.per.startswith("block") or not frame.chosen):
+        _record_in_timeline(run, frame, None)
+    if node.spec.per.startswith("block") or not frame.chosen:
+        _apply_outcomes(run, frame, ())
+    else:
+        _run_step(run, frame)
+
+
+def on_step_ran(run: Run, frame: Local, event: StepRan) -> None:
+    """Handle the outcomes of a pure step."""
+    if not may_continue(run, frame.sequence):
+        return
+    if any(isinstance(outcome, Pause) for outcome in event.outcomes):
+        # The timeline entry is written when the documents continue.
+        waits.start(run, frame, _outcomes_by_index(frame, event.outcomes))
+        return
+    accepted = [run.answer(answer) for answer in event.answers]
+    ignored = (ANSWERED,) if False in accepted else ()
+    _record_in_timeline(run, frame, event, "\n".join((*event.notes, *ignored)))
+    if any(isinstance(outcome, EndExecution) for outcome in event.outcomes):
+        run.close(None)
+        return
+    _apply_outcomes(run, frame, event.outcomes)
+
+
+def _record_in_timeline(run: Run, frame: Local, event: StepRan | None, detail: str = "") -> None:
+    """Add the step's timeline entry with its first error, which may come from `when`."""
+    results = event.outcomes if event is not None else ()
+    duration_us = event.duration_us if event is not None else 0
+    all_outcomes = (*results, *frame.refused.values())
+    failure = next((outcome for outcome in all_outcomes if isinstance(outcome, Failure)), None)
+    note = StepNote(
+        frame.node.path,
+        frame.node.type,
+        run.now_ms - duration_us // 1000,
+        duration_us,
+        len(frame.chosen) + len(frame.refused),
+        sum(len(outcome) for outcome in results if isinstance(outcome, tuple)),
+        error=failure.message if failure else "",
+        error_code=failure.code if failure else "",
+        detail=detail,
+    )
+    run.record_in_timeline(frame.sequence, frame.node, note)
+
+
+def may_continue(run: Run, sequence: Sequence) -> bool:
+    """Return False if the sequence was dropped or the execution is closing.
+
+    The steps of `verify` and `undo` still run in a closing execution.
+    """
+    if sequence.dropped:
+        return False
+    return not run.is_closing or _is_in_verify_or_undo(sequence)
+
+
+def _run_step(run: Run, frame: Local) -> None:
+    sequence, node = frame.sequence, frame.node
+    documents = tuple(sequence.documents[place] for place in frame.chosen)
+    if node.spec.per == "list":
+        place = step_contexts.NameResolver(run, sequence)
+        each = tuple(place.names(document) for document in documents)
+        contexts_of: tuple[StepContext, ...] = (
+            StepContext(node.path, each[0], run.process.tables, each=each),
+        )
+    else:
+        contexts_of = step_contexts.for_documents(run, sequence, node, documents)
+    run.call(frame, RunStep(run.number(), node, documents, contexts_of))
+
+
+def _apply_outcomes(run: Run, frame: Local, results: tuple[Outcome, ...]) -> None:
+    """Route each document onward, whether it ran, bypassed the step, or failed in `when`."""
+    sequence, node = frame.sequence, frame.node
+    onward = DocumentList()
+    by_path: dict[str, DocumentList] = {}
+    by_index = _outcomes_by_index(frame, results)
+    chosen = set(frame.chosen)
+    is_plain = node.output.mode is OutputMode.REPLACE and not node.spec.hands_back
+    for place, document in enumerate(sequence.documents):
+        outcome = by_index.get(place)
+        if is_plain and isinstance(outcome, tuple) and len(outcome) == 1:
+            (only,) = outcome
+            if only.path is None and only.document.id == document.id:
+                onward.append(only.document)  # fast path for the common case
+                continue
+        if outcome is None and place not in chosen:
+            onward.append(document)
+        if isinstance(outcome, tuple):
+            if node.spec.hands_back:
+                early_return.return_documents(run, sequence, [emit.document for emit in outcome])
+                continue
+            if any(emit.document.id != document.id for emit in outcome):
+                run.register_parent(sequence, document)
+            outcome = _route_emitted(node, document, outcome, onward, by_path)
+        if isinstance(outcome, Failure):
+            continuing = step_outcomes.apply_on_error(run, sequence, node, document, outcome)
+            if continuing is None:
+                return
+            onward.extend(continuing)
+    if node.spec.per == "list" and results and isinstance(results[0], tuple):
+        produced = [emit.document for emit in results[0]]
+        run.complete(
+            sequence, DocumentList(interleave(sequence.documents.items, onward.items, produced))
+        )
+    elif node.spec.per.startswith("block"):
+        inputs = DocumentList(sequence.documents[place] for place in frame.chosen)
+        blocks.start(run, sequence, node, inputs, onward)
+    elif by_path:
+        blocks.start_paths(run, sequence, node, by_path, onward)
+    else:
+        run.complete(sequence, DocumentList(in_input_order(sequence.documents.items, onward.items)))
+
+
+def _outcomes_by_index(frame: Local, results: tuple[Outcome, ...]) -> dict[int, Outcome]:
+    by_index: dict[int, Outcome] = dict(frame.refused)
+    if frame.node.spec.per != "list":
+        by_index.update(zip(frame.chosen, results, strict=False))
+    elif results and isinstance(results[0], Failure):
+        # A list step fails for all its documents, because the error cannot be attributed to one.
+        by_index.update(dict.fromkeys(frame.chosen, results[0]))
+    return by_index
+
+
+def _route_emitted(
+    node: StepNode,
+    document: Document,
+    emitted: tuple[Emit, ...],
+    onward: DocumentList,
+    by_path: dict[str, DocumentList],
+) -> Failure | None:
+    """Route the documents emitted for one input to their paths, or else to the next step."""
+    here: list[Document] = []
+    for emit in emitted:
+        if emit.path is not None and emit.path in node.paths:
+            by_path.setdefault(emit.path, DocumentList()).append(emit.document)
+        else:
+            here.append(emit.document)
+    if len(here) != len(emitted) and not here:
+        return None
+    result = step_outcomes.with_documents(node, document, here)
+    if isinstance(result, Failure):
+        return result
+    onward.extend(result)
+    return None
+
+
+def _end(run: Run, sequence: Sequence) -> None:
+    block = sequence.parent
+    match block:
+        case None:
+            detached_branches.wake_waiting_roots(
+                run, sequence
+            )  # a root has ended, which the committer detects
+        case Effects():
+            effects.on_verified(run, block, sequence)
+        case Compensation():
+            compensation.on_entry_compensated(run, block)
+        case Streamed():
+            streaming.on_batch_ended(run, block, sequence)
+        case Paths() | Foreach() | Try() | Repeat() | Branches():
+            blocks.on_child_ended(run, block, sequence)
+
+
+def _is_in_verify_or_undo(sequence: Sequence) -> bool:
+    block = sequence.parent
+    while block is not None and not isinstance(block, Effects | Compensation):
+        block = block.sequence.parent
+    return block is not None

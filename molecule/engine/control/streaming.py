@@ -1,0 +1,151 @@
+"""Stream stored documents that are larger than memory into the following `foreach`.
+
+A batch of records is read, the `foreach` processes it, and then the next batch is read.
+
+Invariant: each document has the id it would have if the file were split at once. A position refers
+to the current batch by its cursor, so neither memory nor checkpoints grow with the file.
+"""
+
+from molecule.component.streaming_split import START, can_stream_split
+from molecule.definition.process.model import OutputMode, StepNode
+from molecule.engine.flow import error_catching, step_contexts, step_outcomes
+from molecule.engine.operations import child_executions
+from molecule.engine.protocol.events import PartsRead
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.instructions import ReadParts, StepNote
+from molecule.engine.state.document_lists import DocumentList, Parents
+from molecule.engine.state.frames import Sequence
+from molecule.engine.state.run_state import Run
+from molecule.engine.state.stream_frame import Streamed
+from molecule.model.document import Document, Stored
+from molecule.model.effect import ErrorClass
+
+BAD_RECORD = "bad_record"
+"""The error code of a record that cannot be read."""
+
+
+def should_stream(sequence: Sequence) -> bool:
+    """Return True if the next step splits stored documents for a following `foreach`."""
+    node = sequence.steps[sequence.index]
+    if not node.spec.streams or node.output.mode is not OutputMode.REPLACE:
+        return False
+    is_stored = any(isinstance(document.value, Stored) for document in sequence.documents)
+    return is_stored and can_stream_split(sequence.steps, sequence.index)
+
+
+def start(run: Run, sequence: Sequence) -> None:
+    """Start streaming the first document."""
+    node = sequence.steps[sequence.index]
+    sequence.inner = block = Streamed(sequence, node, sequence.documents, run.next_scope())
+    block.started_at_ms = run.now_ms
+    read_next(run, block)
+
+
+def read_next(run: Run, block: Streamed) -> None:
+    """Read the next batch, or complete with the output of the `foreach` if nothing is left."""
+    while block.next < len(block.inputs) and _has_failed_input(block):
+        block.is_last = True
+        _finish_batch(block)
+    if block.next >= len(block.inputs):
+        _complete(run, block)
+        return
+    document = block.inputs[block.next]
+    continuing: list[Document] | None = [document]
+    if not block.cursor.next:
+        wanted = step_contexts.should_run(run, block.sequence, block.node, document)
+        if isinstance(wanted, Failure):
+            continuing = step_outcomes.apply_on_error(
+                run, block.sequence, block.node, document, wanted
+            )
+        if wanted is not True:
+            _pass_unsplit(run, block, continuing)
+            return
+        run.register_parent(block.sequence, document)
+    size = child_executions.read_batch_size(run, _foreach(block))
+    run.call(block, ReadParts(run.number(), block.node, document, block.cursor, size))
+
+
+def on_batch_read(run: Run, block: Streamed, event: PartsRead) -> None:
+    """Handle a batch of records that has been read."""
+    if run.is_closing or block.sequence.dropped:
+        return
+    document, batch = block.inputs[block.next], event.parts
+    if isinstance(batch, Failure):
+        _pass_unsplit(
+            run,
+            block,
+            step_outcomes.apply_on_error(run, block.sequence, block.node, document, batch),
+        )
+        return
+    for bad in batch.bad:
+        failure = Failure(ErrorClass.DATA, BAD_RECORD, bad.reason, block.node.path)
+        # Once corrected and redriven, the record continues at the `foreach` like the others.
+        run.dead_letter(bad.document, failure, stood_at=_foreach(block).path, counts=True)
+        step_outcomes.mark_lost(block.sequence, bad.document)
+    block.batch_start, block.cursor, block.is_last = block.cursor, batch.cursor, batch.is_last
+    if batch.documents:
+        _start_batch(run, block, DocumentList(batch.documents))
+    else:
+        _finish_batch(block)
+        read_next(run, block)
+
+
+def on_batch_ended(run: Run, block: Streamed, child: Sequence) -> None:
+    """Continue after the `foreach` has finished the current batch."""
+    block.inner = None
+    _finish_batch(block)
+    block.outputs.extend(child.documents)
+    for document in block.parents.listed if child.documents else ():
+        run.register_parent(block.sequence, document)
+    block.parents = Parents()
+    run.wants_commit = run.wants_commit or run.progress.results > run.progress.committed
+    read_next(run, block)
+
+
+def _has_failed_input(block: Streamed) -> bool:
+    return error_catching.has_failed_input(block.sequence, block.inputs[block.next])
+
+
+def _finish_batch(block: Streamed) -> None:
+    """Discard the current batch, and move to the next document if it was the last batch."""
+    block.batch_start = None
+    if block.is_last:
+        block.next, block.cursor, block.is_last = block.next + 1, START, False
+
+
+def _pass_unsplit(run: Run, block: Streamed, continuing: list[Document] | None) -> None:
+    """Pass the current document to the `foreach` unsplit, or skip it if nothing continues."""
+    if continuing is None:
+        return
+    block.is_last = True
+    if continuing:
+        _start_batch(run, block, DocumentList(continuing))
+    else:
+        _finish_batch(block)
+        read_next(run, block)
+
+
+def _start_batch(run: Run, block: Streamed, documents: DocumentList) -> None:
+    block.told += len(documents)
+    block.inner = Sequence((_foreach(block),), documents, block, "parts")
+    run.ready.append(block.inner)
+
+
+def _foreach(block: Streamed) -> StepNode:
+    return block.sequence.steps[block.sequence.index + 1]
+
+
+def _complete(run: Run, block: Streamed) -> None:
+    sequence = block.sequence
+    note = StepNote(
+        block.node.path,
+        block.node.type,
+        block.started_at_ms,
+        max(0, run.now_ms - block.started_at_ms) * 1_000,
+        len(block.inputs),
+        block.told,
+    )
+    run.record_in_timeline(sequence, block.node, note)
+    if block.told:
+        sequence.index += 1  # skip the `foreach`, which has already processed the records
+    run.complete(sequence, block.outputs)

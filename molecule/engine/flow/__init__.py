@@ -1,0 +1,1 @@
+"""The rules for where a document goes after a step: output, errors, compensation, detaching."""

@@ -1,0 +1,256 @@
+"""Implement `undo` (saga compensation) for a failed `try` body or a failed execution.
+
+An effect is registered when it is known to have happened, in the same position that confirms it, so
+the entry survives a change of owner. The entry belongs to the innermost `try` whose body ran the
+effect. When that body succeeds or is left, the entry moves to the enclosing scope.
+
+Invariant: compensation starts only when the outcome of every effect in the scope is known, and each
+effect is compensated once.
+"""
+
+from collections.abc import Iterable
+from dataclasses import replace
+from itertools import islice
+from typing import Any, Final, TypeGuard
+
+from molecule.definition.process.model import StepNode
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.state.document_lists import DocumentList, lineage
+from molecule.engine.state.frames import (
+    BODY,
+    NO_KEY,
+    UNDO,
+    Block,
+    Compensation,
+    Effects,
+    Scope,
+    Sequence,
+    Stage,
+    Try,
+    enclosing_parents,
+    enclosing_repeats,
+    walk,
+)
+from molecule.engine.state.run_state import Run
+from molecule.model.document import Document
+from molecule.model.effect import ErrorClass
+
+_OPEN: Final = (Stage.PERFORMING, Stage.VERIFYING, Stage.IN_DOUBT)
+
+
+def register_effect(run: Run, frame: Effects, values: tuple[Any, ...] | None) -> None:
+    """Register the current document's effect for compensation; `values` is None if unknown."""
+    if not frame.node.undo:
+        return
+    run.undoable += 1
+    result = values[0] if values and len(values) == 1 else list(values) if values else None
+    document = frame.sequence.documents[frame.next]
+    entry = {
+        "number": run.undoable,
+        "step": frame.node.path,
+        "rounds": [block.round for block in reversed(enclosing_repeats(frame.sequence))],
+        "value": document.value,
+        "result": result,
+    }
+    if parent := _pin_parent(run, frame.sequence, document):
+        entry["parent"] = parent
+    _entries_at(run, frame.sequence).append(replace(document, value=entry))
+    if run.undoable > run.limits.undo_per_execution_max:
+        allowed = run.limits.undo_per_execution_max
+        message = f"more than {allowed} compensable effects (undo_per_execution_max)"
+        run.close(Failure(ErrorClass.LIMIT, "undo", message, frame.node.path))
+
+
+def _pin_parent(run: Run, sequence: Sequence, document: Document) -> str:
+    """Store the document's `$parent` under a unique id if `undo` could find another version.
+
+    Returns that id, or an empty string if none is needed.
+    """
+    if not run.process.definition.reads_parent:
+        return ""
+    around = (*enclosing_parents(sequence), run.parents)
+    for name in islice(lineage(document.id), 1, None):
+        parent = next((candidate for registry in around if (candidate := registry.get(name))), None)
+        if parent is not None:
+            firsts = (registry.first(name) for registry in around)
+            is_plain = all(
+                candidate is None or candidate.value == parent.value for candidate in firsts
+            )
+            return "" if is_plain else run.parents.add_unique(parent)
+    return ""
+
+
+def move_to_enclosing(run: Run, sequences: Iterable[Sequence]) -> None:
+    """Move the compensation entries inside these sequences to their enclosing scopes."""
+    if not run.undoable:
+        return
+    for sequence in sequences:
+        _entries_at(run, sequence).extend(_take_entries(sequence))
+
+
+def collect_from_dropped(run: Run) -> None:
+    """Move the entries of dropped detached branches to the run, since positions omit those."""
+    for root in run.roots[1:] if run.undoable else ():
+        if root.dropped:
+            run.done.extend(_take_entries(root))
+
+
+def start_for_body(run: Run, block: Try, failure: Failure) -> bool:
+    """Start compensating a failed body before any catch runs; False if there is nothing to do."""
+    if block.stage != BODY or not block.done:
+        return False
+    entries, block.done = in_order(block.done), DocumentList()
+    block.failure = failure
+    start_with(run, block, entries)
+    return True
+
+
+def start_with(run: Run, block: Try, entries: DocumentList) -> None:
+    """Start compensating these entries of the block's body."""
+    block.stage = UNDO
+    block.inner = Sequence((), DocumentList(), block, UNDO)
+    _start(run, block.inner, entries)
+
+
+def take_caught_entries(block: Try) -> DocumentList:
+    """Remove and return the body's entries for documents that failed individually."""
+    if not block.caught or not block.done:
+        return DocumentList()
+    entries = [entry for entry in block.done if block.caught.find_ancestor(entry.id) is not None]
+    names = {entry.value["number"] for entry in entries}
+    block.done = DocumentList(e for e in block.done if e.value["number"] not in names)
+    return in_order(entries)
+
+
+def start_for_execution(run: Run, failure: Failure) -> bool:
+    """Start compensating all effects of a failing execution; False if there are none left."""
+    entries = [*run.done, *(item for root in run.roots for item in _take_entries(root))]
+    if not entries:
+        return False
+    run.done = DocumentList()
+    run.close(failure)
+    root = Sequence((), DocumentList(), name=UNDO)
+    run.roots.append(root)
+    _start(run, root, in_order(entries))
+    return True
+
+
+def on_entry_compensated(run: Run, block: Compensation) -> None:
+    """Continue with the next entry, or with the enclosing frame, after one compensation."""
+    block.left -= 1
+    _start_next(run, block)
+
+
+def on_failure(run: Run, block: Compensation, failure: Failure) -> None:
+    """Halt a failed compensation until an operator resumes it, which reruns the failed step."""
+    block.stuck = failure
+    frame = block.inner.inner if block.inner is not None else None
+    if isinstance(frame, Effects):
+        frame.stage, frame.key, frame.request, frame.tries = Stage.IDLE, NO_KEY, None, 0
+    run.stuck.append(block)
+
+
+def blocks_detaching(frame: Effects) -> bool:
+    """Return True if an in-doubt effect here must hold up the other documents.
+
+    That is the case wherever compensation is possible, because it needs the outcome of every
+    effect.
+    """
+    sequence: Sequence | None = frame.sequence
+    while sequence is not None:
+        block = sequence.parent
+        if isinstance(block, Compensation) or (isinstance(block, Try) and may_compensate(block)):
+            return True
+        sequence = block.sequence if block is not None else None
+    return False
+
+
+def may_compensate(block: Scope) -> bool:
+    """Return True for a `try` that is in its body and has a step with `undo` there."""
+    if not _has_body(block):
+        return False
+    return any(step.undo for top in block.node.paths[BODY] for step in top.all_steps())
+
+
+def checkpoint_status(run: Run) -> str:
+    """Return the compensation status for a checkpoint: `registered`, `running` or empty.
+
+    In-flight and in-doubt effects count as registered, so that a cancellation cannot end the
+    execution before their outcome is known.
+    """
+    if not run.undoable and not any(step.undo for step in run.process.definition.all_steps()):
+        return ""
+    inside = [part.inner for root in run.roots for part in walk(root)]
+    if run.is_closing and any(isinstance(inner, Compensation) for inner in inside):
+        return "running"
+    is_left = run.done or any(
+        isinstance(inner, Compensation)
+        or (isinstance(inner, Try) and inner.done)
+        or (isinstance(inner, Effects) and _may_need_compensation(run, inner))
+        for inner in inside
+    )
+    return "registered" if is_left else ""
+
+
+def _may_need_compensation(run: Run, frame: Effects) -> bool:
+    """Return True if the effect is compensable and its outcome is not yet known."""
+    is_intent_sent = frame.stage is Stage.WANTS_COMMIT and frame.committing > 0
+    is_open = is_intent_sent or frame.stage in _OPEN or frame.key in run.open
+    return bool(frame.node.undo) and is_open
+
+
+def in_order(entries: Iterable[Document]) -> DocumentList:
+    """Return the entries in the order in which their effects were registered."""
+    return DocumentList(sorted(entries, key=lambda entry: int(entry.value["number"])))
+
+
+def steps_of(run: Run, entry: Document) -> tuple[StepNode, ...]:
+    """Return the `undo` steps for an entry."""
+    path = entry.value["step"]
+    every = run.process.definition.all_steps()
+    return next((step.undo for step in every if step.path == path), ())
+
+
+def _start(run: Run, sequence: Sequence, entries: DocumentList) -> None:
+    # Commit the failure first, so that no later owner can reach a different result after
+    # compensation has started.
+    run.progress.results += 1
+    run.progress.effects = run.progress.results
+    run.wants_commit = True
+    block = Compensation(sequence, entries, len(entries))
+    sequence.inner = block
+    _start_next(run, block)
+
+
+def _start_next(run: Run, block: Compensation) -> None:
+    if not block.left:
+        block.sequence.inner = None
+        run.ready.append(block.sequence)
+        return
+    entry = block.current
+    document = replace(entry, value=entry.value["value"])
+    block.inner = Sequence(steps_of(run, entry), DocumentList([document]), block, UNDO)
+    run.ready.append(block.inner)
+
+
+def _take_entries(top: Sequence) -> list[Document]:
+    entries: list[Document] = []
+    for part in walk(top):
+        if isinstance(part.inner, Try) and part.inner.done:
+            entries.extend(part.inner.done)
+            part.inner.done = DocumentList()
+    return entries
+
+
+def _has_body(block: Block) -> TypeGuard[Try]:
+    """Return True for a `try` in its body, excluding a `guard`, which only propagates errors."""
+    return isinstance(block, Try) and block.stage == BODY and not block.node.spec.guards
+
+
+def _entries_at(run: Run, sequence: Sequence) -> DocumentList:
+    block = sequence.parent
+    while block is not None:
+        if _has_body(block):
+            return block.done
+        block = block.sequence.parent
+    return run.done

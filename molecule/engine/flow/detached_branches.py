@@ -1,0 +1,248 @@
+"""Detach an in-doubt document, so that it continues separately on a copy of its frames.
+
+Invariant: every enclosing block knows which of its inputs were detached, so no document runs the
+steps after a block twice. A top-level step that takes the whole list waits for the documents
+detached before it, so that an aggregate is computed only once.
+"""
+
+from itertools import chain
+
+from molecule.definition.process.model import StepNode
+from molecule.engine.flow.missing_documents import mark_missing
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.instructions import StepNote
+from molecule.engine.state.document_lists import DocumentList, ancestor, lineage, reinsert
+from molecule.engine.state.frames import (
+    NO_DOCUMENT,
+    Block,
+    Branches,
+    Foreach,
+    Paths,
+    Repeat,
+    Scope,
+    Sequence,
+    Try,
+    root_of,
+    walk,
+)
+from molecule.engine.state.run_state import Run
+from molecule.engine.state.stream_frame import Streamed
+from molecule.model.document import Document
+from molecule.model.errors import BrokenInvariant
+from molecule.model.naming.ids import DocumentId
+
+
+def detach(sequence: Sequence, document: Document) -> Sequence:
+    """Return a copy of `sequence` and its enclosing frames that holds only `document`.
+
+    The document continues there without the others: through the rest of these steps, then through
+    the steps after each enclosing block.
+    """
+    copy = _copy_with_only(sequence, document)
+    block = sequence.parent
+    if block is None:
+        return copy
+    if not isinstance(block, Scope):
+        raise BrokenInvariant("a document inside verify or undo cannot be detached")
+    start = ancestor(block.inputs, document)
+    above = detach(block.sequence, start)
+    if not copy.first:
+        # Other documents of this list continue elsewhere.
+        mark_missing(above, is_wanted=not copy.is_incomplete)
+    alone = DocumentList([start])
+    inner: Scope
+    match block:
+        case Foreach():
+            copy.name = "0"
+            inner = Foreach(above, block.node, alone, 1, 1, block.scope, 1, active={0: copy})
+            inner.started_at_ms = block.started_at_ms
+        case Try():
+            inner = Try(above, block.node, alone, block.scope, block.stage, inner=copy)
+            inner.failure = block.failure
+            inner.started_at_ms = block.started_at_ms
+            inner.caught = _entry_for(block.caught, start)
+            inner.uncaught = _entry_for(block.uncaught, start)
+            # In `finally`, the body's output for this document moves to the detached branch too.
+            own = [item for item in block.outputs if start.id in lineage(item.id)]
+            if own:
+                inner.outputs = DocumentList(own)
+                moved = {item.id for item in own}
+                block.outputs = DocumentList(i for i in block.outputs if i.id not in moved)
+        case Repeat():
+            inner = Repeat(above, block.node, alone, block.scope, block.round, inner=copy)
+            inner.parents, inner.started_at_ms = block.parents, block.started_at_ms
+        case Streamed():
+            inner = Streamed(above, block.node, alone, block.scope, is_last=True, told=1)
+            inner.inner, inner.parents = copy, block.parents
+            inner.started_at_ms = block.started_at_ms
+        case Paths():
+            inner = Paths(above, block.node, alone, {}, block.scope, inner=copy)
+        case Branches():
+            inner = Branches(above, block.node, alone, block.scope, list(block.waiting))
+            inner.active[sequence.name] = copy
+            inner.parents = block.parents
+            inner.started_at_ms = block.started_at_ms
+    inner.is_copy = True
+    block.detached.add(start.id)
+    above.inner = inner
+    copy.parent = inner
+    return copy
+
+
+def _entry_for(failed: DocumentList, document: Document) -> DocumentList:
+    entry = failed.find(document.id)
+    return DocumentList([entry] if entry is not None else ())
+
+
+def _copy_with_only(sequence: Sequence, document: Document) -> Sequence:
+    first = NO_DOCUMENT
+    if sequence.first and len(sequence.documents) == 1:
+        first = sequence.first if sequence.first in lineage(document.id) else document.id
+    return Sequence(
+        sequence.steps,
+        DocumentList([document]),
+        name=sequence.name,
+        index=sequence.index,
+        error=sequence.error,
+        dropped=sequence.dropped,
+        first=first,
+        is_incomplete=sequence.is_incomplete or len(sequence.documents) > 1,
+    )
+
+
+def record_block_in_timeline(
+    run: Run, block: Scope, output_count: int, failure: Failure | None = None
+) -> None:
+    """Add the timeline entry of a finished block; each detached copy gets its own entry.
+
+    A step that chooses paths has already written its entry when it chose them.
+    """
+    if isinstance(block, Paths):
+        return
+    detail = f"rounds: {block.round}" if isinstance(block, Repeat) else ""
+    if isinstance(block, Try) and block.caught:
+        detail = f"failed individually: {len(block.caught)}"
+    started_at_ms = block.started_at_ms or run.now_ms
+    inputs = sum(item.id not in block.detached for item in block.inputs)
+    passing = len(block.sequence.documents) - len(block.inputs)
+    note = StepNote(
+        block.node.path,
+        block.node.type,
+        started_at_ms,
+        max(0, run.now_ms - started_at_ms) * 1_000,
+        inputs,
+        max(0, output_count - passing),
+        error=failure.message if failure else "",
+        error_code=failure.code if failure else "",
+        detail=detail,
+    )
+    run.record_in_timeline(block.sequence, block.node, note)
+
+
+def sibling_frames(run: Run, block: Scope) -> list[Scope]:
+    """Return the frames of the same scope under other roots, excluding dropped ones."""
+    own = root_of(block.sequence)
+    return [
+        part.inner
+        for root in run.roots
+        if root is not own
+        for part in walk(root)
+        if isinstance(part.inner, Scope) and part.inner.scope == block.scope and not part.dropped
+    ]
+
+
+def copies_of(run: Run, block: Scope, document: DocumentId) -> list[Scope]:
+    """Return the detached copies of the block that are processing this input."""
+    return [
+        frame
+        for frame in sibling_frames(run, block)
+        if frame.is_copy and any(item.id == document for item in frame.inputs)
+    ]
+
+
+def rejoin_all(run: Run, block: Scope) -> None:
+    """Drop the detached branches of a failed block's inputs.
+
+    These documents failed with the rest. The outcome of their effects must still be determined, but
+    they continue from this block, not on their detached branches.
+    """
+    for document in block.inputs:
+        rejoin(run, block, document)
+
+
+def rejoin(run: Run, block: Scope, document: Document) -> None:
+    """Drop an input's detached branches, so that the input continues from this block."""
+    copies = copies_of(run, block, document.id)
+    if not copies:
+        return
+    for copy in copies:
+        return_outputs(copy, block)
+    run.drop([root_of(copy.sequence) for copy in copies])
+    above: Block | None = block
+    while isinstance(above, Scope):
+        start = ancestor(above.inputs, document)
+        if not copies_of(run, above, start.id):
+            above.detached.discard(start.id)
+        above = above.sequence.parent
+
+
+def return_outputs(ours: Block | None, theirs: Block | None) -> None:
+    """Move back the output that a `try` in its `finally` had transferred to a detached branch."""
+    while isinstance(ours, Scope) and isinstance(theirs, Scope):
+        if isinstance(ours, Try) and isinstance(theirs, Try) and ours.outputs:
+            inputs = theirs.inputs.items
+            theirs.outputs = DocumentList(reinsert(inputs, theirs.outputs.items, ours.outputs))
+            ours.outputs = DocumentList()
+        ours, theirs = ours.sequence.parent, theirs.sequence.parent
+
+
+def must_wait_for_detached(run: Run, sequence: Sequence) -> bool:
+    """Return True if the next step takes the whole list and must wait for detached documents.
+
+    The last branch to arrive merges all documents into one list, which then continues.
+    """
+    if len(run.roots) == 1 or sequence.parent is not None:
+        return False
+    if not _takes_whole_list(sequence.steps[sequence.index]):
+        return False
+    others = [root for root in run.roots if root is not sequence and _is_active(root)]
+    if any(root.index < sequence.index for root in others):
+        return True
+    here = [one for one in others if one.index == sequence.index and one.inner is None]
+    first, *more = (root for root in run.roots if root is sequence or root in here)
+    if more:
+        alone = chain.from_iterable(root.documents for root in more)
+        first.documents = DocumentList(reinsert(run.inputs, first.documents.items, alone))
+        run.drop(more)
+    if first is not sequence and first not in run.deferred_roots:
+        run.ready.append(first)
+    return first is not sequence
+
+
+def wake_waiting_roots(run: Run, ended: Sequence) -> None:
+    """Wake the roots that may have been waiting for the root that just ended.
+
+    Detached branches of earlier attempts check for themselves when they resume. If they were
+    started earlier, they would be resumed in the middle of an effect and send it twice.
+    """
+    if len(run.roots) == 1:
+        return
+    rest = [root for root in run.roots if root is not ended and _is_active(root)]
+    waiting = [root for root in rest if root.inner is None and root not in run.deferred_roots]
+    if waiting:
+        # The other roots are either at the same step and merge with this one, or wait for it.
+        run.ready.append(min(waiting, key=lambda root: root.index))
+
+
+def _is_active(root: Sequence) -> bool:
+    if root.dropped or root.index >= len(root.steps):
+        return False
+    return root.inner is not None or bool(root.documents)
+
+
+def _takes_whole_list(step: StepNode) -> bool:
+    """Return True if the step, or one nested in it outside a `foreach`, takes the whole list."""
+    if step.spec.per == "list":
+        return step.kind != "operation" and not getattr(step.component, "sees_each", False)
+    inside = () if step.spec.per == "block:each" else chain(*step.paths.values())
+    return any(map(_takes_whole_list, inside))

@@ -1,0 +1,44 @@
+"""Apply `when_empty` when a sequence's document list becomes empty.
+
+A list counts as empty only if all its documents ended as the process intended. If one failed
+individually or is in doubt, "nothing was found" would be false, and no step acts on it.
+
+Invariant: the id of the placeholder document depends only on its location, so a repeat produces the
+same effect keys.
+"""
+
+from typing import Final
+
+from molecule.component.triggering import TRIGGER_PROPERTY
+from molecule.definition.process.model import StepNode, WhenEmpty
+from molecule.engine.flow import step_contexts
+from molecule.engine.state.document_lists import DocumentList
+from molecule.engine.state.frames import Sequence
+from molecule.engine.state.run_state import Run
+from molecule.model.document import Document
+from molecule.model.naming.ids import DocumentId
+
+_HANDLES_EMPTY: Final = (WhenEmpty.RUN, WhenEmpty.FAIL)
+
+
+def apply_when_empty(run: Run, sequence: Sequence) -> None:
+    """Skip to the next step that handles empty input, if any, and give it a placeholder."""
+    for place in range(sequence.index, len(sequence.steps) if sequence.first else 0):
+        node = sequence.steps[place]
+        if node.when_empty not in _HANDLES_EMPTY:
+            continue
+        document = _placeholder(run, sequence, node)
+        if step_contexts.should_run(run, sequence, node, document) is not False:
+            sequence.index, sequence.documents = place, DocumentList([document])
+            return
+
+
+def _placeholder(run: Run, sequence: Sequence, node: StepNode) -> Document:
+    """Create the placeholder as a descendant of the list's first document.
+
+    This lets `$parent` and the enclosing blocks attribute it to an input.
+    """
+    trigger = run.inputs[0].properties.get(TRIGGER_PROPERTY) if run.inputs else None
+    properties = {} if trigger is None else {TRIGGER_PROPERTY: trigger}
+    name = f"{sequence.first}.{step_contexts.empty_id_suffix(node)}"
+    return Document(DocumentId(name), {}, properties=properties)

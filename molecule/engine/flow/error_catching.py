@@ -1,0 +1,219 @@
+"""Decide which block catches a failure, and whether for all documents or only the failed one.
+
+A `try` with `each: true` sends a failed document to its catch individually, after the body has
+finished with the other documents.
+
+Invariant: each input document is either output once or ends as its failure dictates. If a document
+combined from several inputs fails, all of them fail, because the error cannot be attributed to one.
+"""
+
+from collections.abc import Iterator
+from functools import partial
+from itertools import chain
+from operator import is_
+
+from molecule.definition.process.model import OnError, StepNode
+from molecule.engine.flow import compensation, detached_branches
+from molecule.engine.flow.missing_documents import mark_missing
+from molecule.engine.flow.step_contexts import EMPTY
+from molecule.engine.protocol import failures
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.state.document_lists import DocumentList
+from molecule.engine.state.frames import (
+    BODY,
+    CATCH,
+    FINALLY,
+    Branches,
+    Foreach,
+    Scope,
+    Sequence,
+    Try,
+)
+from molecule.engine.state.run_state import Run
+from molecule.engine.state.stream_frame import Streamed
+from molecule.model.document import Document
+
+
+def stops_failure(block: Scope, failure: Failure) -> bool:
+    """Return True if a failure inside this block stops propagating at it."""
+    if isinstance(block, Streamed):
+        return False  # its step is `split`, and the failed step comes after that
+    if block.node.on_error is not OnError.FAIL or compensation.may_compensate(block):
+        return True
+    if not isinstance(block, Try) or block.stage == FINALLY:
+        return False
+    return catch_for(block, failure) is not None or FINALLY in block.node.paths
+
+
+def catch_for(block: Try, failure: Failure) -> str | None:
+    """Return the name of the catch path for this failure, or None.
+
+    A failure inside a catch is not caught by the same `try`.
+    """
+    if block.stage != BODY:
+        return None
+    path: str | None = block.node.component.catch_for(failure.error_class, failure.code)
+    return path
+
+
+def tolerates(block: Branches, name: str) -> bool:
+    """Return True if enough paths can still succeed although path `name` failed."""
+    if block.is_copy or name in block.failed:
+        return False
+    left = len(block.ended) + len(block.active) + len(block.waiting)
+    lost = sum(failed in block.active for failed in block.failed) + 1
+    return left - lost >= int(block.node.component.wanted)
+
+
+def catches_per_document(block: Scope) -> bool:
+    """Return True for a `try` with `each: true` that is not in its `finally` stage."""
+    if not isinstance(block, Try) or block.stage == FINALLY:
+        return False
+    return bool(getattr(block.node.component, "each", False))
+
+
+def catch_document(run: Run, sequence: Sequence, document: Document, failure: Failure) -> bool:
+    """Divert one failed document to a catch; return False if the whole step must fail."""
+    block = _per_document_catcher(sequence, document, failure)
+    own = block.inputs.find_ancestor(document.id) if block is not None else None
+    if block is None or own is None:
+        return False
+    _record_failure(run, block, own, failure)
+    mark_missing(sequence, comes_back=partial(is_, block))
+    between = sequence.parent
+    while isinstance(between, Scope) and between is not block:
+        start = between.inputs.find_ancestor(document.id)
+        if start is not None:
+            between.lost.add(start.id)  # so that none of its other paths outputs the document
+        between = between.sequence.parent
+    return True
+
+
+def catch_all(run: Run, block: Try, failure: Failure) -> None:
+    """Record the failure for every document that remains in the block's current stage."""
+    for document in block.inputs:
+        entry = block.caught.find(document.id)
+        if block.stage == BODY or (entry is not None and _catch_of(block, entry) == block.stage):
+            _record_failure(run, block, document, failure)
+
+
+def remove_failed(sequence: Sequence) -> None:
+    """Remove documents whose input has meanwhile failed elsewhere in an enclosing `try`."""
+    for block in _enclosing_blocks(sequence):
+        gone = _failed_inputs(block)
+        if gone is None:
+            continue
+        kept = [
+            document for document in sequence.documents if gone.find_ancestor(document.id) is None
+        ]
+        if len(kept) < len(sequence.documents):
+            sequence.documents = DocumentList(kept)
+            mark_missing(sequence, comes_back=partial(is_, block))
+
+
+def has_failed_input(sequence: Sequence, document: Document) -> bool:
+    """Return True if the document's input has failed in an enclosing `try`."""
+    failed_lists = (_failed_inputs(block) for block in _enclosing_blocks(sequence))
+    return any(
+        gone is not None and gone.find_ancestor(document.id) is not None for gone in failed_lists
+    )
+
+
+def next_catch(block: Try, remaining: DocumentList) -> tuple[str, DocumentList] | None:
+    """Return the next catch that has documents, with those of `remaining` that it handles."""
+    if not block.caught:
+        return None
+    names = [name for name in block.node.paths if name.startswith(CATCH)]
+    later_names = names[names.index(block.stage) + 1 :] if block.stage in names else names
+    by_name: dict[str | None, DocumentList] = {}
+    for document in remaining:
+        entry = block.caught.find(document.id)
+        if entry is not None:
+            by_name.setdefault(_catch_of(block, entry), DocumentList()).append(document)
+    return next(((name, by_name[name]) for name in later_names if name in by_name), None)
+
+
+def _record_failure(run: Run, block: Try, document: Document, failure: Failure) -> None:
+    """Record that an input failed, and rejoin any of its detached descendants."""
+    detached_branches.rejoin(run, block, document)
+    entry = Document(document.id, failure.to_dict())
+    if block.stage == BODY and block.caught.find(document.id) is None:
+        block.caught.append(entry)
+        if _catch_of(block, entry) is not None:
+            return
+    elif block.stage == BODY:
+        return
+    if block.uncaught.find(document.id) is None:
+        block.uncaught.append(entry)
+
+
+def _catch_of(block: Try, entry: Document) -> str | None:
+    failure = failures.from_dict(entry.value)
+    path: str | None = block.node.component.catch_for(failure.error_class, failure.code)
+    return path
+
+
+def _enclosing_blocks(sequence: Sequence) -> Iterator[Scope]:
+    """Yield the enclosing blocks, innermost first, stopping at a `verify` or `undo`."""
+    block = sequence.parent
+    while isinstance(block, Scope):
+        yield block
+        block = block.sequence.parent
+
+
+def _failed_inputs(block: Scope) -> DocumentList | None:
+    """Return the inputs of a `try` that have failed in its current stage, or None."""
+    if not isinstance(block, Try) or not block.caught or block.stage == FINALLY:
+        return None
+    return block.caught if block.stage == BODY else block.uncaught
+
+
+def _per_document_catcher(sequence: Sequence, document: Document, failure: Failure) -> Try | None:
+    """Return the `try` that handles this document individually; None if its whole step fails."""
+    has_single_origin = f".{EMPTY}:" not in document.id
+    step = sequence.steps[sequence.index]
+    has_single_origin = has_single_origin and not (
+        step.kind == "operation" and _combines_documents(step)
+    )
+    child = sequence
+    for block in _enclosing_blocks(sequence):
+        has_single_origin = has_single_origin and not any(
+            map(_combines_documents, child.steps[: child.index])
+        )
+        if isinstance(block, Branches):
+            if tolerates(block, child.name):
+                return None
+            has_single_origin = has_single_origin and not any(
+                map(_combines_documents, chain(*block.node.paths.values()))
+            )
+        if isinstance(block, Try) and catches_per_document(block):
+            return (
+                block
+                if has_single_origin and _can_fail_individually(block, document, failure)
+                else None
+            )
+        if stops_failure(block, failure):
+            return None
+        has_single_origin = has_single_origin or (isinstance(block, Foreach) and block.size == 1)
+        child = block.sequence
+    return None
+
+
+def _can_fail_individually(block: Try, document: Document, failure: Failure) -> bool:
+    """Return True if the single failure is handled and other documents can continue."""
+    if stops_failure(block, failure) and block.stage == BODY:
+        others = len(block.inputs) - len(block.lost) - len(block.caught)
+        if others <= 1:
+            return False  # nothing more needs to start inside the body
+    if catch_for(block, failure) is not None or block.node.on_error is not OnError.FAIL:
+        return True
+    return _per_document_catcher(block.sequence, document, failure) is not None
+
+
+def _combines_documents(step: StepNode) -> bool:
+    """Return True if a step may combine several input documents into one."""
+    if step.spec.per == "block:each" and step.component.size == 1:
+        return False
+    if step.spec.per == "list":
+        return not step.spec.keeps
+    return any(map(_combines_documents, chain(*step.paths.values())))

@@ -1,0 +1,27 @@
+"""Track lists that lack a document because it failed, was detached, or was ended on purpose.
+
+Invariant: no step treats such a list as empty (`empty_lists.py`). No step treats it as complete
+either, unless every missing document ended as the process intended (`whole_lists.py`).
+"""
+
+from collections.abc import Callable
+
+from molecule.engine.state.frames import NO_DOCUMENT, Scope, Sequence
+
+
+def mark_missing(
+    sequence: Sequence,
+    comes_back: Callable[[Scope], bool] = lambda _block: False,
+    *,
+    is_wanted: bool = False,
+) -> None:
+    """Mark this list and the enclosing ones as lacking a document, up to where it `comes_back`.
+
+    `is_wanted` means that the process ended the document on purpose.
+    """
+    at: Sequence | None = sequence
+    while at is not None:
+        at.first = NO_DOCUMENT
+        at.is_incomplete = at.is_incomplete or not is_wanted
+        block = at.parent
+        at = block.sequence if isinstance(block, Scope) and not comes_back(block) else None

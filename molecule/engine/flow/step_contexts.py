@@ -1,0 +1,221 @@
+"""Build the context in which a step runs, and evaluate `when` conditions and effect keys.
+
+Invariant: every value is derived from the position and the execution's facts, so a repeated step
+sees the same values.
+"""
+
+from collections.abc import Iterable
+from typing import Any, Final
+
+from molecule.component.contract import StepContext
+from molecule.component.triggering import TRIGGER_PROPERTY
+from molecule.definition.process.model import StepNode, WhenEmpty
+from molecule.definition.process.subprocess_calls import PROCESS, RETURNS
+from molecule.engine.protocol import failures
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.state.document_lists import DocumentList, lineage
+from molecule.engine.state.frames import (
+    CATCH,
+    FINALLY,
+    Compensation,
+    Paths,
+    Repeat,
+    Sequence,
+    Try,
+    enclosing_compensation,
+    enclosing_parents,
+    enclosing_repeats,
+)
+from molecule.engine.state.run_state import Run
+from molecule.expression.names import NOT_KEPT, NULL, Names
+from molecule.model.document import Document
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import StepError
+from molecule.model.naming.ids import DocumentId, EffectKey
+
+ERROR_PROPERTY: Final = "error"
+"""The document property that holds the failure a document continued with."""
+EMPTY: Final = "empty"
+"""The error code of `when_empty: fail`."""
+
+
+class NameResolver:
+    """Resolves expression variables for the documents at one step, caching what they share."""
+
+    def __init__(self, run: Run, sequence: Sequence) -> None:
+        compensation = enclosing_compensation(sequence)
+        rounds = iterations_at(run, sequence)
+        self._facts, self._is_redrive = run.facts, run.is_redrive
+        self._execution = run.bound_execution
+        if rounds:
+            self._execution = {**run.bound_execution, "round": rounds[-1]}
+        self._environment = run.bound_environment
+        self._caught = caught_at(sequence)
+        self._result: object = None
+        self._original_parents: dict[str, Document | None] = {}
+        """The original `$parent` of the effect being compensated, if other documents with the same
+        id were also split.
+        """
+        if compensation is not None:
+            if "parent" in compensation.current.value:
+                parent_id = compensation.current.id.rpartition(".")[0]
+                self._original_parents[parent_id] = run.parents.get(
+                    compensation.current.value["parent"]
+                )
+            answer = compensation.current.value["result"]
+            self._result = NULL if answer is None else answer
+        parents = (*enclosing_parents(sequence), run.parents)
+        # The effect being compensated happened before any document was split a second time.
+        self._parents = [
+            registry.first if compensation is not None else registry.get
+            for registry in parents
+            if registry.listed
+        ]
+        self._last: Names | None = None
+        self._parent_id = ""
+        """The parent id of the last document; `_parent_value` caches the matching `$parent`."""
+        self._parent_value: object = None
+
+    def names(self, document: Document | None) -> Names:
+        """Return the variables that expressions see for a document, or for a whole list if None."""
+        trigger = document.properties.get(TRIGGER_PROPERTY) if document is not None else None
+        parent = self._parent(document) if document is not None else None
+        error = self._error(document)
+        last = self._last
+        is_last = last is not None and last.trigger is trigger and last.parent is parent
+        if last is not None and is_last and last.error is error:
+            return last  # the usual case for documents split from one parent
+        self._last = resolved = Names(
+            trigger=trigger,
+            execution=self._execution,
+            environment=self._environment,
+            parent=parent,
+            error=error,
+            result=self._result,
+            now_ms=self._facts.submitted_at_ms,
+            seed=self._facts.seed,
+        )
+        return resolved
+
+    def _error(self, document: Document | None) -> object:
+        caught = self._caught
+        if isinstance(caught, DocumentList):
+            entry = caught.find_ancestor(document.id) if document is not None else None
+            caught = entry.value if entry is not None else None
+        return caught if caught is not None else _error_of(document)
+
+    def _parent(self, document: Document) -> object:
+        above = document.id.rpartition(".")[0]
+        if not above:
+            return None
+        if above != self._parent_id:
+            self._parent_id, self._parent_value = above, self._value_of(DocumentId(above))
+        return self._parent_value
+
+    def _value_of(self, above: DocumentId) -> object:
+        if (original := self._original_parents.get(above)) is not None:
+            return original.value
+        for name in lineage(above) if self._parents else ():
+            for lookup in self._parents:
+                parent = lookup(name)
+                if parent is not None:
+                    return parent.value
+        # A dead letter is stored without the document it was split from.
+        return NOT_KEPT if self._is_redrive else None
+
+
+def names(run: Run, sequence: Sequence, document: Document | None) -> Names:
+    """Return the variables that expressions see for a document, or for a whole list if None."""
+    return NameResolver(run, sequence).names(document)
+
+
+def for_documents(
+    run: Run, sequence: Sequence, node: StepNode, documents: Iterable[Document]
+) -> tuple[StepContext, ...]:
+    """Return the step context of each document."""
+    resolver, path, tables = NameResolver(run, sequence), node.path, run.process.tables
+    return tuple(StepContext(path, resolver.names(document), tables) for document in documents)
+
+
+def should_run(run: Run, sequence: Sequence, node: StepNode, document: Document) -> bool | Failure:
+    """Evaluate the step's `when` and `when_empty`; False means the document bypasses the step."""
+    if node.when is None and node.when_empty is not WhenEmpty.FAIL:
+        return True
+    try:
+        holds = node.when is None or node.when.is_true(document, names(run, sequence, document))
+    except StepError as error:
+        return failures.from_error(error).at(node.path)
+    if holds and node.when_empty is WhenEmpty.FAIL and document.id.endswith(empty_id_suffix(node)):
+        message = "no document reached this step (when_empty: fail)"
+        return Failure(ErrorClass.DATA, EMPTY, message, node.path)
+    return holds
+
+
+def empty_id_suffix(node: StepNode) -> str:
+    """Return the unique id suffix of the placeholder document for a step's empty input."""
+    return f"{EMPTY}:{node.path.replace('/', ':')}"
+
+
+def effect_key(
+    run: Run, sequence: Sequence, node: StepNode, document: Document
+) -> EffectKey | Failure:
+    """Return the effect key, which is the same on every attempt, retry and redrive.
+
+    A step's `effect_key` expression replaces the generated key.
+    """
+    if node.effect_key is None:
+        rounds = "".join(f"~{number}" for number in iterations_at(run, sequence))
+        return EffectKey(f"{run.facts.origin}/{node.path}/{document.id}{rounds}")
+    try:
+        return EffectKey(node.effect_key.text(document, names(run, sequence, document)))
+    except StepError as error:
+        return failures.from_error(error).at(node.path)
+
+
+def iterations_at(run: Run, sequence: Sequence) -> list[int]:
+    """Return the iteration number of each enclosing `repeat`, innermost last."""
+    return [
+        *run.parent_context.rounds,
+        *_iterations(enclosing_repeats(sequence), enclosing_compensation(sequence)),
+    ]
+
+
+def caught_at(sequence: Sequence) -> dict[str, Any] | DocumentList | None:
+    """Return the failure that the nearest enclosing catch handles, within the same process.
+
+    The result is a list if each document has its own failure.
+    """
+    at: Sequence | None = sequence
+    while at is not None:
+        block = at.parent
+        if at.error is not None:
+            return at.error.to_dict()
+        if isinstance(block, Paths) and at.name in block.node.spec.closed_paths:
+            return None  # in a `rejected` path the document itself carries the reason
+        if isinstance(block, Try):
+            if block.stage in {PROCESS, RETURNS}:
+                return None
+            failed = block.uncaught if block.stage == FINALLY else block.caught
+            if failed and (block.stage == FINALLY or block.stage.startswith(CATCH)):
+                return failed
+        at = block.sequence if block is not None else None
+    return None
+
+
+def _error_of(document: Document | None) -> object:
+    """Return the error that `validate` or `on_error: continue` attached to the document."""
+    error = document.properties.get(ERROR_PROPERTY) if document is not None else None
+    return (
+        error if isinstance(error, dict) and error.keys() >= {"class", "code", "message"} else None
+    )
+
+
+def _iterations(around: list[Repeat], undone: Compensation | None) -> list[int]:
+    """Return the iteration number of each enclosing `repeat`, innermost last.
+
+    A compensation belongs to the iterations in which its effect happened, even after they have
+    ended.
+    """
+    if undone is not None:
+        return list(undone.current.value["rounds"])
+    return [block.round for block in reversed(around)]

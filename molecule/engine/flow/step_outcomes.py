@@ -1,0 +1,126 @@
+"""Apply a step's `output` and `on_error` settings to a document.
+
+Both settings mean the same for every step type, and are implemented only here.
+"""
+
+from collections.abc import Sequence as SequenceOf
+from dataclasses import replace
+from typing import Any
+
+from molecule.definition.process.model import OnError, OutputMode, StepNode, WhenEmpty
+from molecule.engine.flow import error_catching
+from molecule.engine.flow.missing_documents import mark_missing
+from molecule.engine.flow.step_contexts import EMPTY, ERROR_PROPERTY
+from molecule.engine.protocol.failures import MAY_NOT_RECUR, Failure
+from molecule.engine.state.frames import Scope, Sequence
+from molecule.engine.state.run_state import Run
+from molecule.model.document import Document, Stored
+from molecule.model.effect import ErrorClass
+
+OUTPUT_ERROR_CODE = "output"
+"""The error code of a step that succeeded but whose result cannot be stored in the document."""
+
+
+def with_values(
+    run: Run, sequence: Sequence, document: Document, values: SequenceOf[Any] | None
+) -> list[Document] | Failure:
+    """Return the documents that continue after an operation replied with `values`.
+
+    None means that the effect happened but its reply is unknown, which must not end the document.
+    An empty sequence is a real reply, and may leave nothing to continue.
+    """
+    node = sequence.steps[sequence.index]
+    if values is None:
+        into = node.output.mode is OutputMode.INTO
+        return _store_into(node, document, None) if into else [document]
+    reads = node.component.default_output == "replace" if node.kind == "operation" else False
+    if reads and not values and node.when_empty is WhenEmpty.FAIL:
+        return Failure(
+            ErrorClass.DATA, EMPTY, "the step found nothing (when_empty: fail)", node.path
+        )
+    match node.output.mode:
+        case OutputMode.KEEP:
+            return [document]
+        case OutputMode.INTO:
+            result = values[0] if len(values) == 1 else list(values) or None
+            return _store_into(node, document, result)
+        case OutputMode.REPLACE:
+            if not values and node.when_empty is WhenEmpty.HAND_ON:
+                return [document]
+            # otherwise each result would carry the whole list as its parent
+            if node.spec.per != "list":
+                run.register_parent(sequence, document)
+            return [document.child(place, value) for place, value in enumerate(values)]
+
+
+def with_documents(
+    node: StepNode, document: Document, emitted: list[Document]
+) -> list[Document] | Failure:
+    """Return the documents that continue after a local step emitted `emitted` for one document."""
+    match node.output.mode:
+        case OutputMode.KEEP:
+            return [document]
+        case OutputMode.INTO:
+            values = [item.value for item in emitted]
+            return _store_into(node, document, values[0] if len(values) == 1 else values or None)
+        case OutputMode.REPLACE:
+            if len({item.id for item in emitted}) == len(emitted):
+                return emitted
+            # Documents with the same id would share their effect keys.
+            return [
+                replace(item, id=document.child(place, None).id)
+                for place, item in enumerate(emitted)
+            ]
+
+
+def apply_on_error(
+    run: Run, sequence: Sequence, node: StepNode, document: Document, failure: Failure
+) -> list[Document] | None:
+    """Apply `on_error`; return the documents that continue, or None if the whole step fails."""
+    failure = failure.at(node.path)
+    if failure.error_class in MAY_NOT_RECUR:
+        run.progress.results += 1  # must be committed before any effect that depends on it
+    match node.on_error:
+        case OnError.FAIL:
+            if error_catching.catch_document(run, sequence, document, failure):
+                return []
+            run.fail_step(sequence, failure)
+            return None
+        case OnError.FAIL_DOCUMENT | OnError.DEAD_LETTER:
+            counts = node.on_error is OnError.FAIL_DOCUMENT
+            run.dead_letter(document, failure, stood_at=node.path, counts=counts)
+            mark_lost(sequence, document)
+            return []
+        case OnError.CONTINUE:
+            properties = {**document.properties, ERROR_PROPERTY: failure.to_dict()}
+            return [replace(document, properties=properties)]
+        case OnError.DROP:
+            mark_lost(sequence, document, is_wanted=True)
+            return []
+
+
+def mark_lost(sequence: Sequence, document: Document, *, is_wanted: bool = False) -> None:
+    """Record that a document ended here, so that no enclosing block outputs it from another path.
+
+    `is_wanted` means that the process ended the document on purpose.
+    """
+    mark_missing(sequence, is_wanted=is_wanted)
+    block = sequence.parent
+    while isinstance(block, Scope):
+        if block.inputs.find(document.id) is not None:
+            block.lost.add(document.id)
+        block = block.sequence.parent
+
+
+def _store_into(node: StepNode, document: Document, result: Any) -> list[Document] | Failure:
+    name = node.output.into
+    if isinstance(result, Stored):
+        message = (
+            f"output into {name}: stored bytes can only be a whole document, not a field of one"
+        )
+        return Failure(ErrorClass.DATA, OUTPUT_ERROR_CODE, message, node.path)
+    fields = document.fields
+    if fields is None:
+        message = f"output into {name} requires an object, but the document is not one"
+        return Failure(ErrorClass.DATA, OUTPUT_ERROR_CODE, message, node.path)
+    return [document.with_value({**fields, name: result})]

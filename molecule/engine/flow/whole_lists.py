@@ -1,0 +1,40 @@
+"""Combine the documents for an operation that takes the whole list as one input (`diff`).
+
+Invariant: repeating the join, as a later owner does, leaves an already joined list unchanged. A
+list with a failed or detached document is rejected, because that document would count as removed.
+"""
+
+from typing import Final
+
+from molecule.component import document_lists
+from molecule.definition.process.model import StepNode
+from molecule.engine.flow import step_contexts
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.state.document_lists import DocumentList
+from molecule.engine.state.frames import Sequence
+from molecule.model.document import Document
+from molecule.model.effect import ErrorClass
+from molecule.model.naming.ids import DocumentId
+
+_ALL: Final = "all"
+INCOMPLETE: Final = "incomplete"
+"""The error code of an incomplete list."""
+
+
+def join(sequence: Sequence, node: StepNode) -> Failure | None:
+    """Replace the sequence's documents with one list document; fail if the list is incomplete.
+
+    The `when_empty` placeholder becomes an empty list.
+    """
+    documents = sequence.documents
+    first, end = documents[0], f".{_ALL}:{node.path.replace('/', ':')}"
+    if len(documents) == 1 and first.id.endswith(end):
+        return None
+    if sequence.is_incomplete:
+        message = "a document of the list failed or is in doubt, and would wrongly count as removed"
+        return Failure(ErrorClass.DATA, INCOMPLETE, message, node.path)
+    is_empty = first.id.endswith(step_contexts.empty_id_suffix(node))
+    value = [] if is_empty else document_lists.pack_documents(documents)
+    name = DocumentId(f"{first.id}{end}")
+    sequence.documents = DocumentList([Document(name, value, properties=first.properties)])
+    return None

@@ -1,0 +1,1 @@
+"""Steps that send requests or wait: effects, retries, signals and child executions."""

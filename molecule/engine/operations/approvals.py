@@ -1,0 +1,64 @@
+"""Validate approval questions, name their signals, and turn decisions into values.
+
+The waiting itself is handled by `waits.py`.
+
+Invariant: an approval's id is derived from the execution, the step and the document, so every
+attempt asks for the same approval.
+"""
+
+import hashlib
+from typing import Any, Final
+
+from molecule.component.approval_pause import Question
+from molecule.engine.flow import step_contexts
+from molecule.engine.protocol.events import StoredSignal
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.instructions import Awaited
+from molecule.engine.state.frames import Local
+from molecule.engine.state.pending_document import Pending
+from molecule.engine.state.run_state import Run
+from molecule.model import instants
+from molecule.model.document import Document
+from molecule.model.effect import ErrorClass
+from molecule.model.naming import approval_ids
+
+TIMEOUT_CODE = "approval_timeout"
+"""The error code of a document whose approval timed out."""
+DECIDED_BY_TIMEOUT: Final = "timeout"
+"""The value of a decision's `by` field when the approval timed out."""
+_SHOW_LIMIT: Final = "approval_show_bytes_max"
+_DIGITS: Final = 16
+
+
+def check_size(run: Run, frame: Local, question: Question) -> Failure | None:
+    """Return a failure if the question's `show` text exceeds the size limit, else None."""
+    allowed = run.limits.approval_show_bytes_max
+    size = len(question.show.encode())
+    if size <= allowed:
+        return None
+    message = f"show: {size} bytes exceed the limit of {allowed} ({_SHOW_LIMIT})"
+    return Failure(ErrorClass.LIMIT, _SHOW_LIMIT, message, frame.node.path)
+
+
+def decision_signal(run: Run, frame: Local, document: Document) -> Awaited:
+    """Return the signal that delivers the decision for this document."""
+    key = step_contexts.effect_key(run, frame.sequence, frame.node, document)
+    digest = hashlib.sha256(str(key).encode()).hexdigest()
+    return Awaited(approval_ids.signal_for_step(frame.node.path), digest[:_DIGITS])
+
+
+def decision_value(signal: StoredSignal) -> dict[str, Any]:
+    """Return the value that a document receives for a user's decision."""
+    fields = signal.value
+    return {
+        "choice": fields["choice"],
+        "by": fields["by"],
+        "at": instants.shown(signal.at_ms),
+        "comment": fields["comment"],
+    }
+
+
+def timeout_decision_value(question: Question, pending: Pending) -> dict[str, Any]:
+    """Return the value that a document receives when the approval times out."""
+    at = instants.shown(pending.due_ms)
+    return {"choice": question.on_timeout, "by": DECIDED_BY_TIMEOUT, "at": at, "comment": ""}

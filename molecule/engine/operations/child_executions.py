@@ -1,0 +1,195 @@
+"""Run the iterations of a distributed `foreach` as child executions (parts) on any node.
+
+A child runs only the `foreach`, with the documents of its iteration, and reports its result to the
+waiting parent.
+
+Invariant: the steps inside see the same values, and effects have the same keys, as if the iteration
+had run in the parent. Nothing continues after a `foreach` while one of its children is running.
+"""
+
+from collections.abc import Iterator
+from collections.abc import Sequence as SequenceOf
+from itertools import islice
+from typing import Any, Final
+
+from molecule.component.dispatch_client import ExecutionStarted
+from molecule.definition.process.model import StepNode
+from molecule.engine.flow import early_return, step_contexts, step_outcomes
+from molecule.engine.flow.missing_documents import mark_missing
+from molecule.engine.operations import dispatch_results
+from molecule.engine.protocol import failures
+from molecule.engine.protocol.events import StoredSignal
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.instructions import Awaited
+from molecule.engine.state.document_lists import DocumentList, Parents, lineage
+from molecule.engine.state.frames import (
+    NO_DOCUMENT,
+    Effects,
+    Foreach,
+    Paused,
+    Sequence,
+    enclosing_parents,
+)
+from molecule.engine.state.pending_document import Pending
+from molecule.engine.state.run_state import ParentContext, Run
+from molecule.model.document import Document
+from molecule.model.effect import ErrorClass
+from molecule.model.naming import dispatch_signals as dispatched
+from molecule.model.naming.ids import DocumentId
+
+HEADER_ID: Final = DocumentId("part")
+"""The id of the header document that comes first in a child's input and in its result."""
+_READ_AT_ONCE_MAX: Final = 10_000
+
+
+def read_batch_size(run: Run, node: StepNode) -> int:
+    """Return the batch size, or its unit, in which a `foreach` reads a stored document."""
+    size: int = node.component.size
+    if not run.facts.spreads or not node.component.spread:
+        return size
+    rounds: int = min(node.component.at_once, _READ_AT_ONCE_MAX // size)
+    return size * rounds
+
+
+def iteration_sequence(run: Run, block: Foreach, item: DocumentList, name: str) -> Sequence:
+    """Return the parent's sequence for an iteration that runs as a child execution."""
+    sequence = block.sequence
+    caught = step_contexts.caught_at(sequence)
+    head = {
+        "documents": len(item),
+        "rounds": step_contexts.iterations_at(run, sequence),
+        "error": caught if isinstance(caught, dict) else None,
+        "letters": run.dead_letter_count,
+        "not_kept": run.is_redrive,
+    }
+    listed = [Document(HEADER_ID, head), *item, *_parents(run, sequence, item)]
+    whole = Document(item[0].id, [_to_dict(document) for document in listed])
+    return Sequence(block.steps, DocumentList([whole]), block, name)
+
+
+def unpack_input(run: Run, documents: SequenceOf[Document]) -> tuple[Document, ...]:
+    """In a child, load the context from the input header and return the iteration's documents."""
+    head, rest = documents[0].value, documents[1:]
+    error = failures.from_dict(head["error"]) if head["error"] else None
+    dead_letters = run.dead_letter_count = head["letters"]
+    run.parent_context = ParentContext(
+        tuple(head["rounds"]), error, dead_letters, is_redrive=head["not_kept"]
+    )
+    count = head["documents"]
+    run.parents = Parents(rest[count:])
+    return tuple(rest[:count])
+
+
+def pack_result(
+    run: Run, outputs: SequenceOf[Document], failure: Failure | None
+) -> tuple[Document, ...]:
+    """In a child, return the result documents for the parent, starting with the header."""
+    input_ids = {document.id for document in run.inputs}
+    parents = run.parents.listed if run.process.definition.reads_parent else ()
+    own = [parent for parent in parents if not input_ids.isdisjoint(lineage(parent.id))]
+    dead_letters = run.dead_letter_count - run.parent_context.dead_letters
+    head = {
+        "documents": len(outputs),
+        "returned": len(run.returned),
+        "lost": sorted(run.lost),
+        "missing": any(root.first == NO_DOCUMENT for root in run.roots),
+        # Not taken from the roots, because documents detached inside the child are returned with
+        # the others.
+        "lacks": dead_letters > 0,
+        "failed": run.documents_failed,
+        "letters": dead_letters,
+        "ended": run.has_ended,
+        "failure": failure.to_dict() if failure is not None else None,
+    }
+    return (Document(HEADER_ID, head), *outputs, *run.returned, *own)
+
+
+def on_child_started(run: Run, frame: Effects, reply: ExecutionStarted) -> None:
+    """Wait for a child that the cluster has accepted, even if the `foreach` has since failed."""
+    run.progress.results += 1
+    run.progress.effects = run.progress.results
+    run.confirm(frame.key, "sent")
+    sequence, awaited = frame.sequence, Awaited(dispatched.completion_signal(reply.execution))
+    paused = Paused(sequence, frame.node, {0: Pending(0, awaited)})
+    # The cluster now stores the child's documents, so the position no longer needs them.
+    sequence.documents = DocumentList([sequence.documents[0].with_value(None)])
+    sequence.inner = paused
+    wait(run, paused)
+
+
+def wait(run: Run, frame: Paused) -> None:
+    """Continue with the child's result, or keep waiting for it."""
+    (pending,) = frame.pending.values()
+    signal = run.take_signal(pending.awaited) if pending.awaited else None
+    if signal is None:
+        run.pause(frame, 0)
+        return
+    run.progress.results += 1
+    run.progress.effects = run.progress.results
+    sequence = frame.sequence
+    sequence.inner = None
+    outcome = _unpack_result(run, sequence, signal)
+    if sequence.dropped or run.is_closing:
+        return
+    if isinstance(outcome, Failure):
+        run.fail_step(sequence, outcome)
+    else:
+        run.complete(sequence, outcome)
+
+
+def _unpack_result(run: Run, sequence: Sequence, signal: StoredSignal) -> DocumentList | Failure:
+    """Return a child's output or failure, and account for its lost and failed documents."""
+    if not signal.result:
+        outcome = dispatch_results.result_of(signal)
+        message = "the result of a child execution was purged before it was read"
+        purged = Failure(ErrorClass.LIMIT, dispatch_results.PURGED, message)
+        return outcome if isinstance(outcome, Failure) else purged
+    header, rest = signal.result[0].value, list(signal.result[1:])
+    run.documents_failed += header["failed"]
+    run.count_dead_letters(header["letters"], sequence.steps[sequence.index].path)
+    is_wanted = not header.get("lacks", False)
+    if header["missing"]:
+        mark_missing(sequence, is_wanted=is_wanted)
+    for name in header["lost"]:
+        step_outcomes.mark_lost(sequence, Document(DocumentId(name), None), is_wanted=is_wanted)
+    outputs_end, returned_end = header["documents"], header["documents"] + header["returned"]
+    if header["returned"]:
+        early_return.return_documents(run, sequence, rest[outputs_end:returned_end])
+    if header["failure"]:
+        return failures.from_dict(header["failure"])
+    for parent in rest[returned_end:]:
+        run.register_parent(sequence, parent)
+    if header["ended"]:
+        run.close(None)
+    return DocumentList(rest[:outputs_end])
+
+
+def _parents(run: Run, sequence: Sequence, item: DocumentList) -> Iterator[Document]:
+    """Yield the `$parent` documents of an item, if any expression uses `$parent`."""
+    if not run.process.definition.reads_parent:
+        return
+    around = (*enclosing_parents(sequence), run.parents)
+    seen: set[DocumentId] = set()
+    for document in item:
+        above = islice(lineage(document.id), 1, None)
+        parent = next(
+            (
+                candidate
+                for name in above
+                for registry in around
+                if (candidate := registry.get(name))
+            ),
+            None,
+        )
+        if parent is not None and parent.id not in seen:
+            seen.add(parent.id)
+            yield parent
+
+
+def _to_dict(document: Document) -> dict[str, Any]:
+    return {
+        "id": document.id,
+        "value": document.value,
+        "media_type": document.media_type,
+        "properties": document.properties,
+    }

@@ -1,0 +1,54 @@
+"""Wait for the executions that a `dispatch` step started, and read their results.
+
+The executions are started one at a time like any effect (`effects.py`), then awaited together like
+signals (`waits.py`).
+
+Invariant: the mapping from documents to executions is in the position as soon as the reply is.
+"""
+
+from typing import Any, Final
+
+from molecule.engine.protocol.events import StoredSignal
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.instructions import Awaited
+from molecule.engine.state.document_lists import DocumentList, ancestor
+from molecule.engine.state.frames import Effects, Paused
+from molecule.engine.state.pending_document import Pending
+from molecule.model.effect import ErrorClass
+from molecule.model.naming import dispatch_signals
+from molecule.model.runtime.execution_states import ExecutionState
+
+PURGED: Final = "result_purged"
+_CLASSES: Final = {one.value: one for one in ErrorClass}
+
+
+def wait_for_executions(frame: Effects) -> Paused:
+    """Return a paused frame in which each document waits for the execution it started."""
+    documents = frame.sequence.documents
+    paused = Paused(frame.sequence, frame.node, started_at_ms=frame.started_at_ms)
+    paused.failed, paused.detail = frame.failed, frame.detail
+    places = {document.id: place for place, document in enumerate(documents)}
+    for document, place in places.items():
+        started = frame.started.get(document)
+        if started is None:
+            paused.outputs[place] = DocumentList()
+        else:
+            paused.pending[place] = Pending(0, Awaited(dispatch_signals.completion_signal(started)))
+    for output in frame.outputs:
+        paused.outputs[places[ancestor(documents, output).id]].append(output)
+    return paused
+
+
+def result_of(signal: StoredSignal) -> tuple[Any, ...] | Failure:
+    """Return the execution's result values, or a failure if it did not complete or was purged."""
+    summary = signal.value
+    name, state = summary["execution"], summary["state"]
+    if state != ExecutionState.COMPLETED:
+        code = summary.get("error_code") or state.lower()
+        why = summary.get("error") or summary.get("reason") or "see its timeline"
+        error_class = _CLASSES.get(code, ErrorClass.PERMANENT)
+        return Failure(error_class, code, f"the dispatched execution {name} is {state}: {why}")
+    if not signal.result and summary["result"] in ("kept", "purged"):
+        message = f"the result of the dispatched execution {name} was purged before it was read"
+        return Failure(ErrorClass.LIMIT, PURGED, message)
+    return tuple(document.value for document in signal.result)

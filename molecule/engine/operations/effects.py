@@ -1,0 +1,400 @@
+"""Run operations: prepare a request per document, commit what it needs, send it, handle the reply.
+
+When a request may be sent depends on its effect:
+
+* `pure`: after the results of earlier effects are committed.
+* `idempotent`: after every external result it may depend on is committed, so that a repeat sends
+  the same bytes. Up to `effects_per_checkpoint_max` documents are sent between two checkpoints.
+* `once`: after its own intent is committed, together with all of the above.
+
+Invariant: a `once` request is sent again only if it is known not to have happened.
+"""
+
+from dataclasses import replace
+
+from molecule.component.contract import Request
+from molecule.component.dispatch_client import ExecutionStarted
+from molecule.component.queue_clients import TakenItems
+from molecule.engine.flow import compensation, error_catching, step_contexts, step_outcomes
+from molecule.engine.operations import (
+    in_doubt,
+    operation_progress,
+    request_deadlines,
+    retries,
+    shared_effect_keys,
+    waits,
+)
+from molecule.engine.operations.in_doubt import EffectOutcome
+from molecule.engine.protocol.events import (
+    OpenIntent,
+    RequestFailed,
+    RequestHeld,
+    RequestPerformed,
+    RequestsPrepared,
+)
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.instructions import PerformRequest, PrepareRequests
+from molecule.engine.state.frames import Compensation, Effects, Prepared, Sequence, Stage
+from molecule.engine.state.run_state import Run
+from molecule.model.document import Document
+from molecule.model.effect import Effect, ErrorClass
+from molecule.model.runtime.execution_states import WaitReason
+
+
+def proceed(run: Run, frame: Effects) -> None:
+    """Continue with the next document, or complete the step if none is left."""
+    while True:
+        if frame.sequence.dropped or frame.next >= len(frame.sequence.documents):
+            break
+        if not frame.batch:
+            _prepare(run, frame)
+            if frame.stage is Stage.PREPARING:
+                return
+        item = frame.batch[0]
+        if error_catching.has_failed_input(frame.sequence, item.document):
+            operation_progress.finish_document(frame, [])
+        elif item.request is None:
+            operation_progress.finish_document(frame, [item.document])
+        elif isinstance(item.request, Failure):
+            if not _fail_document(run, frame, item.document, item.request):
+                return
+        else:
+            _start_request(run, frame, item.document, item.request)
+            return
+    if not frame.sequence.dropped:
+        operation_progress.complete(run, frame)
+
+
+def resume(run: Run, frame: Effects) -> None:
+    """Resume a restored operation with its in-flight effect, or with the next document."""
+    waits.recheck_gate(frame)
+    intent = run.open.get(frame.key) if frame.key else None
+    if intent is not None:
+        _resolve(run, frame, intent)
+    elif frame.request is None or frame.sequence.dropped:
+        frame.stage = Stage.IDLE
+        proceed(run, frame)
+    else:
+        send(run, frame)
+
+
+def on_prepared(run: Run, frame: Effects, event: RequestsPrepared) -> None:
+    """Fill the prepared requests into the batch, skipping documents that bypass the step."""
+    requests = iter(event.requests)
+    frame.duration_us += event.duration_us
+    for item in frame.batch:
+        if isinstance(item.request, Request):
+            item.request = next(requests)
+    frame.stage = Stage.IDLE
+    proceed(run, frame)
+
+
+def send(run: Run, frame: Effects) -> None:
+    """Send the current request as soon as everything it depends on is committed."""
+    if frame.due_ms > run.now_ms:
+        waits.hold(run, frame, until_ms=frame.due_ms, reason=frame.held_by)
+        return
+    frame.due_ms = 0
+    is_committed = frame.needs <= run.progress.committed
+    if frame.node.effect is not Effect.ONCE and is_committed:
+        perform(run, frame)
+        return
+    frame.stage = Stage.WANTS_COMMIT
+    frame.committing = 0
+    run.waiting.append(frame)
+    # A commit that is already in flight may cover everything this request waits for.
+    is_covered = frame.node.effect is not Effect.ONCE and frame.needs <= run.progress.checkpointed
+    run.wants_commit = run.wants_commit or not is_covered
+
+
+def perform(run: Run, frame: Effects) -> None:
+    """Send the current request now."""
+    request = frame.request
+    if request is None:
+        return
+    if frame.node.effect is Effect.ONCE and run.facts.assume and not frame.is_known_not_done:
+        _resolve_after_restore(run, frame)
+        return
+    frame.stage = Stage.PERFORMING
+    run.call(
+        frame,
+        PerformRequest(
+            run.number(),
+            frame.node,
+            request,
+            frame.key,
+            request_deadlines.timeout_ms(run, frame),
+            frame.tries,
+            _may_repeat(run, frame),
+        ),
+    )
+
+
+def _may_repeat(run: Run, frame: Effects) -> bool:
+    """Return True if this idempotent request may have been sent before.
+
+    Requests that a lost owner sent after its last checkpoint are unknown. That owner ran concurrent
+    work in its own order, so every later request may be a repeat. The same holds for a retried
+    execution and for one restored from a backup.
+    """
+    facts = run.facts
+    is_new_try = facts.origin != (facts.part_of or facts.execution)
+    may_be_done = frame.may_be_done or run.may_repeat or is_new_try or bool(facts.assume)
+    return may_be_done and frame.node.effect is Effect.IDEMPOTENT
+
+
+def _resolve_after_restore(run: Run, frame: Effects) -> None:
+    """Treat an effect that may have happened before a restore like one of a lost owner."""
+    if run.facts.assume == "done":
+        run.confirm(frame.key, "verified_done")
+        _act_on(run, frame, EffectOutcome.HAPPENED, "")
+    elif not in_doubt.start_verify(run, frame):
+        _act_on(
+            run,
+            frame,
+            EffectOutcome.UNKNOWN,
+            "the effect may have happened before the cluster was restored",
+        )
+
+
+def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
+    """Handle a successful reply from the target system."""
+    frame.duration_us += event.duration_us
+    frame.detail = event.reply.detail
+    operation_progress.count_result(run, frame)
+    if frame.node.effect is Effect.ONCE or operation_progress.is_reply_retained(frame):
+        run.confirm(frame.key, "sent")
+    compensation.register_effect(run, frame, event.reply.values)
+    if isinstance(event.reply, TakenItems) and event.reply.is_older and not run.facts.assume:
+        # The cluster stores this, so later owners start with the same assumption.
+        run.facts = replace(run.facts, assume="verify")
+    if frame.sequence.dropped:
+        # the sequence was dropped, so the reply is not used
+        operation_progress.finish_document(frame, [])
+        return
+    if event.reply.ends:
+        step_outcomes.mark_lost(
+            frame.sequence, frame.sequence.documents[frame.next], is_wanted=True
+        )
+        operation_progress.finish_document(frame, [])
+        proceed(run, frame)
+        return
+    if isinstance(event.reply, ExecutionStarted) and event.reply.waits:
+        frame.started[frame.sequence.documents[frame.next].id] = event.reply.execution
+        operation_progress.finish_document(frame, [])
+        proceed(run, frame)
+        return
+    _finish_with_values(run, frame, event.reply.values)
+
+
+def _finish_with_values(run: Run, frame: Effects, values: tuple[object, ...] | None) -> None:
+    """Finish the current document with the reply's values; None means the reply is unknown."""
+    document = frame.sequence.documents[frame.next]
+    outputs = step_outcomes.with_values(run, frame.sequence, document, values)
+    if isinstance(outputs, Failure) and isinstance(frame.sequence.parent, Compensation):
+        outputs = [document]  # the compensation succeeded even if its reply is unusable
+    if isinstance(outputs, Failure):
+        if _fail_document(run, frame, document, outputs):
+            proceed(run, frame)
+        return
+    operation_progress.finish_document(frame, outputs)
+    proceed(run, frame)
+
+
+def on_request_failed(run: Run, frame: Effects, event: RequestFailed) -> None:
+    """Handle a failed request: retry it, fail the document, or mark the effect as in doubt."""
+    frame.duration_us += event.duration_us
+    failure = retries.reclassify_unsent(event.failure, sent=event.sent).at(frame.node.path)
+    frame.failed = failure
+    is_once = frame.node.effect is Effect.ONCE
+    if is_once and not retries.is_certainly_not_done(failure, sent=event.sent):
+        _mark_in_doubt(run, frame, is_fresh=True)
+        return
+    if is_once:
+        run.confirm(frame.key, "failed_definitely")
+    frame.may_be_done |= failure.error_class is ErrorClass.TRANSIENT_UNKNOWN
+    frame.tries += 1
+    delay_ms = retries.delay_ms(frame.node, failure, tries=frame.tries, limits=run.limits)
+    if delay_ms is None or in_doubt.is_past_deadline(run, frame, again_ms=run.now_ms + delay_ms):
+        operation_progress.count_result(run, frame)
+        if not is_once and operation_progress.is_reply_retained(frame):
+            run.confirm(frame.key, "failed_definitely")
+        document = frame.sequence.documents[frame.next]
+        if not frame.sequence.dropped and _fail_document(run, frame, document, failure):
+            proceed(run, frame)
+        return
+    frame.retries += 1
+    is_answered = failure.error_class is not ErrorClass.TRANSIENT_UNKNOWN or frame.sequence.dropped
+    needs_fresh_reply = not is_once and is_answered and operation_progress.is_reply_retained(frame)
+    if needs_fresh_reply:
+        # The cluster returns the same reply until a checkpoint confirms it, so confirm it to get a
+        # fresh one. If no reply arrived, the cluster must keep it, because the request may have
+        # been applied.
+        run.confirm(frame.key, "failed_definitely")
+        operation_progress.count_result(run, frame)
+        frame.needs = run.progress.results
+    if frame.sequence.dropped:
+        return
+    frame.stage = Stage.BACKING_OFF
+    # Commit now, so that a crash during the backoff does not leave the effect in doubt.
+    run.wants_commit = run.wants_commit or is_once or needs_fresh_reply
+    waits.hold(run, frame, until_ms=run.now_ms + delay_ms, reason=WaitReason.RETRY)
+
+
+def on_request_held(run: Run, frame: Effects, event: RequestHeld) -> None:
+    """Make the request wait at its closed connection gate, without using up a try."""
+    if frame.node.effect is Effect.ONCE:
+        # The intent is already committed. Report that nothing was sent, so that the effect cannot
+        # become in doubt.
+        run.confirm(frame.key, "failed_definitely")
+        run.wants_commit = True
+    if frame.sequence.dropped:
+        return
+    if in_doubt.is_past_deadline(run, frame):
+        message = f"verify cannot send its request now: {event.reason.value}"
+        failure = Failure(ErrorClass.TRANSIENT_DEFINITE, event.reason.value, message)
+        run.fail_step(frame.sequence, failure.at(frame.node.path))
+        return
+    frame.stage = Stage.BACKING_OFF
+    frame.held_at = event.gate
+    waits.hold_at_gate(run, frame, reason=event.reason)
+
+
+def on_request_delayed(run: Run, frame: Effects) -> None:
+    """Commit a new intent for a request whose intent expired unsent, without using up a try."""
+    frame.delays += 1
+    run.confirm(frame.key, "failed_definitely")
+    if frame.sequence.dropped:
+        # Commit immediately, so that the effect cannot become in doubt.
+        run.wants_commit = True
+    else:
+        send(run, frame)
+
+
+def on_verified(run: Run, frame: Effects, child: Sequence) -> None:
+    """Act on the result of the `verify` steps."""
+    verdict, why = in_doubt.evaluate_verify(run, frame, child)
+    frame.verify = None
+    # A result found by `verify` must be confirmed to the cluster, unlike a resolution that came
+    # from the cluster.
+    if verdict is EffectOutcome.HAPPENED:
+        run.confirm(frame.key, "verified_done")
+    elif verdict is EffectOutcome.DID_NOT_HAPPEN:
+        run.confirm(frame.key, "verified_not_done")
+    _act_on(run, frame, verdict, why)
+
+
+def on_verify_failed(run: Run, frame: Effects, failure: Failure) -> None:
+    """Leave the effect in doubt because its `verify` steps failed."""
+    frame.verify = None
+    _act_on(run, frame, EffectOutcome.UNKNOWN, failure.message)
+
+
+def _resolve(run: Run, frame: Effects, intent: OpenIntent) -> None:
+    """Continue an effect that an earlier owner started, according to its resolution."""
+    verdict = in_doubt.recorded_outcome(intent)
+    if verdict is EffectOutcome.UNKNOWN and in_doubt.start_verify(run, frame):
+        return
+    run.open.pop(frame.key, None)
+    _act_on(run, frame, verdict, "an earlier attempt started the effect and its outcome is unknown")
+
+
+def _act_on(run: Run, frame: Effects, verdict: EffectOutcome, why: str) -> None:
+    match verdict:
+        case EffectOutcome.HAPPENED:
+            operation_progress.count_result(run, frame)
+            compensation.register_effect(run, frame, None)
+            if frame.sequence.dropped:
+                operation_progress.finish_document(frame, [])
+            else:
+                _finish_with_values(run, frame, None)
+        case EffectOutcome.DID_NOT_HAPPEN:
+            frame.is_known_not_done = True
+            if not frame.sequence.dropped:
+                send(run, frame)
+        case EffectOutcome.GIVEN_UP:
+            _abandon(run, frame)
+        case EffectOutcome.UNKNOWN:
+            frame.failed = Failure(ErrorClass.TRANSIENT_UNKNOWN, "in_doubt", why, frame.node.path)
+            _mark_in_doubt(run, frame, is_fresh=False)
+
+
+def _abandon(run: Run, frame: Effects) -> None:
+    """Dead-letter a document whose effect an operator abandoned, regardless of `on_error`."""
+    document = frame.sequence.documents[frame.next]
+    message = "abandoned while the effect was in doubt"
+    failure = Failure(ErrorClass.TRANSIENT_UNKNOWN, "given_up", message, frame.node.path)
+    run.dead_letter(document, failure, stood_at=frame.node.path, counts=True)
+    step_outcomes.mark_lost(frame.sequence, document)
+    operation_progress.finish_document(frame, [])
+    proceed(run, frame)
+
+
+def _mark_in_doubt(run: Run, frame: Effects, *, is_fresh: bool) -> None:
+    """Mark the current document's effect as in doubt, and let the other documents continue."""
+    # A later owner may know the outcome and keep this document among the others, so no further
+    # request may be sent until this state is committed.
+    operation_progress.count_result(run, frame)
+    if not in_doubt.leave_in_doubt(run, frame, is_fresh=is_fresh):
+        return
+    operation_progress.finish_document(frame, [])
+    if len(run.doubts) >= run.limits.intents_open_per_execution_max:
+        message = f"{len(run.doubts)} effects in doubt (intents_open_per_execution_max)"
+        run.close(Failure(ErrorClass.LIMIT, "in_doubt", message, frame.node.path))
+    else:
+        proceed(run, frame)
+
+
+def _prepare(run: Run, frame: Effects) -> None:
+    sequence, node = frame.sequence, frame.node
+    limit = run.limits.effects_per_checkpoint_max
+    documents = sequence.documents.items[frame.next : frame.next + limit]
+    chosen = []
+    for document in documents:
+        wanted = step_contexts.should_run(run, sequence, node, document)
+        request = wanted if isinstance(wanted, Failure) else _UNPREPARED if wanted else None
+        frame.batch.append(Prepared(document, request))
+        if request is _UNPREPARED:
+            chosen.append(document)
+    progress = run.progress
+    frame.needs = progress.effects if node.effect is Effect.PURE else progress.results
+    if chosen:
+        frame.stage = Stage.PREPARING
+        contexts_of = step_contexts.for_documents(run, sequence, node, chosen)
+        run.call(frame, PrepareRequests(run.number(), node, tuple(chosen), contexts_of))
+
+
+_UNPREPARED = Request("", None)
+
+
+def _start_request(run: Run, frame: Effects, document: Document, request: Request) -> None:
+    key = step_contexts.effect_key(run, frame.sequence, frame.node, document)
+    allowed = run.limits.awaited_per_execution_max
+    if len(frame.started) >= allowed:
+        message = f"more than {allowed} executions to wait for (awaited_per_execution_max)"
+        key = Failure(ErrorClass.LIMIT, "awaited", message, frame.node.path)
+    if isinstance(key, Failure):
+        if _fail_document(run, frame, document, key):
+            proceed(run, frame)
+        return
+    if shared_effect_keys.must_wait(run, frame, key):
+        return
+    frame.key = key
+    frame.request = request
+    intent = run.open.get(key)
+    if intent is not None:
+        _resolve(run, frame, intent)
+    else:
+        send(run, frame)
+
+
+def _fail_document(run: Run, frame: Effects, document: Document, failure: Failure) -> bool:
+    """Apply `on_error` to a failed document; return False if the whole step fails."""
+    frame.failed = failure.at(frame.node.path)
+    outputs = step_outcomes.apply_on_error(run, frame.sequence, frame.node, document, failure)
+    if outputs is None:
+        operation_progress.record_in_timeline(run, frame)
+        frame.stage = Stage.IDLE
+        return False
+    operation_progress.finish_document(frame, outputs)
+    return True

@@ -1,0 +1,178 @@
+"""Resolve effects with an unknown outcome: use a resolution, run `verify`, or leave in doubt.
+
+This module decides and detaches documents; `effects.py` acts on the result.
+
+Invariant: `verify` is run only by a later owner than the one that sent the request, because the
+cluster reassigns the execution only when no late request can still be in flight.
+"""
+
+from enum import StrEnum
+from typing import Final
+
+from molecule.engine.flow import block_results, compensation, step_contexts
+from molecule.engine.flow.detached_branches import detach
+from molecule.engine.flow.missing_documents import mark_missing
+from molecule.engine.protocol.events import OpenIntent
+from molecule.engine.state.document_lists import DocumentList, ancestor
+from molecule.engine.state.frames import (
+    CATCH,
+    FINALLY,
+    Branches,
+    Compensation,
+    Effects,
+    Foreach,
+    Paths,
+    Repeat,
+    Scope,
+    Sequence,
+    Stage,
+    Try,
+    root_of,
+)
+from molecule.engine.state.run_state import Run
+from molecule.model.errors import StepError
+
+
+class EffectOutcome(StrEnum):
+    """The known outcome of an effect that was started."""
+
+    HAPPENED = "happened"
+    DID_NOT_HAPPEN = "did_not_happen"
+    GIVEN_UP = "given_up"
+    UNKNOWN = "unknown"
+
+
+_RESOLUTIONS: Final = {
+    "done": EffectOutcome.HAPPENED,
+    "not_done": EffectOutcome.DID_NOT_HAPPEN,
+    "fail": EffectOutcome.GIVEN_UP,
+}
+
+
+def recorded_outcome(intent: OpenIntent) -> EffectOutcome:
+    """Return the outcome that the cluster has recorded from a confirmation or an operator."""
+    return _RESOLUTIONS.get(intent.resolution, EffectOutcome.UNKNOWN)
+
+
+def start_verify(run: Run, frame: Effects) -> bool:
+    """Start the `verify` steps for the current document; return False if the step has none."""
+    verify = frame.node.verify
+    if verify is None:
+        return False
+    frame.stage = Stage.VERIFYING
+    document = frame.sequence.documents[frame.next]
+    frame.verify = Sequence(verify.steps, DocumentList([document]), frame, "verify")
+    run.ready.append(frame.verify)
+    return True
+
+
+def is_past_deadline(run: Run, frame: Effects, *, again_ms: int = 0) -> bool:
+    """Return True if a `verify` step should fail instead of waiting, as the deadline has passed.
+
+    `again_ms` is when it could send again, or 0 if unknown. After the deadline the cluster cuts
+    waits short, so waiting would cause an endless series of attempts.
+    """
+    if not run.is_late or run.now_ms < again_ms <= run.now_ms + run.limits.wait_in_worker_ms_max:
+        return False
+    block = frame.sequence.parent
+    while isinstance(block, Scope):
+        block = block.sequence.parent
+    return isinstance(block, Effects)
+
+
+def evaluate_verify(run: Run, frame: Effects, child: Sequence) -> tuple[EffectOutcome, str]:
+    """Evaluate the result of `verify`; return the outcome and, if it is unknown, the reason."""
+    verify = frame.node.verify
+    if verify is None or not child.documents:
+        return EffectOutcome.UNKNOWN, "the verify steps produced no document"
+    document = child.documents[0]
+    names = step_contexts.names(run, frame.sequence, document)
+    try:
+        is_done = verify.done_if.is_true(document, names)
+        is_not_done = verify.not_done_if is not None and verify.not_done_if.is_true(document, names)
+    except StepError as error:
+        return EffectOutcome.UNKNOWN, error.message
+    if is_done == is_not_done:
+        return EffectOutcome.UNKNOWN, "verify could not determine whether the effect happened"
+    return (EffectOutcome.HAPPENED if is_done else EffectOutcome.DID_NOT_HAPPEN), ""
+
+
+def leave_in_doubt(run: Run, frame: Effects, *, is_fresh: bool) -> bool:
+    """Leave the current document in doubt; return True if it was moved to a detached branch.
+
+    The document stays in place if no other document remains, if it is in a `try` that may be
+    compensated, or if it was split from a document that an enclosing block reuses. `is_fresh` means
+    that this owner sent the request, so a later owner may run `verify`.
+    """
+    run.open.pop(frame.key, None)
+    is_kept = run.is_closing or not frame.sequence.dropped
+    is_held = compensation.blocks_detaching(frame) or _is_split_from_reused_input(frame)
+    if is_held or (is_kept and _is_only_document(frame)):
+        frame.stage, frame.is_fresh = Stage.IN_DOUBT, is_fresh
+        run.doubts.append(frame)
+        return False
+    copy = detach(frame.sequence, frame.sequence.documents[frame.next])
+    mark_missing(frame.sequence, comes_back=lambda block: isinstance(block, Branches))
+    detached = Effects(
+        copy,
+        frame.node,
+        stage=Stage.IN_DOUBT,
+        key=frame.key,
+        request=frame.request,
+        failed=frame.failed,
+        started_at_ms=frame.started_at_ms,
+        is_fresh=is_fresh,
+    )
+    copy.inner = detached
+    run.doubts.append(detached)
+    run.roots.append(root_of(copy))
+    return True
+
+
+def _is_split_from_reused_input(frame: Effects) -> bool:
+    """Return True if the document was split from an input that an enclosing block reuses.
+
+    Two such documents on separate branches would each carry that input and repeat its effects.
+    """
+    document = frame.sequence.documents[frame.next]
+    block = frame.sequence.parent
+    while isinstance(block, Scope):
+        if _reuses_inputs(block) and ancestor(block.inputs, document).id != document.id:
+            return True
+        block = block.sequence.parent
+    return False
+
+
+def _reuses_inputs(block: Scope) -> bool:
+    """Return True if the block uses its inputs again, not only the documents derived from them."""
+    if isinstance(block, Try):
+        has_more = any(name == FINALLY or name.startswith(CATCH) for name in block.node.paths)
+        return has_more or bool(block_results.into_field(block.node))
+    return isinstance(block, Repeat)
+
+
+def _is_only_document(frame: Effects) -> bool:
+    """Return True if no other document remains, so the current one need not be detached."""
+    if len(frame.sequence.documents) > 1:
+        return False
+    block = frame.sequence.parent
+    while block is not None:
+        match block:
+            case Paths():
+                is_last = not block.waiting and not block.outputs
+            case Foreach():
+                is_last = block.next >= block.items and len(block.active) == 1
+                is_last = is_last and not block.outputs and not block.early
+            case Try():
+                is_last = not block.outputs and not block.returned
+            case Repeat():
+                is_last = not block.outputs
+            case Branches():
+                # The other paths continue, and may end or fail together with the block.
+                is_last = block.is_copy
+            case Effects() | Compensation():
+                return False
+        if not is_last:
+            return False
+        block = block.sequence.parent
+    return True

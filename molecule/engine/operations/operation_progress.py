@@ -1,0 +1,71 @@
+"""Track an operation's progress: finished documents, external results and its timeline entry.
+
+`effects.py` decides when a request may be sent.
+"""
+
+from molecule.engine.operations import dispatch_results, waits
+from molecule.engine.protocol.instructions import StepNote
+from molecule.engine.state.document_lists import DocumentList, in_input_order
+from molecule.engine.state.frames import NO_KEY, Effects, Stage
+from molecule.engine.state.run_state import Run
+from molecule.model.document import Document
+from molecule.model.effect import Effect
+
+
+def finish_document(frame: Effects, outputs: list[Document]) -> None:
+    """Finish the current document with these outputs, and reset the frame for the next one."""
+    frame.outputs.extend(outputs)
+    frame.next += 1
+    if frame.batch:
+        frame.batch.popleft()
+    frame.stage = Stage.IDLE
+    frame.key, frame.request, frame.tries, frame.due_ms = NO_KEY, None, 0, 0
+    frame.delays, frame.is_known_not_done, frame.may_be_done = 0, False, False
+
+
+def count_result(run: Run, frame: Effects) -> None:
+    """Count one external result, which later effects may depend on."""
+    run.progress.results += 1
+    if frame.node.effect is not Effect.PURE:
+        run.progress.effects = run.progress.results
+
+
+def is_reply_retained(frame: Effects) -> bool:
+    """Return True for a cluster operation, whose reply the cluster retains until confirmed."""
+    return frame.node.spec.inside == "cluster" and frame.node.effect is not Effect.PURE
+
+
+def complete(run: Run, frame: Effects) -> None:
+    """Complete the step, or pause it until the executions that it dispatched have ended."""
+    sequence = frame.sequence
+    if frame.started:
+        # The timeline entry is written when the documents continue.
+        sequence.inner = paused = dispatch_results.wait_for_executions(frame)
+        waits.resume(run, paused)
+        return
+    record_in_timeline(run, frame)
+    ordered = in_input_order(sequence.documents.items, frame.outputs.items)
+    run.complete(
+        sequence, frame.outputs if ordered is frame.outputs.items else DocumentList(ordered)
+    )
+
+
+def record_in_timeline(run: Run, frame: Effects) -> None:
+    """Add the step's entry to the timeline."""
+    failure = frame.failed
+    run.record_in_timeline(
+        frame.sequence,
+        frame.node,
+        StepNote(
+            frame.node.path,
+            frame.node.type,
+            frame.started_at_ms,
+            frame.duration_us,
+            len(frame.sequence.documents),
+            len(frame.outputs),
+            frame.retries,
+            failure.message if failure else "",
+            failure.code if failure else "",
+            frame.detail,
+        ),
+    )

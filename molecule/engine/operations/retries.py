@@ -1,0 +1,62 @@
+"""Decide whether to retry a failed request, and after what delay.
+
+A step without `retry` gets the default policy for its effect. Transient failures are common, and
+the step would be repeated after a crash anyway. `retry: {max: 0}` disables retries.
+
+Invariant: a `once` request is retried only if it certainly did not happen.
+"""
+
+from dataclasses import replace
+
+from molecule.config import Limits
+from molecule.definition.process.model import RetryPolicy, StepNode
+from molecule.engine.protocol import failures
+from molecule.engine.protocol.failures import Failure
+from molecule.model.effect import Effect, ErrorClass
+
+
+def is_certainly_not_done(failure: Failure, *, sent: bool) -> bool:
+    """Return True if the effect certainly did not happen."""
+    return not sent or failure.error_class in failures.CERTAINLY_NOT_DONE
+
+
+def reclassify_unsent(failure: Failure, *, sent: bool) -> Failure:
+    """Reclassify an unknown outcome as a definite failure if the request was never sent."""
+    if sent or failure.error_class is not ErrorClass.TRANSIENT_UNKNOWN:
+        return failure
+    definite = ErrorClass.TRANSIENT_DEFINITE
+    # An error without its own code uses its class as the code, and handlers match on both.
+    code = definite.value if failure.code == failure.error_class.value else failure.code
+    return replace(failure, error_class=definite, code=code)
+
+
+def delay_ms(node: StepNode, failure: Failure, *, tries: int, limits: Limits) -> int | None:
+    """Return the delay before the next try after `tries` failures, or None to stop retrying.
+
+    The delay is at least what the target system requested, up to `retry_after_ms_max`, regardless
+    of the step's policy.
+    """
+    policy = node.retry or _default_policy(node, limits)
+    if tries > policy.max_ or not _is_retryable(node, policy, failure):
+        return None
+    doubled: int = policy.first_ms * 2 ** min(tries - 1, 30)
+    requested: int = min(failure.after_ms, limits.retry_after_ms_max)
+    return max(min(doubled, policy.cap_ms), requested)
+
+
+def _default_policy(node: StepNode, limits: Limits) -> RetryPolicy:
+    errors: tuple[str, ...] = (ErrorClass.TRANSIENT_DEFINITE.value,)
+    if node.effect is not Effect.ONCE:
+        errors += (ErrorClass.TRANSIENT_UNKNOWN.value,)
+    return RetryPolicy(
+        limits.retry_default_max,
+        limits.retry_default_first_ms,
+        limits.retry_default_cap_ms,
+        errors,
+    )
+
+
+def _is_retryable(node: StepNode, policy: RetryPolicy, failure: Failure) -> bool:
+    if node.effect is Effect.ONCE and failure.error_class is not ErrorClass.TRANSIENT_DEFINITE:
+        return False
+    return failure.matches(policy.errors)

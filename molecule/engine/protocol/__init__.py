@@ -1,0 +1,1 @@
+"""The events, instructions and failures that the interpreter exchanges with its shell."""

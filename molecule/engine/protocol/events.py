@@ -1,0 +1,183 @@
+"""Events that the shell reports to the interpreter about one execution.
+
+Each event is a frozen class. Timestamps are cluster time in milliseconds. `call` and `timer` are
+the numbers from the matching instruction. Results may arrive in any order, each at most once.
+"""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from molecule.component.contract import Emit, EndExecution, Pause, Reply, Request
+from molecule.component.http_answer import Answer
+from molecule.component.streaming_split import Parts
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.instructions import Awaited
+from molecule.model.document import Document
+from molecule.model.naming.ids import Digest, EffectKey, SignalId
+from molecule.model.runtime.execution_states import WaitReason
+
+Outcome = tuple[Emit, ...] | EndExecution | Pause | Failure
+"""The result of a local step for one document."""
+
+
+@dataclass(frozen=True, slots=True)
+class OpenIntent:
+    """An effect that an earlier owner started and that the last checkpoint does not cover.
+
+    `resolution` is empty or `ask` while the outcome is unknown. Otherwise it is `done`, `not_done`,
+    or `fail` if an operator abandoned the document. The cluster reassigns an execution only when no
+    request of the earlier owner can still be in flight, so `verify` may run immediately.
+    """
+
+    effect_key: EffectKey
+    step: str
+    resolution: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class StoredSignal:
+    """A signal that arrived before this attempt started and that no checkpoint has consumed."""
+
+    id: SignalId
+    awaited: Awaited
+    value: Any
+    at_ms: int = 0
+    """The time at which the cluster accepted the signal."""
+    result: tuple[Document, ...] = ()
+    """The result documents, if the signal reports the completion of another execution."""
+
+
+@dataclass(frozen=True, slots=True)
+class Started:
+    """The attempt starts, with the input and the state left by earlier owners.
+
+    `position` is empty on the first attempt. `blobs` holds the content of every digest that
+    `positions.references` finds in it.
+    """
+
+    at_ms: int
+    documents: tuple[Document, ...]
+    position: bytes = b""
+    blobs: Mapping[Digest, bytes] = field(default_factory=dict)
+    sequence: int = 0
+    open_intents: tuple[OpenIntent, ...] = ()
+    parts: Mapping[int, tuple[Document, ...]] = field(default_factory=dict)
+    """The streamed records that must be read again to restore the position, by block number."""
+    deadline_in_ms: int = 0
+    """The time left until the deadline; 0 if the execution has none."""
+    signals: tuple[StoredSignal, ...] = ()
+    """The unconsumed signals, in order of arrival."""
+    is_cancelled: bool = False
+    """Whether the execution was cancelled: its effects are compensated and nothing else starts."""
+    may_repeat: bool = False
+    """Whether an earlier owner may have sent requests after the last checkpoint."""
+
+
+@dataclass(frozen=True, slots=True)
+class StepRan:
+    """`RunStep` finished, with one outcome per document, or a single one for a list step.
+
+    `notes` holds the lines that the step logged.
+    """
+
+    call: int
+    at_ms: int
+    duration_us: int
+    outcomes: tuple[Outcome, ...]
+    notes: tuple[str, ...] = ()
+    answers: tuple[Answer, ...] = ()
+    """The responses that the step produced for the HTTP caller."""
+
+
+@dataclass(frozen=True, slots=True)
+class PartsRead:
+    """`ReadParts` finished, with the records or a failure."""
+
+    call: int
+    at_ms: int
+    duration_us: int
+    parts: Parts | Failure
+
+
+@dataclass(frozen=True, slots=True)
+class RequestsPrepared:
+    """`PrepareRequests` finished, with one request or failure per document."""
+
+    call: int
+    at_ms: int
+    duration_us: int
+    requests: tuple[Request | Failure, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class RequestPerformed:
+    """`PerformRequest` succeeded."""
+
+    call: int
+    at_ms: int
+    duration_us: int
+    reply: Reply
+
+
+@dataclass(frozen=True, slots=True)
+class RequestFailed:
+    """`PerformRequest` failed. `sent` is False if it is certain that nothing was sent."""
+
+    call: int
+    at_ms: int
+    duration_us: int
+    failure: Failure
+    sent: bool
+
+
+@dataclass(frozen=True, slots=True)
+class RequestHeld:
+    """`PerformRequest` sent nothing, because a connection gate is closed.
+
+    `reason` names the cause: a circuit breaker, rate limit, concurrency limit or paused connection.
+    """
+
+    call: int
+    at_ms: int
+    reason: WaitReason
+    gate: str = ""
+    """The name of the closed gate, which belongs to the connection or to a `guard`."""
+
+
+@dataclass(frozen=True, slots=True)
+class RequestDelayed:
+    """`PerformRequest` sent nothing, because its intent expired before it could be sent."""
+
+    call: int
+    at_ms: int
+
+
+@dataclass(frozen=True, slots=True)
+class Committed:
+    """A `Commit` has been replicated to a majority."""
+
+    number: int
+    at_ms: int
+
+
+@dataclass(frozen=True, slots=True)
+class TimerFired:
+    """The delay requested by `StartTimer` has elapsed."""
+
+    timer: int
+    at_ms: int
+
+
+Event = (
+    Started
+    | StepRan
+    | PartsRead
+    | RequestsPrepared
+    | RequestPerformed
+    | RequestFailed
+    | RequestHeld
+    | RequestDelayed
+    | Committed
+    | TimerFired
+)

@@ -1,0 +1,79 @@
+"""Represent step errors as values, and classify and match them.
+
+`operations/retries.py` decides about retries.
+
+Invariant: an effect counts as certainly not done only if nothing was sent or the error class
+guarantees it.
+"""
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, replace
+from typing import Any, Final
+
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import StepError
+
+CERTAINLY_NOT_DONE: Final = frozenset(
+    {
+        ErrorClass.TRANSIENT_DEFINITE,
+        ErrorClass.PERMANENT,
+        ErrorClass.DATA,
+        ErrorClass.RAISED,
+    }
+)
+"""Error classes which mean that the effect was rejected, by the target system or before sending."""
+
+MAY_NOT_RECUR: Final = frozenset(
+    {ErrorClass.LIMIT, ErrorClass.TRANSIENT_DEFINITE, ErrorClass.TRANSIENT_UNKNOWN}
+)
+"""Error classes that may not recur for another owner, which may have more time or capacity."""
+
+
+@dataclass(frozen=True, slots=True)
+class Failure:
+    """An error of one document at one step, either final or about to be retried."""
+
+    error_class: ErrorClass
+    code: str
+    message: str
+    step: str = ""
+    after_ms: int = 0
+    """The delay that the target system requested before the next try."""
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "message", escape_invalid(self.message))
+
+    def at(self, step: str) -> "Failure":
+        """Return this failure attributed to `step`, unless it already names a step."""
+        return self if self.step else replace(self, step=step)
+
+    def matches(self, wanted: Iterable[str]) -> bool:
+        """Return True if this failure's class or code is in `wanted`."""
+        return any(name in (self.error_class.value, self.code) for name in wanted)
+
+    def to_dict(self) -> dict[str, Any]:
+        """Return the value that expressions see as `$error`."""
+        return {
+            "class": self.error_class.value,
+            "code": self.code,
+            "message": self.message,
+            "step": self.step,
+        }
+
+
+def escape_invalid(text: str) -> str:
+    """Escape invalid characters so that checkpoints and the log can store `text`."""
+    return text if text.isascii() else text.encode(errors="backslashreplace").decode()
+
+
+def from_error(error: StepError) -> Failure:
+    """Convert a component's error to a failure; a re-raised error keeps its original step."""
+    step = str(error.facts.get("failed_step", ""))
+    after = error.facts.get("retry_after_ms")
+    after_ms = after if isinstance(after, int) else 0
+    return Failure(error.error_class, error.error_code, error.message, step, after_ms)
+
+
+def from_dict(bound: Mapping[str, Any]) -> Failure:
+    """Rebuild a failure from the result of `Failure.to_dict`."""
+    return Failure(ErrorClass(bound["class"]), bound["code"], bound["message"], bound["step"])

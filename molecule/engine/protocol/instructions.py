@@ -1,0 +1,222 @@
+"""Instructions that the interpreter returns and the shell carries out for one execution.
+
+Each instruction is a frozen class, and the shell has one `match` over `Instruction`.
+
+Invariant: a `once` request is performed only after the `Commit` with its intent was acknowledged.
+"""
+
+from dataclasses import dataclass, field
+
+from molecule.component.contract import Request, StepContext
+from molecule.component.http_answer import Answer
+from molecule.component.streaming_split import Cursor
+from molecule.definition.process.model import StepNode
+from molecule.engine.protocol.failures import Failure
+from molecule.model.document import Document, DocumentRef
+from molecule.model.effect import Effect
+from molecule.model.naming.ids import Digest, EffectKey, SignalId
+from molecule.model.runtime.execution_states import ExecutionState
+
+
+@dataclass(frozen=True, slots=True)
+class Awaited:
+    """A signal that a document waits for."""
+
+    name: str
+    correlation: str = ""
+    notify: str = field(default="", compare=False)
+    """For an approval, the notification route that announces it."""
+
+
+@dataclass(frozen=True, slots=True)
+class StepNote:
+    """The timeline entry for one run of a step."""
+
+    step: str
+    type: str
+    started_at_ms: int
+    duration_us: int
+    documents_in: int
+    documents_out: int
+    retries: int = 0
+    error: str = ""
+    error_code: str = ""
+    detail: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class FailedDocument:
+    """A document to dead-letter, as it was when the step `stood_at` received it.
+
+    The failure may come from a step nested inside that one.
+    """
+
+    document: Document
+    failure: Failure
+    stood_at: str
+
+
+@dataclass(frozen=True, slots=True)
+class Blob:
+    """Bytes that must be stored under their digest before a command refers to them."""
+
+    digest: Digest
+    content: bytes
+
+
+@dataclass(frozen=True, slots=True)
+class Checkpoint:
+    """A point from which the execution can resume.
+
+    `blobs` holds the blobs that this owner has not stored yet. `refers_to` lists all blobs that the
+    position needs. `consumed` lists the signals consumed since the previous checkpoint.
+    """
+
+    sequence: int
+    position: bytes
+    blobs: tuple[Blob, ...]
+    refers_to: tuple[DocumentRef, ...]
+    consumed: tuple[SignalId, ...] = ()
+    undo: str = ""
+    """`registered` if a failure of the execution would require compensation, `running` while that
+    compensation runs, and otherwise empty.
+    """
+
+
+@dataclass(frozen=True, slots=True)
+class PlannedIntent:
+    """The intent for an effect that is about to be sent.
+
+    `request` is None if the request is small enough to be inline in the position.
+    `leaves_within_ms` is how long after the commit was first sent the request may still be sent.
+    `under_way_ms` is how long the request may be in flight, in cluster time and excluding one lease
+    duration.
+    """
+
+    effect_key: EffectKey
+    step: str
+    document: str
+    effect: Effect
+    leaves_within_ms: int
+    under_way_ms: int
+    target: str
+    request: DocumentRef | None
+    verifiable: bool
+
+
+@dataclass(frozen=True, slots=True)
+class Confirmed:
+    """An effect's outcome: `sent`, `verified_done`, `verified_not_done` or `failed_definitely`."""
+
+    effect_key: EffectKey
+    how: str
+
+
+@dataclass(frozen=True, slots=True)
+class RunStep:
+    """Run a local step: `process` for each document and its context, or `process_list` for all.
+
+    For a list step, `contexts` has one item.
+    """
+
+    call: int
+    step: StepNode
+    documents: tuple[Document, ...]
+    contexts: tuple[StepContext, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class ReadParts:
+    """Read the next records of a stored document from the cursor, in a multiple of `size`."""
+
+    call: int
+    step: StepNode
+    document: Document
+    cursor: Cursor
+    size: int
+
+
+@dataclass(frozen=True, slots=True)
+class PrepareRequests:
+    """Call the operation's `prepare` with each document and its context."""
+
+    call: int
+    step: StepNode
+    documents: tuple[Document, ...]
+    contexts: tuple[StepContext, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class PerformRequest:
+    """Send a request, with a timeout of `timeout_ms`.
+
+    The lease, the fencing token and the age of the intent are checked immediately before sending.
+    """
+
+    call: int
+    step: StepNode
+    request: Request
+    effect_key: EffectKey
+    timeout_ms: int
+    retry: int
+    may_repeat: bool = False
+    """Whether the request may have been sent before without its outcome being recorded."""
+
+
+@dataclass(frozen=True, slots=True)
+class Commit:
+    """Commit all fields as one command, confirmations first, and reply with `Committed`.
+
+    At most one commit is in flight. If the command is rejected, the attempt ends without a reply.
+    """
+
+    number: int
+    checkpoint: Checkpoint
+    confirmations: tuple[Confirmed, ...]
+    intents: tuple[PlannedIntent, ...]
+    steps: tuple[StepNote, ...]
+    dead_letters: tuple[FailedDocument, ...]
+    answer: Answer | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class StartTimer:
+    """Reply with `TimerFired` after `delay_ms`."""
+
+    timer: int
+    delay_ms: int
+
+
+@dataclass(frozen=True, slots=True)
+class Finish:
+    """End the attempt; no further instructions follow.
+
+    `state` is COMPLETED, FAILED, CANCELLED, IN_DOUBT, WAITING or COMPENSATION_FAILED.
+
+    WAITING lasts for `wait_ms`, until the cluster time `wait_until_ms`, or until a signal in
+    `awaited` arrives, whichever is first. If none is set, it lasts until the leader resumes the
+    execution. `gate` names the connection whose gate is closed; the leader may then resume the
+    execution at any time.
+
+    `checkpoint` is set if the execution continues later. `documents_failed` counts only this
+    attempt.
+    """
+
+    state: ExecutionState
+    documents: tuple[Document, ...]
+    checkpoint: Checkpoint | None
+    confirmations: tuple[Confirmed, ...]
+    steps: tuple[StepNote, ...]
+    dead_letters: tuple[FailedDocument, ...]
+    documents_failed: int = 0
+    failure: Failure | None = None
+    reason: str = ""
+    wait_ms: int = 0
+    step: str = ""
+    wait_until_ms: int = 0
+    awaited: tuple[Awaited, ...] = ()
+    gate: str = ""
+    answer: Answer | None = None
+
+
+Instruction = RunStep | ReadParts | PrepareRequests | PerformRequest | Commit | StartTimer | Finish

@@ -1,0 +1,411 @@
+"""The state of an execution as a tree of frames, each for one piece of work in progress.
+
+A `Sequence` walks a list of steps and holds at most one frame for its current step:
+
+* `Local`: a pure step is running.
+* `Effects`: an operation sends requests, one document at a time.
+* `Paused`: documents wait for a time or a signal.
+* A block: `Paths`, `Foreach`, `Try`, `Repeat` or `Branches`.
+
+Invariant: only the interpreter changes frames, and each frame holds everything that
+`checkpoints/positions.py` needs to resume after the last effect.
+"""
+
+from collections import deque
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from enum import StrEnum
+from typing import Final
+
+from molecule.component.child_execution import PART
+from molecule.component.contract import Request
+from molecule.definition.process.model import StepNode
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.state.child_execution_steps import parent_steps
+from molecule.engine.state.document_lists import DocumentList, Parents
+from molecule.engine.state.pending_document import Pending
+from molecule.engine.state.stream_frame import Streamed
+from molecule.model.document import Document
+from molecule.model.naming.ids import DocumentId, EffectKey
+from molecule.model.runtime.execution_states import WaitReason
+
+NO_KEY: Final = EffectKey("")
+NO_DOCUMENT: Final = DocumentId("")
+DELAY: Final = "delay"
+BODY: Final = "body"
+UNDO: Final = "undo"
+CATCH: Final = "catch."
+"""The prefix of catch path names, which is followed by a number."""
+FINALLY: Final = "finally"
+
+
+@dataclass(slots=True, eq=False)
+class Sequence:
+    """A list of documents moving through a list of steps.
+
+    `parent` is None for a root. `name` identifies the parent's path that this sequence runs.
+    `error` is the failure that a catch handles.
+    """
+
+    steps: tuple[StepNode, ...]
+    documents: DocumentList
+    parent: "Block | None" = None
+    name: str = ""
+    index: int = 0
+    error: Failure | None = None
+    inner: "Inner | None" = None
+    dropped: bool = False
+    """Whether its scope has failed, so that work in flight is awaited and nothing new starts."""
+    first: DocumentId | None = None
+    """The id of the first document it started with. `NO_DOCUMENT` if it had none, or if a document
+    failed individually or was detached; no step may then treat the list as empty
+    (`flow/empty_lists.py`).
+    """
+    is_incomplete: bool = False
+    """Whether a document failed or was detached, here or earlier, so that the list is incomplete
+    (`flow/missing_documents.py`).
+    """
+
+    def __post_init__(self) -> None:
+        self.is_incomplete = self.is_incomplete or (
+            self.parent is not None and self.parent.sequence.is_incomplete
+        )
+        if self.first is None:
+            self.first = self.documents[0].id if self.documents else NO_DOCUMENT
+
+
+@dataclass(slots=True, eq=False)
+class Local:
+    """The frame of a pure step that is running on the documents for which `when` is true."""
+
+    sequence: Sequence
+    node: StepNode
+    chosen: list[int] = field(default_factory=list)
+    """The indexes of the documents given to the step; the others bypass it unchanged."""
+    refused: dict[int, Failure] = field(default_factory=dict)
+    """The failures of documents whose `when` could not be evaluated, by index."""
+
+
+class Stage(StrEnum):
+    """The processing stage of an operation's current document."""
+
+    IDLE = "idle"
+    PREPARING = "preparing"
+    WANTS_COMMIT = "wants_commit"
+    PERFORMING = "performing"
+    BACKING_OFF = "backing_off"
+    VERIFYING = "verifying"
+    IN_DOUBT = "in_doubt"
+    """The effect may have happened; a later owner or an operator must resolve it."""
+
+
+@dataclass(slots=True)
+class Prepared:
+    """A document of the current batch, with its request, a failure, or None to bypass the step."""
+
+    document: Document
+    request: Request | Failure | None
+
+
+@dataclass(slots=True, eq=False)
+class Effects:
+    """The frame of an operation, which handles one document at a time; `next` is its index."""
+
+    sequence: Sequence
+    node: StepNode
+    next: int = 0
+    outputs: DocumentList = field(default_factory=DocumentList)
+    batch: deque[Prepared] = field(default_factory=deque)
+    stage: Stage = Stage.IDLE
+    key: EffectKey = NO_KEY
+    request: Request | None = None
+    """The current request. For `once` it is stored in the position, so a repeat sends the
+    same one.
+    """
+    is_fresh: bool = False
+    """Whether the in-doubt request was sent by this owner."""
+    tries: int = 0
+    may_be_done: bool = False
+    """Whether a try of the current request was sent and its outcome is unknown."""
+    due_ms: int = 0
+    """The cluster time before which the current request must not be sent; 0 for no delay."""
+    held_by: WaitReason = WaitReason.RETRY
+    """The reason why the current request is delayed."""
+    held_at: str = ""
+    """The name of the closed gate; empty for the connection's own gate."""
+    needs: int = 0
+    """The number of external results that must be committed before the request is sent."""
+    committing: int = 0
+    """The number of the commit that holds the intent."""
+    delays: int = 0
+    """How often the intent expired before the request was sent; each new intent lasts longer."""
+    is_known_not_done: bool = False
+    """Whether it is certain that the current request has not happened before."""
+    verify: Sequence | None = None
+    started_at_ms: int = 0
+    duration_us: int = 0
+    retries: int = 0
+    failed: Failure | None = None
+    detail: str = ""
+    failing: Failure | None = None
+    """The failure of the `verify` steps, held while some of their work is still in flight."""
+    started: dict[DocumentId, str] = field(default_factory=dict)
+    """The dispatched execution of each document, awaited once all documents are handled."""
+
+
+@dataclass(slots=True, eq=False)
+class Paused:
+    """The frame of a step whose documents wait for a time or a signal.
+
+    `pending` holds the waiting documents and `outputs` the results of the finished ones, both by
+    input index. A document in neither bypasses the step unchanged.
+    """
+
+    sequence: Sequence
+    node: StepNode
+    pending: dict[int, Pending] = field(default_factory=dict)
+    outputs: dict[int, DocumentList] = field(default_factory=dict)
+    started_at_ms: int = 0
+    failed: Failure | None = None
+    detail: str = ""
+    """Extra text for the step's timeline entry."""
+
+    @property
+    def is_part(self) -> bool:
+        """Whether the frame waits for a child execution, which is awaited even after a failure."""
+        return self.node.spec is PART
+
+
+@dataclass(slots=True, eq=False)
+class Paths:
+    """The frame of a step that routed documents to its paths, which run one at a time."""
+
+    sequence: Sequence
+    node: StepNode
+    inputs: DocumentList
+    waiting: dict[str, DocumentList]
+    scope: int
+    outputs: DocumentList = field(default_factory=DocumentList)
+    inner: Sequence | None = None
+    failing: Failure | None = None
+    """The failure held until the work in flight inside has ended. All blocks have this field."""
+    detached: set[DocumentId] = field(default_factory=set)
+    """The inputs that continue on a detached branch. All blocks have this field."""
+    lost: set[DocumentId] = field(default_factory=set)
+    """The inputs that failed individually inside and do not continue. All blocks have this
+    field.
+    """
+    is_copy: bool = False
+    """Whether this is a single-document copy on a detached branch. All blocks have this field."""
+
+
+@dataclass(slots=True, eq=False)
+class Foreach:
+    """The frame of a `foreach`, which runs at most `at_once` items (document batches) at a time.
+
+    If `is_spread` is set, each item runs as a child execution. `outputs` holds the output of the
+    items before `done`, and `early` that of later items that have already ended. With `ordered:
+    false`, `outputs` holds the output of all ended items and `done` counts them.
+    """
+
+    sequence: Sequence
+    node: StepNode
+    inputs: DocumentList
+    size: int
+    at_once: int
+    scope: int
+    next: int = 0
+    done: int = 0
+    outputs: DocumentList = field(default_factory=DocumentList)
+    early: dict[int, DocumentList] = field(default_factory=dict)
+    active: dict[int, Sequence] = field(default_factory=dict)
+    failing: Failure | None = None
+    detached: set[DocumentId] = field(default_factory=set)
+    lost: set[DocumentId] = field(default_factory=set)
+    is_copy: bool = False
+    started_at_ms: int = 0
+    is_spread: bool = False
+    steps: tuple[StepNode, ...] = field(init=False)
+
+    def __post_init__(self) -> None:
+        self.steps = parent_steps(self.node) if self.is_spread else self.node.paths["steps"]
+
+    @property
+    def items(self) -> int:
+        """The total number of items."""
+        return -(-len(self.inputs) // self.size)
+
+
+@dataclass(slots=True, eq=False)
+class Try:
+    """The frame of a `try`: the body, possibly a catch, then `finally`.
+
+    `stage` is the current path. For `call` the stages are `process` and `returns`. A failed body is
+    followed by `undo` if there is anything to compensate.
+    """
+
+    sequence: Sequence
+    node: StepNode
+    inputs: DocumentList
+    scope: int
+    stage: str = "body"
+    outputs: DocumentList = field(default_factory=DocumentList)
+    failure: Failure | None = None
+    """The failure that propagates after `finally`."""
+    inner: Sequence | None = None
+    returned: DocumentList = field(default_factory=DocumentList)
+    """The documents that left a called process through `return`."""
+    done: DocumentList = field(default_factory=DocumentList)
+    """The body's effects that can be compensated; see `flow/compensation.py`."""
+    caught: DocumentList = field(default_factory=DocumentList)
+    """With `each`, the inputs that failed in the body, with their failures as values."""
+    uncaught: DocumentList = field(default_factory=DocumentList)
+    """With `each`, the inputs that no catch handles or whose catch failed, with their failures."""
+    failing: Failure | None = None
+    detached: set[DocumentId] = field(default_factory=set)
+    lost: set[DocumentId] = field(default_factory=set)
+    is_copy: bool = False
+    started_at_ms: int = 0
+
+
+@dataclass(slots=True, eq=False)
+class Branches:
+    """The frame of `branch` or `parallel`, which completes when `wanted` paths have ended.
+
+    `ended` holds each finished path's output, if the step uses that output.
+    """
+
+    sequence: Sequence
+    node: StepNode
+    inputs: DocumentList
+    scope: int
+    waiting: list[str]
+    """The paths that have not started."""
+    outputs: DocumentList = field(default_factory=DocumentList)
+    active: dict[str, Sequence] = field(default_factory=dict)
+    ended: dict[str, DocumentList] = field(default_factory=dict)
+    failed: dict[str, Failure] = field(default_factory=dict)
+    """The paths that failed while enough others could still succeed."""
+    parents: dict[str, Parents] = field(default_factory=dict)
+    """The documents that each path has split, kept separate because all paths use the same ids."""
+    failing: Failure | None = None
+    detached: set[DocumentId] = field(default_factory=set)
+    lost: set[DocumentId] = field(default_factory=set)
+    is_copy: bool = False
+    started_at_ms: int = 0
+
+
+@dataclass(slots=True, eq=False)
+class Repeat:
+    """The frame of a `repeat`, which reruns its steps on the same documents after a delay."""
+
+    sequence: Sequence
+    node: StepNode
+    inputs: DocumentList
+    scope: int
+    round: int = 1
+    outputs: DocumentList = field(default_factory=DocumentList)
+    inner: Sequence | None = None
+    """The current iteration, or the delay before the next one (`DELAY`)."""
+    parents: Parents = field(default_factory=Parents)
+    """The documents split in this iteration, kept separate because iterations reuse ids."""
+    failing: Failure | None = None
+    detached: set[DocumentId] = field(default_factory=set)
+    lost: set[DocumentId] = field(default_factory=set)
+    is_copy: bool = False
+    started_at_ms: int = 0
+
+    def steps(self, name: str) -> tuple[StepNode, ...]:
+        """Return the steps of the named child; during a delay, the block's own step."""
+        return (self.node,) if name == DELAY else self.node.paths["steps"]
+
+
+@dataclass(slots=True, eq=False)
+class Compensation:
+    """The frame that compensates effects in reverse order; see `flow/compensation.py`.
+
+    It belongs to a sequence without steps. Failures around it do not stop it.
+    """
+
+    sequence: Sequence
+    entries: DocumentList
+    left: int
+    """The number of entries that still have to be compensated."""
+    inner: Sequence | None = None
+    stuck: Failure | None = None
+    """The failure of the current compensation, which needs an operator's intervention."""
+
+    @property
+    def current(self) -> Document:
+        """The entry that is being compensated."""
+        return self.entries[self.left - 1]
+
+
+Scope = Paths | Foreach | Try | Repeat | Branches | Streamed
+"""A block with a `scope` number, which its copies on detached branches share."""
+Block = Scope | Effects | Compensation
+Inner = Local | Effects | Paused | Compensation | Scope
+
+
+def children(inner: Inner) -> Iterator[Sequence]:
+    """Yield the sequences directly inside a frame."""
+    match inner:
+        case Paths() | Try() | Repeat() | Streamed() | Compensation():
+            if inner.inner is not None:
+                yield inner.inner
+        case Foreach() | Branches():
+            yield from inner.active.values()
+        case Effects():
+            if inner.verify is not None:
+                yield inner.verify
+        case Local() | Paused():
+            pass
+
+
+def walk(sequence: Sequence) -> Iterator[Sequence]:
+    """Yield the sequence and all sequences nested in it."""
+    waiting = [sequence]
+    while waiting:
+        current = waiting.pop()
+        yield current
+        if current.inner is not None:
+            waiting.extend(children(current.inner))
+
+
+def enclosing_repeats(sequence: Sequence) -> list[Repeat]:
+    """Return the enclosing `repeat` blocks, innermost first."""
+    repeats = []
+    block = sequence.parent
+    while block is not None:
+        if isinstance(block, Repeat):
+            repeats.append(block)
+        block = block.sequence.parent
+    return repeats
+
+
+def enclosing_parents(sequence: Sequence) -> list[Parents]:
+    """Return the parent registries of the enclosing blocks that have one, innermost first."""
+    registries = []
+    at = sequence
+    while (block := at.parent) is not None:
+        if isinstance(block, Repeat | Streamed):
+            registries.append(block.parents)
+        elif isinstance(block, Branches):
+            registries.append(block.parents.setdefault(at.name, Parents(of_path=True)))
+        at = block.sequence
+    return registries
+
+
+def enclosing_compensation(sequence: Sequence) -> Compensation | None:
+    """Return the enclosing compensation frame, or None outside `undo` steps."""
+    block = sequence.parent
+    while block is not None and not isinstance(block, Compensation):
+        block = block.sequence.parent
+    return block
+
+
+def root_of(sequence: Sequence) -> Sequence:
+    """Return the root of the tree that contains a sequence."""
+    while sequence.parent is not None:
+        sequence = sequence.parent.sequence
+    return sequence

@@ -1,0 +1,18 @@
+"""The wait state of one document in a paused frame (`frames.py`)."""
+
+from dataclasses import dataclass
+
+from molecule.component.approval_pause import Question
+from molecule.engine.protocol.instructions import Awaited
+
+
+@dataclass(slots=True)
+class Pending:
+    """A document that waits for a signal or until `due_ms`, where 0 means no time limit."""
+
+    due_ms: int
+    awaited: Awaited | None = None
+    fails: bool = False
+    """Whether the document fails if no signal arrives in time."""
+    question: Question | None = None
+    """The approval question, if the awaited signal is a user's decision."""

@@ -1,0 +1,409 @@
+"""The shared state of one execution during interpretation, and the operations on it.
+
+The modules for sequences, blocks, effects and commits share state only through `Run`.
+
+Invariant: the state changes only inside `Interpreter.handle`.
+"""
+
+from collections import deque
+from collections.abc import Collection, Iterable
+from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime
+from typing import Any
+
+from molecule.component.http_answer import Answer
+from molecule.config import Limits
+from molecule.definition.process.model import StepNode
+from molecule.definition.resources.build_results import RunnableProcess
+from molecule.engine.protocol.events import OpenIntent, StoredSignal
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.instructions import (
+    Awaited,
+    Confirmed,
+    FailedDocument,
+    Instruction,
+    PerformRequest,
+    PrepareRequests,
+    ReadParts,
+    RunStep,
+    StartTimer,
+    StepNote,
+)
+from molecule.engine.state.child_execution_steps import child_steps
+from molecule.engine.state.document_lists import DocumentList, Parents, in_input_order
+from molecule.engine.state.frames import (
+    Compensation,
+    Effects,
+    Local,
+    Paused,
+    Scope,
+    Sequence,
+    children,
+    enclosing_compensation,
+    enclosing_parents,
+    enclosing_repeats,
+    walk,
+)
+from molecule.engine.state.stream_frame import Streamed
+from molecule.model.document import Document
+from molecule.model.effect import TAKES_BACK, ErrorClass
+from molecule.model.errors import invariant
+from molecule.model.naming.ids import DocumentId, EffectKey, ExecutionId, SignalId
+
+
+@dataclass(frozen=True, slots=True)
+class ExecutionFacts:
+    """The properties of an execution that are the same for every attempt, apart from its process.
+
+    `settle_ms` is the lease plus a margin, after which a stopped owner can no longer send anything.
+    """
+
+    execution: ExecutionId
+    origin: ExecutionId
+    submitted_at_ms: int
+    seed: int
+    settle_ms: int
+    begins_at: str = ""
+    """The step at which the input starts; empty for the first step."""
+    part_of: ExecutionId | None = None
+    """The parent, if this is a child execution; see `operations/child_executions.py`."""
+    part_step: str = ""
+    """The `foreach` step of which this child execution runs one iteration."""
+    spreads: bool = False
+    """Whether `foreach` iterations may run as child executions instead of locally."""
+    assume: str = ""
+    """How to treat `once` effects that may have happened before a restore: `done` or `verify`."""
+
+
+@dataclass(frozen=True, slots=True)
+class ParentContext:
+    """The context that a child execution inherits from its `foreach` in the parent."""
+
+    rounds: tuple[int, ...] = ()
+    """The iteration number of each enclosing `repeat`, innermost last."""
+    error: Failure | None = None
+    dead_letters: int = 0
+    """The parent's number of dead letters when the child started."""
+    is_redrive: bool = False
+    """Whether the documents' parents are unknown because they come from a dead letter."""
+
+
+@dataclass(slots=True)
+class UnsentUpdates:
+    """The updates that the next command will send to the cluster."""
+
+    confirmations: list[Confirmed] = field(default_factory=list)
+    notes: list[StepNote] = field(default_factory=list)
+    dead_letters: list[FailedDocument] = field(default_factory=list)
+    consumed: list[SignalId] = field(default_factory=list)
+    answer: Answer | None = None
+    """The response for the HTTP caller; only an execution's first response counts."""
+
+
+@dataclass(slots=True)
+class Progress:
+    """Counters of external results, which show what each commit covers.
+
+    `results` counts all external results. `effects` is its value at the last result with an effect,
+    `checkpointed` its value in the last checkpoint, and `committed` its value in the last committed
+    checkpoint.
+    """
+
+    spent_us: int = 0
+    """The time spent in steps since the last checkpoint."""
+    results: int = 0
+    effects: int = 0
+    checkpointed: int = 0
+    committed: int = 0
+
+
+class Run:
+    """The mutable state of one execution while it is interpreted."""
+
+    is_late = False
+    """Whether the deadline has passed, so that `verify` no longer waits for an unavailable
+    target.
+    """
+    may_repeat = False
+    """Whether an earlier owner may have sent requests after its last checkpoint."""
+
+    def __init__(self, process: RunnableProcess, facts: ExecutionFacts, limits: Limits) -> None:
+        self.process = process
+        self.facts = facts
+        self.limits = limits
+        self.now_ms = 0
+        self.started_ms = 0
+        """The start time of this attempt, which does not know about signals that arrived later."""
+        self.parent_context = ParentContext()
+        self.steps = _steps_to_run(process, facts)
+        self.inputs: tuple[Document, ...] = ()
+        self.instructions: list[Instruction] = []
+        self.ready: deque[Sequence] = deque()
+        self.raised: deque[tuple[Sequence, Failure]] = deque()
+        self.calls: dict[int, Local | Effects | Streamed] = {}
+        self.timers: dict[int, Effects | Paused] = {}
+        self.paused: dict[Effects | Paused, int] = {}
+        """The frames waiting for a time, a signal or the leader, with their due time or 0
+        for none.
+        """
+        self.signals: dict[Awaited, deque[StoredSignal]] = {}
+        """The unconsumed signals, oldest first."""
+        self.deadline_timer = 0
+        self.waiting: list[Effects] = []
+        """The operations whose request may be sent after the next commit."""
+        self.waiting_for_key: list[Effects] = []
+        """The operations waiting for another effect with the same key."""
+        self.drains: list[Scope | Effects] = []
+        """The blocks with dropped sequences, which are waiting for their in-flight work to end."""
+        self.roots: list[Sequence] = []
+        """The execution's main sequence, followed by the roots of its detached branches."""
+        self.deferred_roots: list[Sequence] = []
+        """The detached branches of earlier attempts, which resume when everything else is done."""
+        self.doubts: list[Effects] = []
+        """The operations with an in-doubt effect, each the innermost frame under its root."""
+        self.open: dict[EffectKey, OpenIntent] = {}
+        """The intents of earlier owners that this owner has not reached yet."""
+        self.done = DocumentList()
+        """The compensable effects that belong to no `try`; see `flow/compensation.py`."""
+        self.undoable = 0
+        """The total number of compensable effects so far."""
+        self.stuck: list[Compensation] = []
+        """The compensations that failed."""
+        self.parents = Parents()
+        self.returned = DocumentList()
+        """The documents that left through `return` outside any called process."""
+        self.lost: set[DocumentId] = set()
+        """In a child execution, the inputs that failed individually."""
+        self.unsent = UnsentUpdates()
+        self.progress = Progress()
+        self.sequence, self.wants_commit = 0, False
+        self.note_count, self.dead_letter_count = 0, 0
+        self.documents_failed = 0
+        self.reported_failed = 0
+        """The number of failed documents that earlier attempts have already reported."""
+        self.failure: Failure | None = None
+        self.has_ended = False
+        """Whether a step ended the execution early."""
+        self.is_cancelled = False
+        self.bound_execution = _bound_execution(process, facts)
+        self.bound_environment = process.environment.expression_value
+        self.scopes = 0
+        self._number = 0
+
+    @property
+    def is_busy(self) -> bool:
+        """Whether any work is in flight, about to be sent, or paused only briefly."""
+        return bool(self.calls or self.waiting) or self.has_short_wait()
+
+    @property
+    def is_closing(self) -> bool:
+        """Whether the execution has failed or was ended early, so that nothing new starts."""
+        return self.failure is not None or self.has_ended
+
+    @property
+    def is_redrive(self) -> bool:
+        """Whether the documents come from a dead letter, so that their parents are unknown."""
+        return bool(self.facts.begins_at) or self.parent_context.is_redrive
+
+    def add_work_time(self, duration_us: int) -> None:
+        """Add a step's duration, and request a checkpoint once enough work has accumulated."""
+        self.progress.spent_us += duration_us
+        if self.progress.spent_us > self.limits.work_per_checkpoint_ms_max * 1_000:
+            self.wants_commit = True
+
+    def number(self) -> int:
+        """Return a new number for a call, timer or commit."""
+        self._number += 1
+        return self._number
+
+    def next_scope(self) -> int:
+        """Return a new block number, unique within the execution."""
+        self.scopes += 1
+        return self.scopes
+
+    def call(
+        self,
+        frame: Local | Effects | Streamed,
+        instruction: RunStep | ReadParts | PrepareRequests | PerformRequest,
+    ) -> None:
+        """Emit an instruction whose result event is delivered to `frame`."""
+        self.calls[instruction.call] = frame
+        self.instructions.append(instruction)
+
+    def pause(self, frame: Effects | Paused, until_ms: int) -> None:
+        """Pause `frame` until `until_ms`; if that is 0, only a later owner resumes it."""
+        self.paused[frame] = until_ms
+        if until_ms:
+            timer = self.number()
+            self.timers[timer] = frame
+            self.instructions.append(StartTimer(timer, max(1, until_ms - self.now_ms)))
+
+    def has_short_wait(self, but: Collection[Effects] = ()) -> bool:
+        """Return True if a paused frame other than those in `but` is due soon."""
+        latest_ms = self.now_ms + self.limits.wait_in_worker_ms_max
+        return any(
+            0 < due <= latest_ms and paused_frame not in but
+            for paused_frame, due in self.paused.items()
+        )
+
+    def answer(self, answer: Answer) -> bool:
+        """Queue the HTTP response for immediate commit; return False if one is already queued."""
+        if self.unsent.answer is not None:
+            return False
+        self.unsent.answer = answer
+        self.wants_commit = True
+        return True
+
+    def take_signal(self, awaited: Awaited) -> StoredSignal | None:
+        """Consume the oldest matching signal, if any; the next checkpoint records this."""
+        queue = self.signals.get(awaited)
+        if not queue:
+            return None
+        signal = queue.popleft()
+        self.unsent.consumed.append(signal.id)
+        return signal
+
+    def complete(self, sequence: Sequence, documents: DocumentList) -> None:
+        """Complete the sequence's current step with `documents` as its output."""
+        sequence.documents = documents
+        sequence.index += 1
+        sequence.inner = None
+        self.ready.append(sequence)
+
+    def complete_in_order(self, sequence: Sequence, documents: DocumentList) -> None:
+        """Complete the sequence's current step, with its output sorted into input order."""
+        inputs = sequence.documents.items
+        self.complete(sequence, DocumentList(in_input_order(inputs, documents.items)))
+
+    def fail_step(self, sequence: Sequence, failure: Failure) -> None:
+        """Fail the sequence's current step as a whole."""
+        self.raised.append((sequence, failure))
+
+    def close(self, failure: Failure | None) -> None:
+        """Start nothing new: fail the execution, or end it early if `failure` is None."""
+        if self.is_closing:
+            return
+        self.failure = failure
+        self.has_ended = failure is None
+        self.drains = [block for block in self.drains if isinstance(block, Effects)]
+        self.drop(self.roots)
+
+    def drop(self, sequences: Iterable[Sequence]) -> None:
+        """Stop anything new from starting inside these sequences.
+
+        In-doubt effects stay in doubt, and `verify` steps continue, because the outcome of every
+        sent request must be determined. Child executions are still awaited, and compensation
+        continues.
+        """
+        frames: set[Effects | Local | Paused] = set()
+        waiting = list(sequences)
+        while waiting:
+            sequence = waiting.pop()
+            sequence.dropped = True
+            if isinstance(sequence.inner, Paused) and sequence.inner.is_part:
+                continue
+            if isinstance(sequence.inner, Effects | Local | Paused):
+                frames.add(sequence.inner)
+            elif sequence.inner is not None and not isinstance(sequence.inner, Compensation):
+                waiting.extend(children(sequence.inner))
+        self.waiting = [frame for frame in self.waiting if frame not in frames or frame.committing]
+        self.timers = {
+            timer: paused_frame
+            for timer, paused_frame in self.timers.items()
+            if paused_frame not in frames
+        }
+        self.paused = {frame: due for frame, due in self.paused.items() if frame not in frames}
+
+    def is_in_flight(self, sequences: Iterable[Sequence]) -> bool:
+        """Return True if the sequences await a reply, commit or timer, or are compensating."""
+        inside = {part for top in sequences for part in walk(top)}
+        if any(isinstance(part.inner, Compensation) for part in inside):
+            return True
+        parts = (one for one in self.paused if isinstance(one, Paused) and one.is_part)
+        busy = (*self.calls.values(), *self.timers.values(), *self.waiting, *self.doubts, *parts)
+        return any(frame.sequence in inside for frame in busy)
+
+    def drain(self, block: Scope | Effects) -> None:
+        """Schedule the block to be checked again when its in-flight work has ended."""
+        if block not in self.drains:
+            self.drains.append(block)
+
+    def register_parent(self, sequence: Sequence, document: Document) -> None:
+        """Register a document as `$parent` of its descendants; in a `repeat`, per iteration."""
+        remember = Parents.add
+        for registry in (*enclosing_parents(sequence), self.parents):
+            if not registry.of_path:
+                remember(registry, document)
+                return
+            if self.process.definition.reads_parent:
+                registry.add(document)
+                # Compensations that run after the path, or under an earlier release, search the
+                # outer registries.
+                remember = Parents.add_if_absent
+
+    def confirm(self, key: EffectKey, how: str) -> None:
+        """Queue an effect's outcome for the next command."""
+        self.unsent.confirmations.append(Confirmed(key, how))
+        self.open.pop(key, None)
+
+    def record_in_timeline(self, sequence: Sequence, node: StepNode, note: StepNote) -> None:
+        """Queue a timeline entry, unless a limit is exceeded; the last row reports that."""
+        iterations_max = self.limits.rounds_told_max
+        is_late = any(block.round > iterations_max for block in enclosing_repeats(sequence))
+        compensation = enclosing_compensation(sequence)
+        if (node.config.in_verify or (is_late and compensation is None)) and not note.error:
+            return
+        if compensation is not None:
+            prefix = f"{TAKES_BACK}{compensation.current.value['step']}"
+            note = replace(note, detail="\n".join(filter(None, (prefix, note.detail))))
+        self.note_count += 1
+        # Compensations are always recorded, so that the work is not retried with the same effect
+        # keys.
+        if (
+            self.note_count <= self.limits.timeline_rows_per_execution_max
+            or compensation is not None
+        ):
+            self.unsent.notes.append(note)
+
+    def dead_letter(
+        self, document: Document, failure: Failure, *, stood_at: str, counts: bool
+    ) -> None:
+        """Queue a dead letter, or fail the execution if that would exceed the limit."""
+        if self.count_dead_letters(1, failure.step):
+            self.unsent.dead_letters.append(FailedDocument(document.told(), failure, stood_at))
+            self.documents_failed += counts
+
+    def count_dead_letters(self, count: int, step: str) -> bool:
+        """Add to the dead letter count; over the limit, fail the execution and return False."""
+        self.dead_letter_count += count
+        allowed = self.limits.dead_letters_per_execution_max
+        if self.dead_letter_count <= allowed:
+            return True
+        message = f"more than {allowed} dead letters (dead_letters_per_execution_max)"
+        self.close(Failure(ErrorClass.LIMIT, "dead_letters", message, step))
+        return False
+
+
+def _steps_to_run(process: RunnableProcess, facts: ExecutionFacts) -> tuple[StepNode, ...]:
+    """Return the steps to run: those of the process, or a child execution's `foreach`."""
+    if facts.part_of is None:
+        return process.definition.steps
+    every = process.definition.all_steps()
+    foreach = next((step for step in every if step.path == facts.part_step), None)
+    invariant(
+        foreach is not None,
+        "the child execution refers to a step that does not exist",
+        step=facts.part_step,
+    )
+    return child_steps(foreach) if foreach is not None else ()
+
+
+def _bound_execution(process: RunnableProcess, facts: ExecutionFacts) -> dict[str, Any]:
+    # The attempt number is omitted, because a request that contained it would differ when repeated.
+    started = datetime.fromtimestamp(facts.submitted_at_ms / 1000, UTC)
+    return {
+        "id": facts.part_of or facts.execution,
+        "process": process.definition.name,
+        "version": process.version,
+        "started": started.isoformat(timespec="milliseconds").replace("+00:00", "Z"),
+    }

@@ -1,0 +1,119 @@
+"""Exact arithmetic: `$decimal`, `$add`, `$sub`, `$mul`, `$div` and `$round_half_up`.
+
+The functions accept numbers and decimal strings, and return decimal strings.
+
+Invariant: no digit is lost silently. Only `$div` and `$round_half_up` round, to the requested
+number of decimal places.
+"""
+
+import re
+from decimal import Context, Decimal
+from fractions import Fraction
+from typing import Any, Final
+
+from molecule.expression.custom_function import Function, function_error, reject_argument
+
+_DECIMAL_STRING: Final = re.compile(r"[+-]?[0-9]+(?:\.[0-9]+)?(?:[eE][+-]?[0-9]{1,3})?")
+_EXPONENT_LENGTH: Final = 6
+_EXACT_MAX: Final = 2**53
+
+
+def functions(digits_max: int) -> tuple[Function, ...]:
+    """Return the decimal functions, limited to numbers of `digits_max` digits."""
+    implementation = _DecimalFunctions(digits_max)
+    return (
+        Function("decimal", 1, 1, implementation.decimal),
+        Function("add", 2, 2, implementation.add),
+        Function("sub", 2, 2, implementation.subtract),
+        Function("mul", 2, 2, implementation.multiply),
+        Function("div", 3, 3, implementation.divide),
+        Function("round_half_up", 2, 2, implementation.round_half_up),
+    )
+
+
+class _DecimalFunctions:
+    def __init__(self, digits_max: int) -> None:
+        self._digits_max = digits_max
+        # Precise enough for any sum or product of two accepted numbers.
+        self._exact = Context(prec=4 * digits_max)
+
+    def decimal(self, value: Any) -> str:
+        return self._format("decimal", self._parse_argument("decimal", 1, value))
+
+    def add(self, left: Any, right: Any) -> str:
+        result = self._exact.add(
+            self._parse_argument("add", 1, left), self._parse_argument("add", 2, right)
+        )
+        return self._format("add", result)
+
+    def subtract(self, left: Any, right: Any) -> str:
+        result = self._exact.subtract(
+            self._parse_argument("sub", 1, left), self._parse_argument("sub", 2, right)
+        )
+        return self._format("sub", result)
+
+    def multiply(self, left: Any, right: Any) -> str:
+        result = self._exact.multiply(
+            self._parse_argument("mul", 1, left), self._parse_argument("mul", 2, right)
+        )
+        return self._format("mul", result)
+
+    def divide(self, left: Any, right: Any, places: Any) -> str:
+        dividend, divisor = (
+            self._parse_argument("div", 1, left),
+            self._parse_argument("div", 2, right),
+        )
+        if not divisor:
+            raise function_error("$div: division by zero")
+        exact = Fraction(dividend) / Fraction(divisor)
+        return self._round("div", exact, self._parse_places("div", 3, places))
+
+    def round_half_up(self, value: Any, places: Any) -> str:
+        exact = Fraction(self._parse_argument("round_half_up", 1, value))
+        return self._round("round_half_up", exact, self._parse_places("round_half_up", 2, places))
+
+    def _parse_argument(self, name: str, position: int, value: Any) -> Decimal:
+        if isinstance(value, bool):
+            reject_argument(name, position, "a number or a decimal string", value)
+        if isinstance(value, float):
+            # `repr` gives the shortest digits for this float, which are the ones in the JSON.
+            value = int(value) if abs(value) <= _EXACT_MAX and value.is_integer() else repr(value)
+        if isinstance(value, int):
+            value = str(value)
+        if not isinstance(value, str):
+            reject_argument(name, position, "a number or a decimal string", value)
+        if len(value) > 2 * self._digits_max + _EXPONENT_LENGTH:
+            raise self._too_long(name)
+        if not _DECIMAL_STRING.fullmatch(value):
+            reject_argument(name, position, "a number or a decimal string", value)
+        result = Decimal(value)
+        self._format(name, result)
+        return result
+
+    def _parse_places(self, name: str, position: int, value: Any) -> int:
+        is_integer = (
+            isinstance(value, int | float) and not isinstance(value, bool) and value == value // 1
+        )
+        if not is_integer or not 0 <= value <= self._digits_max:
+            reject_argument(name, position, f"an integer from 0 to {self._digits_max}", value)
+        return int(value)
+
+    def _round(self, name: str, exact: Fraction, places: int) -> str:
+        scaled = abs(exact) * 10**places
+        # Add half a unit and truncate, which rounds ties away from zero.
+        units = (2 * scaled.numerator + scaled.denominator) // (2 * scaled.denominator)
+        sign = int(exact < 0)
+        return self._format(name, Decimal((sign, tuple(map(int, str(units))), -places)))
+
+    def _format(self, name: str, value: Decimal) -> str:
+        if value.is_zero():
+            value = value.copy_abs()
+        _, digits, exponent = value.as_tuple()
+        places = max(-int(exponent), 0)
+        if max(len(digits) + max(int(exponent), 0), places) > self._digits_max:
+            raise self._too_long(name)
+        return format(value, "f")
+
+    def _too_long(self, name: str) -> Exception:
+        limit = f"{self._digits_max} digits (expression_digits_max)"
+        return function_error(f"${name}: a number exceeds the limit of {limit}", limit=True)

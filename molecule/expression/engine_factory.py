@@ -1,0 +1,38 @@
+"""Create an expression engine from a JSONata library and Molecule's added functions."""
+
+from molecule.config import Limits
+from molecule.expression import decimal_functions, time_functions, value_functions
+from molecule.expression.engine import Compiler, CpuClock, Engine, EvaluationLimits
+from molecule.expression.library import Library
+from molecule.model.errors import InvalidConfig
+
+
+def create_engine(name: str, limits: Limits, *, worked_s: CpuClock | None = None) -> Engine:
+    """Create the engine called `name`: `jlens`, or the optional `jsonata-python`.
+
+    If `worked_s` is given, an evaluation that timed out because it was starved of CPU is retried.
+    """
+    functions = (
+        *decimal_functions.functions(limits.expression_digits_max),
+        *time_functions.functions(),
+        *value_functions.functions(limits.expression_function_bytes_max),
+        *(value_functions.lossless_overrides() if name == "jlens" else ()),
+    )
+    return Library(
+        _compiler(name, EvaluationLimits.from_limits(limits), worked_s),
+        {function.name: function for function in functions},
+    )
+
+
+def _compiler(name: str, bounds: EvaluationLimits, worked_s: CpuClock | None) -> Compiler:
+    if name == "jlens":
+        from molecule.expression.jlens_engine import JlensEngine
+
+        return JlensEngine(bounds, worked_s)
+    if name == "jsonata-python":
+        from molecule.expression.jsonata_python_engine import JsonataPythonEngine
+
+        return JsonataPythonEngine(bounds)
+    raise InvalidConfig(
+        f"unknown expression engine {name}; use jlens or jsonata-python", engine=name
+    )

@@ -1,0 +1,1 @@
+"""Definitions of alerts, deadlines, notifications and notification routes."""

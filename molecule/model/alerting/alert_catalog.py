@@ -1,0 +1,399 @@
+"""Define every built-in alert: its name, condition, severity, owner and first action.
+
+The Prometheus rules, the leader's alert evaluator, the CLI and the table in the docs all use this
+catalog. Each alert has a runbook at `docs/runbooks/NAME.md`.
+"""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Final, Literal
+
+from molecule.model.alerting.conditions import (
+    Aggregation,
+    Always,
+    Condition,
+    CounterIncrease,
+    GaugeDifference,
+    LabelMismatch,
+    NoVoterToSpare,
+    PredictedExhaustion,
+    Threshold,
+    ValueTransform,
+)
+
+_MINUTE: Final = 60
+_HOUR: Final = 3_600
+_DAY: Final = 24 * _HOUR
+
+Owner = Literal["platform", "processes"]
+"""The team responsible for an alert: the cluster operators or the process authors."""
+
+
+@dataclass(frozen=True, slots=True)
+class Alert:
+    """The definition of one alert.
+
+    `summary` and `first_action` may contain label placeholders such as `{process}`.
+    """
+
+    name: str
+    severity: Literal["page", "ticket"]
+    owner: Owner
+    for_s: int
+    """How long the condition must hold before the alert fires."""
+    condition: Condition
+    summary: str
+    first_action: str
+    """The first thing an operator should do when the alert fires."""
+    muted_in_maintenance: bool = False
+    """True if the alert is suppressed during maintenance, when its condition is expected."""
+
+    @property
+    def runbook(self) -> str:
+        """The path of the alert's runbook, relative to the repository root."""
+        return f"docs/runbooks/{self.name}.md"
+
+
+_PAGES: Final = (
+    Alert(
+        "NoLeader",
+        "page",
+        "platform",
+        30,
+        Threshold("molecule_raft_has_leader", 1, below=True, or_absent=True),
+        "No voter has a leader, so the cluster cannot accept or run any work.",
+        "Start the voters that are down. A majority must be running and able to reach each other.",
+    ),
+    Alert(
+        "QuorumAtRisk",
+        "page",
+        "platform",
+        2 * _MINUTE,
+        NoVoterToSpare(),
+        "A voter is down, and losing one more would stop the cluster.",
+        "Bring the voter back. Do not restart any other voter until then.",
+    ),
+    Alert(
+        "ConservationGap",
+        "page",
+        "platform",
+        _MINUTE,
+        Threshold("molecule_conservation_gap", 0, measure=ValueTransform.SIZE),
+        "Some accepted executions are missing from the cluster state.",
+        "Change nothing. Preserve the logs and data directories, and report this as a bug.",
+    ),
+    Alert(
+        "DiskFull24h",
+        "page",
+        "platform",
+        30 * _MINUTE,
+        PredictedExhaustion("molecule_storage_free_bytes", _HOUR, _DAY),
+        "A disk will be full within 24 hours at the growth rate of the last hour.",
+        "Run `molecule retention show` to see what is growing, then purge data or "
+        "enlarge the volume.",
+    ),
+    Alert(
+        "DiskReserveInUse",
+        "page",
+        "platform",
+        _MINUTE,
+        GaugeDifference("molecule_storage_reserve_bytes", "molecule_storage_free_bytes", 0),
+        "A disk is full except for its reserve, which accepted work is now using.",
+        "Free disk space now, starting with `molecule retention purge --plan`.",
+    ),
+    Alert(
+        "AdmissionRefusing",
+        "page",
+        "platform",
+        _MINUTE,
+        Threshold("molecule_storage_level", 1),
+        "Submissions are being rejected because a disk is nearly full.",
+        "Free disk space on the fullest voter. `molecule retention show` identifies it.",
+    ),
+    Alert(
+        "InDoubtOldest",
+        "page",
+        "processes",
+        _MINUTE,
+        Threshold("molecule_effects_in_doubt_oldest_seconds", 15 * _MINUTE),
+        "An effect of {process} has been in doubt for more than 15 minutes.",
+        "Check in the target system whether the effect happened, then run `molecule "
+        "execution resolve`.",
+    ),
+    Alert(
+        "TriggerUnplaced",
+        "page",
+        "platform",
+        5 * _MINUTE,
+        Threshold(
+            "molecule_trigger_state", 0, where=(("state", ("waiting",)),), without=("state",)
+        ),
+        "No node is running the trigger of {process}, so it starts no executions.",
+        "Check which nodes can run the trigger with `molecule process show {process}` "
+        "and `molecule node list`.",
+        muted_in_maintenance=True,
+    ),
+    Alert(
+        "DeadlineBreached",
+        "page",
+        "processes",
+        0,
+        CounterIncrease(
+            "molecule_deadline_breached_total", _HOUR, where=(("kind", ("late", "documents")),)
+        ),
+        "{process} breached its deadline: {kind}.",
+        "Run `molecule process show {process}` to find the execution that caused the breach.",
+    ),
+    Alert(
+        "LeaderFlapping",
+        "page",
+        "platform",
+        0,
+        CounterIncrease("molecule_raft_leader_changes_total", 15 * _MINUTE, 4, Aggregation.MOST),
+        "The leader changed more than four times in 15 minutes.",
+        "Compare the clocks, disks and network links of the voters before restarting any of them.",
+    ),
+    Alert(
+        "CertificateExpires72h",
+        "page",
+        "platform",
+        10 * _MINUTE,
+        Threshold(
+            "molecule_certificate_expiry_timestamp_seconds",
+            3 * _DAY,
+            below=True,
+            measure=ValueTransform.LEFT,
+            fold=Aggregation.LEAST,
+            by_node=True,
+        ),
+        "A certificate ({kind}) expires within three days, which will lock its node out.",
+        "Renew the certificate today, and find out why it was not renewed earlier.",
+    ),
+    Alert(
+        "ClockOffset",
+        "page",
+        "platform",
+        _MINUTE,
+        Threshold("molecule_raft_clock_offset_seconds", 2, measure=ValueTransform.SIZE),
+        "The clock of {peer} is off by more than two seconds.",
+        "Fix time synchronization on {peer}. No restart is needed.",
+    ),
+    Alert(
+        "BackupTooOld",
+        "page",
+        "platform",
+        _HOUR,
+        Threshold(
+            "molecule_backup_last_success_timestamp_seconds",
+            26 * _HOUR,
+            measure=ValueTransform.AGE,
+            fold=Aggregation.LEAST,
+            or_absent=True,
+        ),
+        "No backup has succeeded in the last 26 hours.",
+        "Create a backup manually, then find out why the last one failed.",
+    ),
+    Alert(
+        "NotificationsFailing",
+        "page",
+        "platform",
+        5 * _MINUTE,
+        CounterIncrease(
+            "molecule_notifications_total",
+            15 * _MINUTE,
+            where=(("outcome", ("failed",)),),
+            without=("outcome",),
+        ),
+        "Notifications are not being delivered through route {route}.",
+        "Run `molecule alert list`, because other alerts may not have been delivered.",
+    ),
+    Alert(
+        "Watchdog",
+        "page",
+        "platform",
+        0,
+        Always(),
+        "This alert always fires. If it stops arriving, alert delivery is broken.",
+        "No action is needed as long as this alert keeps arriving.",
+    ),
+)
+
+_TICKETS: Final = (
+    Alert(
+        "DeadLettersGrowing",
+        "ticket",
+        "processes",
+        5 * _MINUTE,
+        CounterIncrease("molecule_dead_letters_kept_total", _HOUR),
+        "Documents of {process} are failing and being stored as dead letters.",
+        "Look for a common cause with `molecule deadletter list --process {process}`.",
+    ),
+    Alert(
+        "Quarantined",
+        "ticket",
+        "processes",
+        5 * _MINUTE,
+        Threshold("molecule_quarantined", 0),
+        "Executions of {process} are quarantined because their workers crashed too often.",
+        "Run `molecule why EXECUTION` on one of the quarantined executions.",
+    ),
+    Alert(
+        "CertificateExpires21d",
+        "ticket",
+        "platform",
+        _HOUR,
+        Threshold(
+            "molecule_certificate_expiry_timestamp_seconds",
+            21 * _DAY,
+            below=True,
+            measure=ValueTransform.LEFT,
+            fold=Aggregation.LEAST,
+            by_node=True,
+        ),
+        "A certificate ({kind}) expires within three weeks and has not been renewed.",
+        "Find out why the certificate was not renewed. This is not urgent yet.",
+    ),
+    Alert(
+        "CredentialExpires",
+        "ticket",
+        "processes",
+        _HOUR,
+        Threshold(
+            "molecule_credential_expiry_timestamp_seconds",
+            7 * _DAY,
+            below=True,
+            measure=ValueTransform.LEFT,
+            fold=Aggregation.LEAST,
+        ),
+        "Credential {credential} in {environment} expires within a week.",
+        "Get a new secret, then run `molecule credential rotate {credential} "
+        "--environment {environment}`.",
+    ),
+    Alert(
+        "RetentionBehind",
+        "ticket",
+        "platform",
+        _HOUR,
+        Threshold("molecule_storage_level", 0),
+        "Finished executions are being purged early because a disk is filling up.",
+        "Check `molecule retention show`, then retain less data or give the voters more "
+        "disk space.",
+    ),
+    Alert(
+        "BreakerOpen",
+        "ticket",
+        "processes",
+        15 * _MINUTE,
+        # The breaker is half-open during each probe. The window keeps that from resetting the
+        # alert.
+        Threshold("molecule_connection_breaker_state", 1, over_s=5 * _MINUTE),
+        "The circuit breaker of {connection} in {environment} has not closed for ten minutes.",
+        "Run `molecule connection test {connection} --environment {environment}`.",
+    ),
+    Alert(
+        "ConnectionUnreachableFromNode",
+        "ticket",
+        "platform",
+        10 * _MINUTE,
+        Threshold("molecule_connection_reachable", 1, below=True, fold=Aggregation.LEAST),
+        "{node} cannot reach the target system of {connection} in {environment}.",
+        "Compare the nodes with `molecule connection test {connection} --environment "
+        "{environment}`.",
+    ),
+    Alert(
+        "SnapshotStale",
+        "ticket",
+        "platform",
+        10 * _MINUTE,
+        GaugeDifference("molecule_raft_applied_index", "molecule_raft_snapshot_index", 100_000),
+        "A voter has not written a snapshot for a long time, so its journal is growing.",
+        "Check that voter's log. Its disk is probably slow, full or failing.",
+    ),
+    Alert(
+        "VersionSkew",
+        "ticket",
+        "platform",
+        4 * _HOUR,
+        LabelMismatch("molecule_build_info", "version"),
+        "Nodes have been running different software versions for hours.",
+        "Check `molecule upgrade status`, then finish the upgrade or roll it back.",
+    ),
+    Alert(
+        "ProcessNeverRan",
+        "ticket",
+        "processes",
+        0,
+        CounterIncrease(
+            "molecule_deadline_breached_total",
+            _HOUR,
+            where=(("kind", ("never_ran",)),),
+            without=("kind",),
+        ),
+        "{process} was scheduled to run but did not.",
+        "Check the trigger with `molecule process show {process}`.",
+    ),
+    Alert(
+        "GatewayRestarts",
+        "ticket",
+        "platform",
+        0,
+        CounterIncrease(
+            "molecule_gateway_restarts_total", _HOUR, 2, without=("reason",), by_node=True
+        ),
+        "The gateway of a node crashed more than twice within an hour.",
+        "Search that node's log for `gateway_ended`. Its `exit` field gives the cause.",
+    ),
+    Alert(
+        "TelemetryDropped",
+        "ticket",
+        "platform",
+        10 * _MINUTE,
+        # Only spans count. Repeated log lines that were suppressed are summarized, not lost.
+        CounterIncrease(
+            "molecule_telemetry_dropped_total",
+            15 * _MINUTE,
+            where=(("kind", ("span",)),),
+            without=("kind",),
+        ),
+        "Trace spans are being dropped before export. Executions are not affected.",
+        "Check that the trace collector is responding.",
+    ),
+    Alert(
+        "PendingOldest",
+        "ticket",
+        "processes",
+        5 * _MINUTE,
+        Threshold("molecule_pending_oldest_seconds", 10 * _MINUTE),
+        "An execution of {process} has been waiting for a worker slot for more than ten minutes.",
+        "Find it with `molecule execution list --process {process} --state PENDING`, "
+        "then run `molecule why ID`.",
+        muted_in_maintenance=True,
+    ),
+    Alert(
+        "ApprovalWaiting",
+        "ticket",
+        "processes",
+        _MINUTE,
+        Threshold(
+            "molecule_waiting_oldest_seconds",
+            _DAY,
+            where=(("reason", ("approval",)),),
+            without=("reason",),
+        ),
+        "{process} has been waiting for an approval for more than a day.",
+        "Run `molecule approval list --process {process}`.",
+    ),
+)
+
+ALERTS: Final[Mapping[str, Alert]] = {one.name: one for one in (*_PAGES, *_TICKETS)}
+"""All alerts by name."""
+
+
+def render_text(template: str, labels: Mapping[str, str]) -> str:
+    """Fill in an alert's text template with its labels; a missing label becomes `?`."""
+    return template.format_map(_LabelsWithDefault(labels))
+
+
+class _LabelsWithDefault(dict[str, str]):
+    def __missing__(self, name: str) -> str:
+        return "?"

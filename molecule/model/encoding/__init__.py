@@ -1,0 +1,1 @@
+"""Byte and string encodings of documents, JSON, dead letter origins and trace contexts."""

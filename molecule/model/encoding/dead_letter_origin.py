@@ -1,0 +1,31 @@
+"""Encode the two steps of a dead letter's origin as one string, for a single column.
+
+`loop//loop/store` means that the document was at `loop` and that the nested step `loop/store`
+failed. Older rows have no separator, so only their failing step is known.
+"""
+
+from typing import Final, NamedTuple
+
+_SEPARATOR: Final = "//"
+"""This sequence never occurs in a step path."""
+
+
+class DeadLetterOrigin(NamedTuple):
+    """The origin of a dead letter.
+
+    `stood_at` is the step whose input was stored. `failed_at` is the step that raised the error.
+    """
+
+    stood_at: str
+    failed_at: str
+
+
+def encode_origin(stood_at: str, failed_at: str) -> str:
+    """Encode both step paths as one string."""
+    return f"{stood_at}{_SEPARATOR}{failed_at}" if stood_at else failed_at
+
+
+def decode_origin(text: str) -> DeadLetterOrigin:
+    """Decode the result of `encode_origin`. `stood_at` is empty if it is unknown."""
+    stood_at, mark, failed_at = text.partition(_SEPARATOR)
+    return DeadLetterOrigin(stood_at, failed_at) if mark else DeadLetterOrigin("", text)

@@ -1,0 +1,118 @@
+"""Encode documents as bytes for submissions, checkpoints and storage.
+
+The encoding is a JSON array of `{"id", "value", "media_type", "properties"}`. Values that JSON
+cannot represent are tagged: bytes as `{"$bytes": base64}` and stored content as `{"$bytes":
+{"name", "parts"}}`. A mapping whose only key looks like a tag is wrapped in `{"$map": …}`.
+
+Keys are sorted, so equal documents have equal bytes and the same digest. Checkpoint positions are
+the exception: they preserve field order, which can be the column order of a file.
+"""
+
+import base64
+import binascii
+from collections.abc import Sequence
+from typing import Any
+
+import orjson
+
+from molecule.model.document import Document, DocumentRef, Stored
+from molecule.model.errors import InvalidInput
+from molecule.model.naming.ids import Digest, DocumentId
+
+_TAGS = ("$bytes", "$map")
+_ENCODED_TAGS = (b'"$bytes"', b'"$map"', b"\\u00")
+
+
+def encode_documents(documents: Sequence[Document], *, in_order: bool = False) -> bytes:
+    """Encode documents with sorted keys, so that equal documents produce equal bytes.
+
+    With `in_order`, keys keep their order. Use it when an execution will resume with these
+    documents.
+    """
+    return _encode(
+        [
+            {
+                "id": document.id,
+                "value": document.value,
+                "media_type": document.media_type,
+                "properties": document.properties,
+            }
+            for document in documents
+        ],
+        0 if in_order else orjson.OPT_SORT_KEYS,
+    )
+
+
+def decode_documents(payload: bytes) -> tuple[Document, ...]:
+    """Decode the output of `encode_documents`. Raises `InvalidInput` for any other bytes."""
+    try:
+        return tuple(
+            Document(DocumentId(item["id"]), item["value"], item["media_type"], item["properties"])
+            for item in decode_value(payload)
+        )
+    except (KeyError, TypeError) as error:
+        raise InvalidInput("the payload is not a valid encoding of documents") from error
+
+
+def encode_value(value: Any) -> bytes:
+    """Encode any document value as bytes."""
+    return _encode(value, orjson.OPT_SORT_KEYS)
+
+
+def _encode(value: Any, option: int) -> bytes:
+    try:
+        plain = orjson.dumps(value, option=option)
+    except TypeError:
+        pass  # The value contains bytes or an unsupported type.
+    else:
+        # Fast path: no key looks like a tag, so the value needs no tagging.
+        if not _may_have_tags(plain):
+            return plain
+    return orjson.dumps(_add_tags(value), option=option)
+
+
+def decode_value(payload: bytes) -> Any:
+    """Decode the output of `encode_value`. Raises `InvalidInput` for any other bytes."""
+    try:
+        value = orjson.loads(payload)
+        # Walking the value takes ten times as long as parsing it and blocks the worker's event
+        # loop.
+        return _remove_tags(value) if _may_have_tags(payload) else value
+    except (orjson.JSONDecodeError, binascii.Error, ValueError) as error:
+        raise InvalidInput(f"the payload is not a valid encoded value: {error}") from None
+
+
+def _may_have_tags(encoded: bytes) -> bool:
+    """Return False if the JSON certainly has no tag key, even in escaped form."""
+    return any(tag in encoded for tag in _ENCODED_TAGS)
+
+
+def _add_tags(value: Any) -> Any:
+    if isinstance(value, bytes):
+        return {"$bytes": base64.b64encode(value).decode()}
+    if isinstance(value, Stored):
+        parts = [[part.digest, part.size_bytes] for part in value.parts]
+        return {"$bytes": {"name": value.name, "parts": parts}}
+    if isinstance(value, dict):
+        inner = {key: _add_tags(item) for key, item in value.items()}
+        return {"$map": inner} if len(inner) == 1 and next(iter(inner)) in _TAGS else inner
+    if isinstance(value, list | tuple):
+        return [_add_tags(item) for item in value]
+    return value
+
+
+def _remove_tags(value: Any) -> Any:
+    if isinstance(value, list):
+        return [_remove_tags(item) for item in value]
+    if not isinstance(value, dict):
+        return value
+    if len(value) == 1:
+        ((key, inner),) = value.items()
+        if key == "$bytes" and isinstance(inner, dict):
+            parts = (DocumentRef(Digest(digest), size) for digest, size in inner["parts"])
+            return Stored(inner["name"], parts)
+        if key == "$bytes":
+            return base64.b64decode(inner, validate=True)
+        if key == "$map":
+            return {name: _remove_tags(item) for name, item in inner.items()}
+    return {key: _remove_tags(item) for key, item in value.items()}

@@ -1,0 +1,1 @@
+"""Formats and validation of ids, names, keys and paths."""

@@ -1,0 +1,20 @@
+"""Name the signal that notifies a waiting execution that one it dispatched has finished.
+
+Invariant: callers cannot send a signal with such a name.
+"""
+
+from typing import Final
+
+from molecule.model.naming.ids import ExecutionId
+
+_PREFIX: Final = "ended:"
+
+
+def completion_signal(execution: str) -> str:
+    """Return the name, which is also the id, of the signal sent when `execution` finishes."""
+    return f"{_PREFIX}{execution}"
+
+
+def completed_execution(signal: str) -> ExecutionId | None:
+    """Return the execution whose completion `signal` reports, or None for any other signal."""
+    return ExecutionId(signal.removeprefix(_PREFIX)) if signal.startswith(_PREFIX) else None

@@ -1,0 +1,43 @@
+"""Define queue names, including those of failure queues and internal queues."""
+
+import re
+from typing import Final
+
+NAME: Final = re.compile(r"[a-zA-Z0-9][a-zA-Z0-9._-]{0,99}\Z")
+"""The pattern of a valid queue name."""
+
+TAKEN: Final = "taken"
+TAKEN_OLDER: Final = "taken_older"
+"""Results of taking items. `TAKEN_OLDER` means that a restore may have brought some back."""
+
+_FAILED_SUFFIX: Final = ".failed"
+_COMPLETIONS_PREFIX: Final = "ends/"
+"""No user-defined queue name can start with this prefix."""
+_QUERY_PREFIX: Final = "queue:"
+"""Triggers query queues and groups in the same way. Group names start with an environment."""
+
+
+def failure_queue(queue: str) -> str:
+    """Return the queue for items that failed too often in `queue`.
+
+    A failure queue is its own failure queue.
+    """
+    return queue if queue.endswith(_FAILED_SUFFIX) else f"{queue}{_FAILED_SUFFIX}"
+
+
+def completion_queue(process: str) -> str:
+    """Return the queue in which `process` receives the completions it subscribes to."""
+    return f"{_COMPLETIONS_PREFIX}{process}"
+
+
+def query_name(environment: str, queue: str) -> str:
+    """Return the name that a trigger uses to query the items waiting in a queue."""
+    return f"{_QUERY_PREFIX}{environment}/{queue}"
+
+
+def parse_query_name(name: str) -> tuple[str, str] | None:
+    """Return the environment and queue in a query name, or None if `name` is a group name."""
+    if not name.startswith(_QUERY_PREFIX):
+        return None
+    environment, _, queue = name.removeprefix(_QUERY_PREFIX).partition("/")
+    return environment, queue

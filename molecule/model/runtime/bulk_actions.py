@@ -1,0 +1,26 @@
+"""Define the bulk actions and the execution states that each applies to."""
+
+from typing import Final
+
+from molecule.model.runtime.execution_states import ACTIVE, PARKED, ExecutionState
+
+_S: Final = ExecutionState
+
+EXECUTION_ACTIONS: Final[dict[str, frozenset[ExecutionState]]] = {
+    "cancel": frozenset(ACTIVE) | frozenset(PARKED),
+    "retry": frozenset({_S.FAILED, _S.CANCELLED, _S.COMPLETED}),
+    "resolve": frozenset({_S.IN_DOUBT}),
+    "release": frozenset(PARKED) - {_S.IN_DOUBT},
+    "fail": frozenset(PARKED),
+}
+"""The execution states that each action applies to."""
+DEFAULT_STATES: Final[dict[str, frozenset[ExecutionState]]] = {"retry": frozenset({_S.FAILED})}
+"""The states selected when the filter names none, if fewer than in `EXECUTION_ACTIONS`."""
+
+DEAD_LETTER_ACTIONS: Final = ("redrive", "discard")
+
+ACTIONS: Final = (*EXECUTION_ACTIONS, *DEAD_LETTER_ACTIONS)
+DONE: Final = "done"
+"""The prefix of a successful item's outcome. Any other outcome is a rejection."""
+ITEMS_MAX: Final = 10_000
+"""The maximum number of items in one bulk action. Further items need a follow-up action."""

@@ -1,0 +1,406 @@
+"""Explain the error codes of steps, executions and dead letters, with a recommended action.
+
+A `raise` step or a custom component may use codes that are not listed here.
+
+Invariant: every code used in Molecule's own source is listed. `tests/tidy/test_failure_codes.py`
+checks this.
+"""
+
+from collections.abc import Mapping
+from typing import Final
+
+_RETRY: Final = (
+    "the step's `retry` setting repeats it; if the error persists, check the target system"
+)
+_FIX_PROCESS: Final = "fix the process, apply it, then resubmit the failed work"
+_FIX_DOCUMENT: Final = (
+    "fix the document at its source or fix the process, then resubmit the document"
+)
+_RAISE_LIMIT: Final = "reduce the size of the work, or raise the limit named in the message"
+
+EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
+    # Error classes, used when a step gives no more specific code
+    "transient.definite": ("the request had no effect and may succeed later", _RETRY),
+    "transient.unknown": (
+        "the request may have taken effect, but no response confirmed it",
+        "check the target system; add `verify` so that the process can check by itself",
+    ),
+    "permanent": (
+        ("the target system or the process rejected the request; it will fail again if unchanged"),
+        _FIX_PROCESS,
+    ),
+    "data": (
+        "the step cannot process this document; the message identifies the problem",
+        _FIX_DOCUMENT,
+    ),
+    "limit": ("a limit was reached; the message names it", _RAISE_LIMIT),
+    "crash": (
+        "the workers that ran the execution crashed repeatedly",
+        ("run `molecule why EXECUTION` to see the evidence, then release or fail the execution"),
+    ),
+    "raised": (
+        "a `raise` step in the process raised this error",
+        "read the message, which the process defines",
+    ),
+    # Control flow and engine
+    "assert": ("the document does not satisfy the condition of an `assert` step", _FIX_DOCUMENT),
+    "invalid": ("the document does not match the schema of a `validate` step", _FIX_DOCUMENT),
+    "schema": (
+        "the input that a trigger received does not match the trigger's schema",
+        "fix the input at the sender",
+    ),
+    "answer": ("a `respond` step produced an invalid HTTP response", _FIX_PROCESS),
+    "output": (
+        "a step produced output that cannot be used the way the process specifies",
+        _FIX_PROCESS,
+    ),
+    "await_timeout": (
+        "no signal arrived within the `timeout` of an `await` step",
+        "send the signal earlier, increase the timeout, or catch this code",
+    ),
+    "approval_timeout": (
+        "no decision was made within the `timeout` of an `approval` step",
+        ("decide earlier, increase the timeout, or set a default decision with `on_timeout`"),
+    ),
+    "result_purged": (
+        "a `dispatch` step waited for an execution whose result has been purged",
+        "retain documents for longer, or let the waiting execution resume sooner",
+    ),
+    "cancelled": (
+        (
+            "the execution was cancelled after compensating its steps, or an execution that "
+            "it waited for was cancelled"
+        ),
+        "no action is needed; the cancellation was requested",
+    ),
+    "empty": (
+        "a step with `when_empty: fail` received no documents or found nothing",
+        "check the previous step; catch this code if an empty result is expected",
+    ),
+    "incomplete": (
+        "`diff` would have treated a failed or in-doubt document as removed",
+        (
+            "fix the failure and run the execution again; to treat such documents as "
+            "removed, set `on_error: drop` on the failing step"
+        ),
+    ),
+    "repeat_max": (
+        "a `repeat` step did not finish within `max` iterations",
+        "increase `max` or `delay`, or catch this code",
+    ),
+    "repeat_timeout": (
+        "a `repeat` step did not finish within its `timeout`",
+        "increase the timeout, or catch this code",
+    ),
+    "undo": ("the execution has more effects to compensate than can be tracked", _RAISE_LIMIT),
+    "awaited": ("the execution would wait for more signals at once than is allowed", _RAISE_LIMIT),
+    "dead_letters": ("the execution produced more dead letters than is allowed", _RAISE_LIMIT),
+    "max_failed": (
+        "more documents failed than the process's `max_failed` allows",
+        "inspect the execution's dead letters; each has its own error",
+    ),
+    "not_kept": (
+        ("an expression uses `$parent` on a redriven dead letter, whose parent was not stored"),
+        "resubmit the original input, or copy the required values into the document",
+    ),
+    "cannot_begin": (
+        (
+            "the execution must start in the middle of its process, at a step that this "
+            "version does not have at that position"
+        ),
+        "retry the execution on the version it ran on before, or resubmit the document",
+    ),
+    "duplicate_document": (
+        "two documents in the same input have the same id",
+        "give each document a unique id",
+    ),
+    "broken_component": (
+        (
+            "a component raised an unexpected exception or returned a value that violates "
+            "its contract"
+        ),
+        "fix the component; the message and the worker's log have details",
+    ),
+    "timeout": (
+        "the step or the whole execution exceeded its timeout",
+        (
+            "run `molecule why EXECUTION` to see where the time was spent, then speed that "
+            "up or increase the timeout"
+        ),
+    ),
+    "expired": (
+        "the execution did not start before the time set by its submitter (`expires`)",
+        "resubmit the execution",
+    ),
+    "failover": (
+        "the execution's node was lost, and the process sets `failover: fail`",
+        "check what the execution had already done, then resubmit it if needed",
+    ),
+    "given_up": (
+        "an operator marked the execution as failed",
+        "no action is needed; an operator made this decision",
+    ),
+    "in_doubt": (
+        "it is unknown whether an effect happened",
+        "check the target system, then run `molecule execution resolve`",
+    ),
+    "in_doubt_failed": (
+        "an operator resolved the execution's in-doubt effects with `fail`",
+        "nothing",
+    ),
+    # Connections
+    "open": (
+        "the connection could not be opened",
+        "check the connection's settings and the target system",
+    ),
+    "not_open": ("the connection was closed when the step tried to use it", _RETRY),
+    "refused": (
+        "nothing is listening at the target address",
+        "start the target system, or fix the address",
+    ),
+    "unknown_host": (
+        "this node cannot resolve the target's host name",
+        "fix the host name or the DNS configuration",
+    ),
+    "certificate": (
+        "the target's certificate is not trusted, or the target does not support TLS",
+        ("renew the certificate, or add its certificate authority to the connection's settings"),
+    ),
+    "host_key": (
+        "the SSH server's host key does not match `known_hosts`",
+        (
+            "confirm with the server's operator that the key changed, then update the "
+            "connection's settings"
+        ),
+    ),
+    "not_ready": ("the target system reports that it is temporarily unavailable", _RETRY),
+    "unreachable": ("the target system could not be reached, or the connection was lost", _RETRY),
+    "credential": (
+        "the target system rejected the user name, password or token",
+        "correct the credential",
+    ),
+    "credential_unavailable": (
+        "a credential is not set in this environment, or the node cannot decrypt it",
+        (
+            "follow the message; the fix applies to work that starts afterwards, so retry "
+            "the failed executions"
+        ),
+    ),
+    "pool_exhausted": (
+        "no pooled connection became free within the timeout",
+        "increase the connection's pool size, or reduce concurrency",
+    ),
+    "breaker": (
+        "the connection's circuit breaker is open because too many calls failed",
+        (
+            "fix the target system; executions wait and resume automatically (`molecule why` "
+            "shows when)"
+        ),
+    ),
+    "rate": ("the connection's rate limit is exhausted", "wait, or raise the rate limit"),
+    "connection_failed": (
+        "the HTTP server could not be reached, or it closed the connection",
+        _RETRY,
+    ),
+    "timed_out": ("the target system did not respond within the step's timeout", _RETRY),
+    "redirected": (
+        "the HTTP server redirected a write request, and following the redirect failed",
+        "the write may have taken effect; add `verify`, or disable following redirects",
+    ),
+    "smtp_*": (
+        ("the mail server rejected a message with this status: 4xx is temporary, 5xx is permanent"),
+        "read the error message, which names the recipient or the reason",
+    ),
+    "mail_bytes": ("an email, or the total of all requested emails, is too large", _RAISE_LIMIT),
+    "no_imap": (
+        "the connection can only send mail",
+        "configure `imap` for the connection in the environment",
+    ),
+    "no_smtp": (
+        "the connection can only read mail",
+        "configure `smtp` for the connection in the environment",
+    ),
+    "http_*": (
+        "the HTTP server responded with this status code",
+        "read the start of the response body in the error; 429 and 503 are retried",
+    ),
+    "response_bytes_max": ("the response is larger than the connection allows", _RAISE_LIMIT),
+    "pages_max": (
+        "the service returned more pages than the step allows, or its pagination never ends",
+        _RAISE_LIMIT,
+    ),
+    "cut_off": ("a download was interrupted, or the data received is unusable", _RETRY),
+    "checksum": (
+        "the downloaded content does not match the expected checksum",
+        "check both the file at its source and the source of the checksum",
+    ),
+    "page_elsewhere": (
+        "the link to the next page points outside the connection's `base_url`",
+        (
+            "if the link is legitimate, change `next` so that it returns a path within this "
+            "connection"
+        ),
+    ),
+    # Cryptographic keys
+    "bad_key": (
+        "the connection's key is missing or is not usable by this step",
+        "correct the secret, or the key encoding in the connection's settings",
+    ),
+    "bad_signature": (
+        (
+            "the signature was made with a different key, or the content differs from what "
+            "was signed"
+        ),
+        ("do not trust the document; if it is legitimate, check the key and the signed content"),
+    ),
+    "not_decrypted": (
+        (
+            "the content was encrypted with a different key or different associated data, or "
+            "was modified"
+        ),
+        "check the connection's key and the `associated` field",
+    ),
+    # Message brokers
+    "unroutable": (
+        "no queue is bound for the message, so it would never be delivered",
+        (
+            "bind a queue, fix `routing_key`, or set `mandatory: false` if dropping the "
+            "message is acceptable"
+        ),
+    ),
+    "not_taken": (
+        "the broker rejected the message because a queue is full or a quota is exhausted",
+        _RETRY,
+    ),
+    "rejected": (
+        "the broker permanently rejected the message or request; the error gives its reason",
+        _FIX_PROCESS,
+    ),
+    "too_large": ("the message exceeds the broker's size limit", _RAISE_LIMIT),
+    "no_stream": (
+        "no stream matches the subject, or the stream currently has no leader",
+        "create the stream, or retry",
+    ),
+    "no_topic": (
+        "the topic does not exist",
+        "create the topic, or retry if the broker creates topics automatically",
+    ),
+    # Databases
+    "statement": ("the database rejected the statement", _FIX_PROCESS),
+    "integrity": ("a database constraint was violated", _FIX_DOCUMENT),
+    "value": ("a value does not fit its column", _FIX_DOCUMENT),
+    "conflict": (
+        "the database rolled back the transaction because it conflicted with another one",
+        _RETRY,
+    ),
+    "locked": ("another transaction held a lock for too long", _RETRY),
+    "unavailable": (
+        "the database or broker is temporarily unavailable; the message gives the reason",
+        _RETRY,
+    ),
+    "rows_max": ("the query returned more rows than the step allows", _RAISE_LIMIT),
+    "answer_not_kept": (
+        (
+            "an earlier version of the process already ran this effect under the same key "
+            "and did not store the result"
+        ),
+        "check in the database what the earlier version did, then continue manually",
+    ),
+    # Files
+    "not_found": (
+        "the file, queue or exchange does not exist",
+        "check the name; for a file, also check that the disk is mounted",
+    ),
+    "not_allowed": (
+        "the user does not have permission to use the file, queue or topic",
+        "grant the user the permission",
+    ),
+    "storage": ("the disk or file system returned an error", "check the disk, then retry"),
+    "changed": (
+        "the file was modified while it was being read",
+        "have the producer write to a temporary name and then rename the file",
+    ),
+    "exists": (
+        "a file with the destination name already exists",
+        "check both files, or set `if_exists: replace`",
+    ),
+    "another_disk": (
+        "a file cannot be moved to a different file system",
+        "write the file to the destination with `file.write`, then delete the original",
+    ),
+    "files_max": ("the folder contains more files than the step allows", _RAISE_LIMIT),
+    "file_bytes_max": ("the file is larger than the step allows", _RAISE_LIMIT),
+    "bad_record": (
+        "a record in a file cannot be parsed",
+        "fix the file, or correct the dead letter and redrive it",
+    ),
+    # Dispatched executions
+    "unknown_process": (
+        "the process named in a `dispatch` step is not deployed in this environment",
+        "apply the process or fix the name, then resubmit the failed work",
+    ),
+    "waits_for_itself": (
+        (
+            "waiting would deadlock: the dispatched execution needs a concurrency key that "
+            "the waiting execution holds"
+        ),
+        "remove `wait`, or give the processes different concurrency keys",
+    ),
+    "overloaded": (
+        "the cluster has reached its limit of pending work and is not accepting more",
+        _RETRY,
+    ),
+    "storage_full": ("a disk in the cluster is too full to accept new work", _RETRY),
+    "committed_itself": (
+        (
+            "a stored procedure committed its transaction, so its changes remain although "
+            "the step failed"
+        ),
+        "remove COMMIT, CREATE and DROP from the procedure, and check what it changed",
+    ),
+    "missing_library": (
+        "a library required by a format or connection is not installed on the node",
+        "install the extra named in the message on every node, then retry",
+    ),
+    # Key tables and claims
+    "table_conflict": (
+        "the row does not satisfy the step's `if` condition because it was changed",
+        _FIX_DOCUMENT,
+    ),
+    "table_taken": ("one of the row's unique keys is already used by another row", _FIX_DOCUMENT),
+    "table_missing": ("the row does not exist in the table", _FIX_DOCUMENT),
+    "under_way": ("the key is claimed by an execution that has not finished", _RETRY),
+    "sandbox_lost": (
+        "the script's sandbox process exited twice without returning a result",
+        _RETRY,
+    ),
+    # Volatile executions
+    "durability": (
+        "the execution needed to wait, which a volatile execution cannot do",
+        _FIX_PROCESS,
+    ),
+    "lost": (
+        "a volatile execution was lost after its caller had received the response",
+        "resubmit the execution",
+    ),
+    "internal": (
+        "an internal error occurred, which indicates a bug",
+        "report the bug and include the node's log",
+    ),
+}
+
+_FAMILIES: Final = (("http_", "http_*"), ("smtp_", "smtp_*"))
+_LIMIT_SUFFIXES: Final = ("_max",)
+
+
+def explain(code: str) -> tuple[str, str] | None:
+    """Return the meaning of `code` and the recommended action, or None for a custom code."""
+    explanation = EXPLANATIONS.get(code)
+    if explanation is not None:
+        return explanation
+    for prefix, family in _FAMILIES:
+        if code.startswith(prefix) and code.removeprefix(prefix).isdigit():
+            return EXPLANATIONS[family]
+    if code.endswith(_LIMIT_SUFFIXES):
+        return f"the limit {code} was reached", _RAISE_LIMIT
+    return None

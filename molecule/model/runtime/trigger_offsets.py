@@ -1,0 +1,84 @@
+"""Locate the group in which a trigger stores its offset, and rewind that offset.
+
+A trigger normally writes its own offset. An operator's rewind changes the record while no node is
+running the trigger.
+
+Invariant: a rewind writes only offsets that the trigger can read.
+"""
+
+from typing import Any, Final
+
+from molecule.model.encoding.payload import decode_value, encode_value
+from molecule.model.errors import Conflict, InvalidInput
+from molecule.model.instants import milliseconds
+
+SCHEDULE: Final = "schedule"
+SQL_WATCH: Final = "sql.watch"
+_GROUPS: Final = {SCHEDULE: "schedule", SQL_WATCH: "rows"}
+BEGINNING: Final = "beginning"
+_REWIND_ALTERNATIVES: Final = {
+    "kafka": (
+        "the broker stores the offset; pause the trigger, then reset the consumer group on "
+        "the broker"
+    ),
+    "nats": (
+        "the server stores the offset; pause the trigger, then recreate its consumer on the server"
+    ),
+    "queue": (
+        "consumed items are removed from the queue; redrive dead letters or retry executions "
+        "instead"
+    ),
+}
+
+
+def offset_group(environment: str, process: str, trigger: str) -> str:
+    """Return the group that stores the offset of a trigger, or "" if its type stores none."""
+    name = _GROUPS.get(trigger)
+    return f"{environment}/{process}/{name}" if name else ""
+
+
+def check_can_fire(process: str, trigger: str) -> None:
+    """Raise `Conflict` unless the trigger is a schedule, which alone can be fired manually."""
+    if trigger != SCHEDULE:
+        raise Conflict(
+            f"{process} has a {trigger} trigger, but only a schedule can be fired "
+            f"manually; submit an execution instead: molecule execution submit {process}"
+        )
+
+
+def rewind(
+    process: str, trigger: str, *, name: str, through: int, to: str, now_ms: int
+) -> tuple[str, int]:
+    """Return the group's new `name` and `through` after rewinding the trigger to `to`.
+
+    For a schedule, `to` is a timestamp. For `sql.watch`, it is a watermark value or `beginning`.
+    Raises `Conflict` if the trigger cannot be rewound and `InvalidInput` if `to` is invalid.
+    """
+    if trigger == SCHEDULE:
+        at_ms = milliseconds(int(to[:18]) if to.isdecimal() else to)
+        if at_ms is None or at_ms > now_ms:
+            raise InvalidInput(
+                f"to: {to} must be a timestamp in the past, such as 2026-01-31T12:00:00Z"
+            )
+        return name, at_ms
+    if trigger != SQL_WATCH:
+        reason = _REWIND_ALTERNATIVES.get(trigger, "its input cannot be read a second time")
+        raise Conflict(f"the trigger of {process} ({trigger}) cannot be rewound: {reason}")
+    record: dict[str, Any] = decode_value(name.encode()) if name else {}
+    if "after" not in (record.get("place") or {}):
+        raise Conflict(
+            f"the trigger of {process} cannot be rewound: it has no watermark or has not "
+            "started yet"
+        )
+    record["place"] = {"after": None if to == BEGINNING else [_parse_watermark(to), None]}
+    return encode_value(record).decode(), through
+
+
+def _parse_watermark(text: str) -> Any:
+    """Return `text` as a number if possible, since the database compares by column type."""
+    for kind in (int, float):
+        try:
+            return kind(text)
+        except ValueError:
+            continue
+    return text

@@ -1,0 +1,1 @@
+"""Sections of the node configuration, connection gate policies and optional extras."""

@@ -1,0 +1,96 @@
+"""Define the disk headroom and retention settings, which are sections of `NodeConfig`."""
+
+from typing import Any, Final, Self
+
+from pydantic import BaseModel, ConfigDict, Field, model_validator
+
+
+class Settings(BaseModel):
+    """The base of configuration sections, which are immutable and reject unknown fields."""
+
+    model_config = ConfigDict(frozen=True, extra="forbid")
+
+
+_HOUR_MS: Final = 3_600_000
+_DAY_MS: Final = 24 * _HOUR_MS
+_TEN_YEARS_MS: Final = 3_660 * _DAY_MS
+_GB: Final = 1024**3
+
+
+class Headroom(Settings):
+    """Disk usage thresholds for the fullest voter, and the space reserved on each voter.
+
+    Accepted work, purges and membership changes may use the reserve. New work may not.
+    """
+
+    reserve_percent: int = Field(
+        2, ge=0, le=20, description="Size of the disk reserve, as a percentage of the volume."
+    )
+    reserve_bytes_min: int = Field(512 * 1024 * 1024, ge=64 * 1024)
+    reserve_held_from_percent: int = Field(
+        50,
+        ge=0,
+        le=95,
+        description="Disk usage, in percent, from which the reserve is allocated as a real file.",
+    )
+    purge_early_percent: int = Field(80, ge=1, le=99)
+    documents_refused_percent: int = Field(90, ge=1, le=99)
+    submissions_refused_percent: int = Field(95, ge=1, le=100)
+    measure_every_ms: int = Field(1_000, ge=50, le=60_000)
+
+    @model_validator(mode="after")
+    def _ordered(self) -> Self:
+        rising = (
+            self.purge_early_percent,
+            self.documents_refused_percent,
+            self.submissions_refused_percent,
+        )
+        if list(rising) != sorted(set(rising)):
+            message = (
+                "purge_early_percent, documents_refused_percent and "
+                "submissions_refused_percent must be strictly increasing, in this order"
+            )
+            raise ValueError(message)
+        return self
+
+
+def _retention_field(days: int) -> Any:
+    return Field(days * _DAY_MS, ge=1_000, le=_TEN_YEARS_MS)
+
+
+def _size_limit_field(size_bytes: int) -> Any:
+    return Field(size_bytes, ge=64 * 1024)
+
+
+class Retention(Settings):
+    """Age and size limits for data of finished executions, by retention class.
+
+    The leader's settings apply. Parked executions and unresolved dead letters are never purged.
+    """
+
+    completed_documents_ms: int = _retention_field(7)
+    failed_documents_ms: int = _retention_field(30)
+    timelines_ms: int = _retention_field(30)
+    history_ms: int = _retention_field(90)
+    completed_documents_bytes_max: int = _size_limit_field(20 * _GB)
+    failed_documents_bytes_max: int = _size_limit_field(20 * _GB)
+    timelines_bytes_max: int = _size_limit_field(10 * _GB)
+    history_bytes_max: int = _size_limit_field(10 * _GB)
+    early_floor_ms: int = Field(
+        _HOUR_MS,
+        ge=1_000,
+        le=_TEN_YEARS_MS,
+        description=(
+            "Executions that finished within this time are never purged, even by an early purge."
+        ),
+    )
+    every_ms: int = Field(60_000, ge=100, le=_HOUR_MS)
+    measure_every_ms: int = Field(60_000, ge=100, le=_HOUR_MS)
+
+    def kept_ms(self, retention_class: str) -> int:
+        """Return the retention period of `retention_class`."""
+        return int(getattr(self, f"{retention_class}_ms"))
+
+    def bytes_max(self, retention_class: str) -> int:
+        """Return the size limit of `retention_class` on each voter."""
+        return int(getattr(self, f"{retention_class}_bytes_max"))

@@ -1,0 +1,1 @@
+"""The write side of the API: authorize, validate and propose each change."""

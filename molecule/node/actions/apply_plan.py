@@ -1,0 +1,172 @@
+"""Report what an `apply` would change, without changing anything.
+
+The files take the same path as in `apply`, up to the point where commands would be proposed, so the
+plan rejects the same input.
+"""
+
+from collections.abc import Callable, Collection, Mapping
+from typing import Any, Final
+
+import orjson
+
+from molecule.access.policy import Actor
+from molecule.cluster.rules import listener_routes
+from molecule.cluster.state.cluster_state import ClusterState, Deployment
+from molecule.cluster.state.listener import Listener
+from molecule.model.naming.ids import ProcessName
+from molecule.node.actions import missing_credentials
+from molecule.node.actions.deploy import Deployer
+from molecule.node.queries.source_files import JsonObject, SourceQueries
+from molecule.wire.v1 import worker_pb2 as w
+
+_ABSENT: Final = object()
+_EMPTY_DESCRIPTION: Final[JsonObject] = {
+    "effects": [],
+    "fit": {"targets": [], "values_missing": [], "credentials": [], "credentials_missing": []},
+}
+
+
+class ApplyPlanner:
+    """Plans an `apply` against this node's replica, which the caller should catch up first."""
+
+    def __init__(
+        self,
+        *,
+        node: str,
+        deployer: Deployer,
+        sources: SourceQueries,
+        state: Callable[[], ClusterState],
+    ) -> None:
+        self._node = node
+        self._deployer = deployer
+        self._sources = sources
+        self._state = state
+
+    async def plan(
+        self,
+        actor: Actor,
+        environment: str,
+        files: Mapping[str, bytes],
+        *,
+        settings_only: bool = False,
+    ) -> JsonObject:
+        """Return the changes to processes and settings, and any missing values or credentials.
+
+        Raises the errors that `apply` would raise.
+        """
+        reply = await self._deployer.build(actor, environment, files, settings_only=settings_only)
+        state = self._state()
+        current_settings = await self._sources.settings(environment)
+        own = {built.process for built in reply.versions}
+        settings = _changed_settings(current_settings, reply.environment_settings, own)
+        processes = [
+            await self._plan_process(
+                environment, built, reply.environment_settings, settings_changed=bool(settings)
+            )
+            for built in reply.versions
+        ]
+        return {
+            "environment": environment,
+            "is_new": environment not in state.environments,
+            "changes": environment not in state.environments
+            or bool(settings)
+            or any(process["change"] != "unchanged" for process in processes),
+            "processes": processes,
+            "settings": settings,
+            "left_alone": sorted(
+                process
+                for deployed_in, process in state.deployments
+                if deployed_in == environment and process not in own
+            ),
+            "warnings": self._deployer.warnings(environment, reply),
+        }
+
+    async def _plan_process(
+        self, environment: str, built: w.BuiltVersion, settings: bytes, *, settings_changed: bool
+    ) -> JsonObject:
+        """Return the plan for one process, without details if it and the settings are unchanged."""
+        state = self._state()
+        name = (environment, ProcessName(built.process))
+        deployment = state.deployments.get(name)
+        change = _change_kind(deployment, built)
+        description = _EMPTY_DESCRIPTION
+        if settings_changed or change != "unchanged":
+            description = await self._sources.describe(built.package, settings)
+        fit = description["fit"]
+        addresses = {item["connection"]: item["address"] for item in fit["targets"]}
+        wanted = built.options.listener if built.options.HasField("listener") else None
+        return {
+            "process": built.process,
+            "change": change,
+            "version": built.version,
+            "active_version": deployment.version if deployment else "",
+            "has_trigger": built.options.has_trigger or wanted is not None,
+            "trigger_on": built.trigger_on,
+            "trigger_was_on": deployment.trigger_on if deployment else False,
+            "listener": _listener_address(
+                environment, listener_routes.decode(wanted) if wanted else None
+            ),
+            "listener_was": _listener_address(environment, self._listener(deployment)),
+            "connections": fit["targets"],
+            "effects": [
+                {
+                    "step": item["step"],
+                    "type": item["type"],
+                    "effect": item["effect"],
+                    "connection": item["connection"],
+                    "address": addresses.get(item["connection"], ""),
+                }
+                for item in description["effects"]
+            ],
+            "missing": [
+                *(f"$environment.values.{value} is not set" for value in fit["values_missing"]),
+                *missing_credentials.describe(state, environment, fit, node=self._node),
+            ],
+        }
+
+    def _listener(self, deployment: Deployment | None) -> Listener | None:
+        if deployment is None:
+            return None
+        return self._state().versions[deployment.process, deployment.version].listener
+
+
+def _listener_address(environment: str, listener: Listener | None) -> str:
+    return listener_routes.address(environment, listener)
+
+
+def _change_kind(deployment: Deployment | None, built: w.BuiltVersion) -> str:
+    if deployment is None:
+        return "new"
+    if deployment.version != built.version:
+        return "changed"
+    return "unchanged" if deployment.trigger_on == built.trigger_on else "switched"
+
+
+def _changed_settings(current: bytes, wanted: bytes, own: Collection[str]) -> list[dict[str, Any]]:
+    """Return the changed settings, except the trigger switches of the processes in `own`.
+
+    Those switches are reported with their process.
+    """
+    before, after = _flatten_settings(current, own), _flatten_settings(wanted, own)
+    return [
+        {"name": name, "was": before.get(name), "becomes": after.get(name)}
+        for name in sorted(before.keys() | after.keys())
+        if before.get(name, _ABSENT) != after.get(name, _ABSENT)
+    ]
+
+
+def _flatten_settings(settings: bytes, own: Collection[str]) -> dict[str, Any]:
+    if not settings:
+        return {}
+    parsed = orjson.loads(settings)
+    flat = {f"values.{name}": value for name, value in parsed["values"].items()}
+    for connection, fields in parsed["connections"].items():
+        flat |= {f"connections.{connection}.{name}": value for name, value in fields.items()}
+        if not fields:
+            flat[f"connections.{connection}"] = {}
+    for route, route_settings in parsed.get("routes", {}).items():
+        flat |= {
+            f"routes.{route}.{name}": value for name, value in route_settings["written"].items()
+        }
+    others = parsed["triggers"].items()
+    return flat | {f"triggers.{name}": is_on for name, is_on in others if name not in own}

@@ -1,0 +1,155 @@
+"""Start backups, and list and release the processes that are on hold after a restore."""
+
+from collections.abc import Callable, Mapping
+from dataclasses import asdict
+from itertools import islice
+from typing import Any, Final
+from zoneinfo import ZoneInfo
+
+from molecule.access import policy
+from molecule.access.policy import Action, Actor
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.views import restore_views
+from molecule.config import Limits
+from molecule.model.errors import InvalidInput, MoleculeError
+from molecule.model.naming.ids import ProcessName
+from molecule.node.actions import change_reason
+from molecule.node.backup.runner import BackupRunner
+from molecule.node.replication import rejections, wire_conversion
+from molecule.node.replication.forwarder import Forwarder
+from molecule.node.submission.submitter import find_deployment
+from molecule.triggers.internal.schedule_times import Cron, NominalTimes, Periods, times_between
+from molecule.wire.v1 import commands_pb2 as c
+
+_RESPOND_WITHIN_S: Final = 5.0
+_MISSED_MAX: Final = 100
+"""The maximum number of missed firing times listed per schedule."""
+
+View = Mapping[str, Any]
+
+
+class BackupRestoreActions:
+    """Authorizes and carries out backup and post-restore actions."""
+
+    def __init__(
+        self,
+        *,
+        backups: BackupRunner,
+        forwarder: Forwarder,
+        state: Callable[[], ClusterState],
+        limits: Limits,
+    ) -> None:
+        self._backups, self._forwarder = backups, forwarder
+        self._state, self._limits = state, limits
+
+    async def act(
+        self, verb: str, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
+    ) -> View:
+        """Carry out the action named by `verb`."""
+        match verb:
+            case "backup":
+                return await self.backup(actor)
+            case "last_backup":
+                return self.last_backup(actor)
+            case "held":
+                return self.held(actor)
+            case "release_process":
+                return await self.release(actor, name, fields, within_s=within_s)
+            case _:
+                raise InvalidInput(f"there is no action {verb}")
+
+    async def backup(self, actor: Actor) -> View:
+        """Start a backup on this node. A small backup is complete by the time this returns."""
+        policy.check(actor, Action.BACKUP)
+        await self._backups.request_backup(within_s=_RESPOND_WITHIN_S)
+        return self._backup_status()
+
+    def last_backup(self, actor: Actor) -> View:
+        """Return the last completed backup."""
+        policy.check(actor, Action.READ)
+        return self._backup_status()
+
+    def _backup_status(self) -> View:
+        return {
+            **asdict(self._state().backup),
+            "log_archived_until_ms": self._backups.archive.through_ms(),
+            "under_way": self._backups.is_running,
+        }
+
+    def held(self, actor: Actor) -> View:
+        """Return the processes on hold after a restore, with the scheduled times they missed."""
+        policy.check(actor, Action.READ)
+        state = self._state()
+        generation = state.generation
+        items = [
+            {**view, "missed": missed_schedule_times(state, view["environment"], view["process"])}
+            for view in restore_views.list_held_processes(state)
+        ]
+        return {
+            "generation": generation.number,
+            "cause": generation.cause,
+            "gap_from_ms": generation.from_ms,
+            "gap_to_ms": generation.number,
+            "items": items,
+        }
+
+    async def release(
+        self, actor: Actor, process: str, fields: Mapping[str, Any], *, within_s: float
+    ) -> View:
+        """Release a process from hold. This is idempotent.
+
+        The field `assume` says how to treat its `once` effects from the data-loss window.
+        """
+        policy.check(actor, Action.RELEASE)
+        environment = find_deployment(
+            self._state(), ProcessName(process), str(fields.get("environment", ""))
+        ).environment
+        release = c.ReleaseProcess(
+            environment=environment,
+            process=process,
+            assume=str(fields["assume"]),
+            triggers=bool(fields.get("triggers")),
+            actor=wire_conversion.actor_to_wire(actor),
+            reason=change_reason.read(fields, self._limits),
+        )
+        command = c.Command(version=1, release_process=release)
+        result = await self._forwarder.propose_with_retry([command], within_s=within_s)
+        return {
+            "environment": environment,
+            "process": process,
+            "assume": release.assume,
+            "triggers": release.triggers,
+            "released": rejections.require_applied(result, process=process).value,
+        }
+
+
+def missed_schedule_times(state: ClusterState, environment: str, process: str) -> list[int]:
+    """Return the first times at which the schedule would have fired in the data-loss window."""
+    group = next(
+        (
+            candidate
+            for candidate in state.groups.values()
+            if (candidate.environment, candidate.process) == (environment, process)
+            and candidate.id.endswith("/schedule")
+        ),
+        None,
+    )
+    times = _parse_schedule(group.name) if group is not None else None
+    if group is None or times is None:
+        return []
+    gap = times_between(
+        times, max(group.through, state.generation.from_ms), state.generation.number
+    )
+    return list(islice(gap, _MISSED_MAX))
+
+
+def _parse_schedule(name: str) -> NominalTimes | None:
+    """Parse the schedule encoded in a trigger group's name, or return None for other kinds."""
+    kind, _, rest = name.partition(" ")
+    try:
+        if kind == "every":
+            return Periods(int(rest.removesuffix("ms")))
+        text, _, zone = rest.rpartition(" ")
+        return Cron(text, ZoneInfo(zone)) if kind == "cron" else None
+    except (MoleculeError, ValueError, OSError):
+        return None

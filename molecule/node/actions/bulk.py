@@ -1,0 +1,118 @@
+"""Plan, start and stop bulk actions. The leader carries them out in `bulk_runner.py`."""
+
+from collections.abc import Callable, Mapping
+from typing import Any, Final
+
+import orjson
+
+from molecule.access import policy
+from molecule.access.policy import Action, Actor
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.config import Limits
+from molecule.model.errors import InvalidInput, NotFound
+from molecule.model.runtime import bulk_actions
+from molecule.node.actions import bulk_selection, change_reason
+from molecule.node.actions.bulk_selection import Read
+from molecule.node.replication import rejections, wire_conversion
+from molecule.node.replication.forwarder import Forwarder
+from molecule.node.submission.submitter import new_execution_id
+from molecule.wire.v1 import commands_pb2 as c
+
+REQUIRED_PERMISSIONS: Final = {
+    "cancel": Action.CANCEL,
+    "retry": Action.SUBMIT,
+    "resolve": Action.RESOLVE,
+    "release": Action.RELEASE,
+    "fail": Action.FAIL,
+    "redrive": Action.SETTLE,
+    "discard": Action.SETTLE,
+}
+_ANSWERS: Final = ("done", "not_done", "fail", "ask")
+
+
+class BulkActions:
+    """Plans, starts and stops bulk actions. The caller must catch up the replica first."""
+
+    def __init__(
+        self,
+        *,
+        forwarder: Forwarder,
+        state: Callable[[], ClusterState],
+        read: Read,
+        limits: Limits,
+        now_ms: Callable[[], int],
+    ) -> None:
+        self._forwarder = forwarder
+        self._state = state
+        self._read = read
+        self._limits = limits
+        self._now_ms = now_ms
+
+    async def start(
+        self, actor: Actor, fields: Mapping[str, Any], *, within_s: float
+    ) -> tuple[str, Mapping[str, Any]]:
+        """Commit a bulk action with its items, and return its id and plan.
+
+        With `plan`, commit nothing and return an empty id. `fields` may contain action, filter,
+        plan, rate, max, reason, options and id.
+        """
+        action, options = str(fields.get("action", "")), dict(fields.get("options") or {})
+        policy.check(
+            actor,
+            Action.READ if fields.get("plan") else REQUIRED_PERMISSIONS.get(action, Action.READ),
+        )
+        filters = {name: str(value) for name, value in (fields.get("filter") or {}).items()}
+        rate_count, rate_ms = bulk_selection.parse_rate(str(fields.get("rate") or ""))
+        if action == "resolve" and options.get("answer") not in _ANSWERS:
+            raise InvalidInput(
+                f"resolve needs one of these answers: {', '.join(_ANSWERS)}", field="options"
+            )
+        name = str(fields.get("id") or "") or f"bulk-{new_execution_id(self._now_ms())}"
+        if name in self._state().controls.bulks:
+            return name, {}
+        selection = await bulk_selection.select_items(
+            self._read,
+            action,
+            filters,
+            items_max=min(int(fields.get("max") or bulk_actions.ITEMS_MAX), bulk_actions.ITEMS_MAX),
+            page_size=self._limits.page_size_max,
+        )
+        planned = bulk_selection.plan_view(action, selection, options)
+        if fields.get("plan"):
+            return "", planned
+        if not selection.items:
+            raise NotFound(f"the filter matches nothing that {action} applies to")
+        command = c.BeginBulk(
+            bulk=name,
+            action=action,
+            filter=" ".join(f"{key}={value}" for key, value in filters.items() if value),
+            items=selection.items,
+            rate_count=rate_count,
+            rate_ms=rate_ms,
+            options=orjson.dumps(options).decode(),
+            actor=wire_conversion.actor_to_wire(actor),
+            reason=change_reason.read(fields, self._limits),
+        )
+        await self._propose(c.Command(version=1, begin_bulk=command), name, within_s)
+        return name, planned
+
+    async def stop(
+        self, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
+    ) -> None:
+        """Stop a bulk action. Items that were already processed are not undone."""
+        bulk_action = self._state().controls.bulks.get(name)
+        policy.check(
+            actor,
+            REQUIRED_PERMISSIONS.get(bulk_action.action if bulk_action else "", Action.CANCEL),
+        )
+        command = c.StopBulk(
+            bulk=name,
+            actor=wire_conversion.actor_to_wire(actor),
+            reason=change_reason.read(fields, self._limits),
+        )
+        await self._propose(c.Command(version=1, stop_bulk=command), name, within_s)
+
+    async def _propose(self, command: c.Command, name: str, within_s: float) -> None:
+        rejections.require_applied(
+            await self._forwarder.propose_with_retry([command], within_s=within_s), bulk=name
+        )

@@ -1,0 +1,237 @@
+"""Carry out bulk actions on the leader, in small batches and within each action's rate.
+
+The leader builds a command for each item. The state machine applies it and records the item's
+outcome atomically.
+
+Invariant: losing the leader leaves no item half done. The next leader continues with the items that
+have no outcome.
+"""
+
+import asyncio
+from collections import Counter
+from collections.abc import Awaitable, Callable, Sequence
+from typing import Final
+
+import orjson
+import structlog
+
+from molecule.access.policy import Actor, ActorKind
+from molecule.cluster.handlers import bulk_commands, submission_commands
+from molecule.cluster.rules import maintenance_mode
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.operator_controls import BulkAction
+from molecule.cluster.state.outcome import Applied
+from molecule.model.errors import MoleculeError, StorageFull
+from molecule.model.naming.ids import ExecutionId
+from molecule.node.actions.dead_letters import DeadLetterActions
+from molecule.node.actions.retries import RetryBuilder
+from molecule.node.replication import wire_conversion
+from molecule.node.replication.proposer import GroupResult
+from molecule.node.submission.submitter import Submitter
+from molecule.wire.v1 import commands_pb2 as c
+from molecule.wire.v1 import door_pb2 as d
+
+_log = structlog.get_logger()
+
+_BATCH_SIZE: Final = 20
+_BATCH_BYTES: Final = 256 * 1024
+"""The size limit of a batch. The first item is always included."""
+_IDLE_S: Final = 0.5
+_SUBMITTING_ACTIONS: Final = ("retry", "redrive")
+"""The actions that submit executions. They wait while maintenance mode rejects submissions."""
+_ATTEMPTS_MAX: Final = 5
+"""The number of attempts before an item with a retryable error is rejected.
+
+A full disk or queue is waited for without limit. Otherwise the items would be rejected one by one,
+and later items would overtake them.
+"""
+
+Propose = Callable[[Sequence[c.Command]], Awaitable[GroupResult]]
+
+
+class BulkRunner:
+    """Processes the items of running bulk actions while this node leads."""
+
+    def __init__(
+        self,
+        *,
+        epoch: Callable[[], int | None],
+        state: Callable[[], ClusterState],
+        propose: Propose,
+        letters: DeadLetterActions,
+        retries: RetryBuilder,
+        submitter: Submitter,
+    ) -> None:
+        self._epoch = epoch
+        self._state = state
+        self._propose = propose
+        self._dead_letters = letters
+        self._retries = retries
+        self._submitter = submitter
+        self._not_before_s: dict[str, float] = {}
+        self._failures: Counter[tuple[str, str]] = Counter()
+
+    async def run(self) -> None:
+        """Process bulk actions until cancelled."""
+        while True:
+            try:
+                pause_s = await self.tick()
+            except MoleculeError as error:
+                # Leadership was lost or the error is temporary. Items without an outcome are
+                # retried.
+                _log.info("bulk_put_off", reason=error.message)
+                pause_s = _IDLE_S
+            await asyncio.sleep(pause_s)
+
+    async def tick(self) -> float:
+        """Process a batch of each action that is due, and return the seconds to sleep."""
+        epoch = self._epoch()
+        running = bulk_commands.running(self._state()) if epoch is not None else []
+        self._not_before_s = {
+            bulk_action.id: self._not_before_s[bulk_action.id]
+            for bulk_action in running
+            if bulk_action.id in self._not_before_s
+        }
+        if epoch is None or not running:
+            self._failures.clear()
+            return _IDLE_S
+        loop = asyncio.get_running_loop()
+        deferred_error: MoleculeError | None = None
+        for bulk_action in running:
+            if self._not_before_s.get(bulk_action.id, 0.0) > loop.time():
+                continue
+            if (
+                bulk_action.action in _SUBMITTING_ACTIONS
+                and maintenance_mode.rejection(self._state()) is not None
+            ):
+                self._not_before_s[bulk_action.id] = loop.time() + _IDLE_S
+                continue
+            item_interval_s = (
+                bulk_action.rate_ms / bulk_action.rate_count / 1_000
+                if bulk_action.rate_count
+                else 0.0
+            )
+            # Limit a batch to one second of work, so that stopping a slow action takes effect
+            # promptly.
+            count = (
+                max(1, min(_BATCH_SIZE, int(1 / item_interval_s)))
+                if item_interval_s
+                else _BATCH_SIZE
+            )
+            try:
+                done = await self._process_batch(epoch, bulk_action, count)
+            except MoleculeError as error:
+                deferred_error = error  # Do not let this action block the others.
+                continue
+            # If no item was processed, the cluster currently has no capacity for it.
+            self._not_before_s[bulk_action.id] = loop.time() + (
+                item_interval_s * done if done else _IDLE_S
+            )
+        if deferred_error is not None:
+            raise deferred_error
+        next_s = min(self._not_before_s.values(), default=0.0) - loop.time()
+        return min(max(next_s, 0.0), _IDLE_S)
+
+    async def _process_batch(self, epoch: int, bulk_action: BulkAction, count: int) -> int:
+        """Process up to `count` items, and return how many got an outcome."""
+        steps: list[c.BulkStep] = []
+        size_bytes = 0
+        for item in bulk_commands.open_items(bulk_action, count):
+            try:
+                step = await self._build_step(bulk_action, item)
+            except MoleculeError:
+                if not steps:
+                    raise
+                break  # Commit the earlier items, but let no later item overtake this one.
+            if self._waits_for_capacity(step.command):
+                # Proposing it repeatedly while there is no capacity would fill the log.
+                break
+            size_bytes += step.ByteSize()
+            if steps and size_bytes > _BATCH_BYTES:
+                break
+            steps.append(step)
+        if not steps:
+            return 0
+        command = c.WorkBulk(epoch=epoch, bulk=bulk_action.id, steps=steps)
+        result = await self._propose([c.Command(version=1, work_bulk=command)])
+        (outcome,) = result.outcomes
+        return outcome.value if isinstance(outcome, Applied) else 0
+
+    def _waits_for_capacity(self, command: c.Command) -> bool:
+        is_new = command.HasField("submit_execution")
+        return is_new and submission_commands.is_overloaded(self._state(), command.submit_execution)
+
+    async def _build_step(self, bulk_action: BulkAction, item: str) -> c.BulkStep:
+        """Build the step for an item. A permanent error becomes the item's outcome."""
+        try:
+            command = await self._build_command(bulk_action, item)
+        except MoleculeError as error:
+            self._failures[bulk_action.id, item] += 1
+            is_given_up = self._failures[bulk_action.id, item] >= _ATTEMPTS_MAX
+            if isinstance(error, StorageFull) or (error.retryable and not is_given_up):
+                raise
+            return c.BulkStep(item=item, refused=error.code, detail=error.message)
+        # boundary: a bug here would crash each leader in turn
+        except Exception as error:  # noqa: BLE001
+            _log.exception("bulk_item_failed", bulk=bulk_action.id, item=item)
+            return c.BulkStep(item=item, refused="internal", detail=type(error).__name__)
+        command.version = 1
+        return c.BulkStep(item=item, command=command)
+
+    async def _build_command(self, bulk_action: BulkAction, item: str) -> c.Command:
+        actor = Actor(ActorKind(bulk_action.actor_kind), bulk_action.actor_name)
+        options = orjson.loads(bulk_action.options or b"{}")
+        match bulk_action.action:
+            case "retry":
+                # A fixed idempotency key gives the same execution, whichever leader submits it.
+                submission = d.Submission(idempotency_key=f"{bulk_action.id}/{item}")
+                version = str(options.get("version") or "")
+                request = d.SubmitRequest(retry_of=item, submissions=[submission], version=version)
+                filled = await self._retries.build_request(request)
+                return c.Command(
+                    submit_execution=await self._submitter.prepare_command(actor, filled)
+                )
+            case "discard":
+                fields = {"reason": bulk_action.reason}
+                discard = await self._dead_letters.discard_command(actor, item, fields)
+                return c.Command(discard_letter=discard)
+            case "redrive":
+                fields = {**options, "reason": bulk_action.reason}
+                redrive = await self._dead_letters.redrive_command(actor, item, fields)
+                return c.Command(submit_execution=redrive)
+            case _:
+                answer = str(options.get("answer", ""))
+                return self._execution_command(
+                    bulk_action, item, wire_conversion.actor_to_wire(actor), answer
+                )
+
+    def _execution_command(
+        self, bulk_action: BulkAction, item: str, actor: c.Actor, answer: str
+    ) -> c.Command:
+        reason = (
+            f"{bulk_action.reason} ({bulk_action.id})" if bulk_action.reason else bulk_action.id
+        )
+        match bulk_action.action:
+            case "cancel":
+                cancel = c.CancelExecution(execution=item, actor=actor, reason=reason)
+                return c.Command(cancel_execution=cancel)
+            case "release":
+                release = c.ReleaseParked(execution=item, actor=actor, reason=reason)
+                return c.Command(release_parked=release)
+            case "fail":
+                fail = c.FailParked(execution=item, actor=actor, reason=reason)
+                return c.Command(fail_parked=fail)
+            case _:
+                answers = self._answers(item, answer)
+                resolve = c.ResolveEffects(
+                    execution=item, answers=answers, actor=actor, reason=reason
+                )
+                return c.Command(resolve_effects=resolve)
+
+    def _answers(self, execution: str, answer: str) -> list[c.Answer]:
+        active = self._state().executions.get(ExecutionId(execution))
+        return [
+            c.Answer(effect_key=intent.effect_key, answer=answer)
+            for intent in (active.intents.values() if active is not None else ())
+            if intent.is_in_doubt
+        ]

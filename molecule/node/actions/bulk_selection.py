@@ -1,0 +1,227 @@
+"""Select the executions or dead letters for a bulk action, and describe its consequences.
+
+The selection uses the same searches as the list endpoints.
+
+Invariant: the plan and the action select the same items in the same order, oldest first, which
+preserves the order within each concurrency key.
+"""
+
+import re
+from collections import Counter
+from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+from molecule.model.errors import Conflict, InvalidInput
+from molecule.model.runtime import bulk_actions
+
+View = Mapping[str, Any]
+Read = Callable[[str, str, Mapping[str, str]], Awaitable[View]]
+
+_SCANNED_MAX: Final = 50_000
+_SAMPLES: Final = 5
+_KINDS: Final = 20
+_RATE: Final = re.compile(r"([1-9][0-9]{0,5})/([smh])")
+_SPANS: Final = {"s": 1_000, "m": 60_000, "h": 3_600_000}
+_EXECUTION_FILTERS: Final = ("process", "environment", "key", "since", "until")
+_DEAD_LETTER_FILTERS: Final = (*_EXECUTION_FILTERS, "execution", "error_class", "error_code")
+_LOCAL_FILTERS: Final = ("state", "step", "error")
+
+
+@dataclass(slots=True)
+class Selection:
+    """The result of a filter. The counts cover all matches; `items` lists those to process."""
+
+    matching: int = 0
+    items: list[str] = field(default_factory=list)
+    samples: list[View] = field(default_factory=list)
+    kinds: Counter[tuple[str, ...]] = field(default_factory=Counter)
+    running: int = 0
+    started: int = 0
+    in_doubt: int = 0
+    verifiable: Counter[str] = field(default_factory=Counter)
+    """The number of in-doubt effects that can be verified with the target system, by process."""
+
+
+def parse_rate(text: str) -> tuple[int, int]:
+    """Parse a rate such as `10/s` into a count and milliseconds. An empty string gives (0, 0)."""
+    if not text:
+        return 0, 0
+    match = _RATE.fullmatch(text)
+    if match is None:
+        raise InvalidInput(
+            f"invalid rate {text}: use a form such as 10/s, 100/m or 5/h", field="rate"
+        )
+    return int(match[1]), _SPANS[match[2]]
+
+
+async def select_items(
+    read: Read, action: str, filters: Mapping[str, str], *, items_max: int, page_size: int
+) -> Selection:
+    """Return the items that the action applies to.
+
+    Raises `InvalidInput` if there is no filter, because acting on everything is almost certainly a
+    mistake.
+    """
+    if action not in bulk_actions.ACTIONS:
+        raise InvalidInput(
+            f"action must be one of {', '.join(bulk_actions.ACTIONS)}", field="action"
+        )
+    if not any(value for name, value in filters.items() if name != "state"):
+        raise InvalidInput(
+            "a bulk action needs a filter, such as a process, an environment, a time or an error"
+        )
+    if empty := sorted(name for name, value in filters.items() if not value):
+        # An unset shell variable would otherwise widen the selection.
+        raise InvalidInput(
+            f"the filter {empty[0]} is empty: give it a value or leave it out", field="filter"
+        )
+    is_for_dead_letters = action in bulk_actions.DEAD_LETTER_ACTIONS
+    search_filters = _DEAD_LETTER_FILTERS if is_for_dead_letters else _EXECUTION_FILTERS
+    unknown = sorted(set(filters) - {*search_filters, *_LOCAL_FILTERS})
+    if unknown:
+        # Ignoring an unknown filter would widen the selection.
+        valid = ", ".join((*search_filters, *_LOCAL_FILTERS))
+        raise InvalidInput(f"unknown filter {unknown[0]}; valid filters: {valid}", field="filter")
+    query = {name: filters[name] for name in search_filters if filters.get(name)}
+    query |= {
+        "state": "open" if is_for_dead_letters else _state_filter(action, filters.get("state", ""))
+    }
+    query |= {"limit": str(page_size)}
+    resource = "deadletters" if is_for_dead_letters else "executions"
+    selection, scanned = Selection(), 0
+    while True:
+        page = await read(resource, "", query)
+        for view in page["items"]:
+            if _matches(view, filters):
+                _add_match(selection, view)
+        scanned += len(page["items"])
+        if not page["next"]:
+            break
+        if scanned >= _SCANNED_MAX:
+            raise Conflict(
+                f"the search returned more than {_SCANNED_MAX} items: narrow the filter, "
+                "for example by time"
+            )
+        query["cursor"] = page["next"]
+    selection.items = selection.items[::-1][:items_max]
+    selection.samples = selection.samples[::-1]
+    return selection
+
+
+def _state_filter(action: str, requested: str) -> str:
+    allowed = bulk_actions.EXECUTION_ACTIONS[action]
+    wanted = {name for name in requested.upper().split(",") if name}
+    wrong = sorted(wanted - {state.value for state in allowed})
+    if wrong:
+        valid = ", ".join(sorted(allowed))
+        raise InvalidInput(
+            f"{action} does not apply to state {wrong[0]}; valid states: {valid}", field="state"
+        )
+    return ",".join(sorted(wanted or bulk_actions.DEFAULT_STATES.get(action, allowed)))
+
+
+def _matches(view: View, filters: Mapping[str, str]) -> bool:
+    step, error = filters.get("step", ""), filters.get("error", "").lower()
+    steps = [view.get("step", ""), *(item["step"] for item in view.get("doubts", ()))]
+    error_texts = (
+        view.get(name) or "" for name in ("error", "error_code", "error_class", "reason")
+    )
+    return (not step or step in steps) and (
+        not error or any(error in item.lower() for item in error_texts)
+    )
+
+
+def _add_match(selection: Selection, view: View) -> None:
+    selection.matching += 1
+    selection.items.append(view["id"])
+    names = ("process", "environment", "state", "step", "error_code")
+    selection.kinds[tuple(str(view.get(name) or "") for name in names)] += 1
+    selection.running += view["state"] == "ASSIGNED"
+    selection.started += view.get("steps", 0) > 0
+    selection.in_doubt += len(view.get("doubts", ()))
+    if verifiable := sum(effect["verifiable"] for effect in view.get("doubts", ())):
+        selection.verifiable[str(view.get("process"))] += verifiable
+    # Results arrive newest first, so keeping the last ones keeps the oldest.
+    sample = {name: view.get(name) for name in ("id", *names, "error", "reason", "track")}
+    selection.samples = [*selection.samples, sample][-_SAMPLES:]
+
+
+def plan_view(action: str, selection: Selection, options: Mapping[str, Any]) -> View:
+    """Return the plan that an operator reviews before starting the action."""
+    names = ("process", "environment", "state", "step", "error_code")
+    return {
+        "action": action,
+        "matching": selection.matching,
+        "items": len(selection.items),
+        "kinds": [
+            {**dict(zip(names, kind, strict=True)), "count": count}
+            for kind, count in selection.kinds.most_common(_KINDS)
+        ],
+        "samples": selection.samples,
+        "effects": describe_consequences(action, selection, options),
+    }
+
+
+def _verification_advice(selection: Selection) -> str:
+    safe = ", ".join(f"{process} {count}" for process, count in selection.verifiable.most_common())
+    if not safe:
+        return "none of them has a `verify`: check their target systems manually"
+    return (
+        f"{selection.verifiable.total()} of them have a `verify` ({safe}): the answer `ask` is "
+        "safe for those because it queries their target systems; check the others "
+        "manually"
+    )
+
+
+def describe_consequences(
+    action: str, selection: Selection, options: Mapping[str, Any]
+) -> list[str]:
+    """Describe what the action may cause or repeat in external systems."""
+    match action:
+        case "cancel":
+            return [
+                ("their effects on external systems remain, except for steps that have an `undo`"),
+                (
+                    f"{selection.running} are running: a request in flight may still reach its target"
+                ),
+                f"{selection.in_doubt} in-doubt effects remain unresolved",
+            ]
+        case "retry":
+            again = (
+                "which will be repeated with the same effect keys: a target that honours these keys"
+            )
+            return [
+                (
+                    f"{selection.started} had completed steps, {again} ignores the duplicates, but any "
+                    "other target applies them twice"
+                )
+            ]
+        case "resolve":
+            answer = options.get("answer") or "(none given)"
+            again = "; they will be sent again" if answer == "not_done" else ""
+            return [
+                f"{selection.in_doubt} in-doubt effects get the answer {answer}{again}",
+                _verification_advice(selection),
+            ]
+        case "release":
+            return [
+                (
+                    "they resume where they stopped; an execution that crashed workers may do so "
+                    "again"
+                )
+            ]
+        case "fail":
+            return [
+                "they end as FAILED; their effects on external systems remain",
+                f"{selection.in_doubt} in-doubt effects remain unresolved",
+            ]
+        case "redrive":
+            return ["each document resumes where it stopped; earlier steps are not repeated"]
+        case _:
+            return [
+                (
+                    "these documents will not be processed further; the keys that they hold are "
+                    "released"
+                )
+            ]

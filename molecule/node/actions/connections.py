@@ -1,0 +1,135 @@
+"""Operator actions on connections: set overrides, and test connections and notification routes."""
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from molecule.access import policy
+from molecule.access.policy import Action, Actor
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.config import Limits
+from molecule.model.alerting.notifications import Notification
+from molecule.model.errors import InvalidInput, NotFound
+from molecule.node.actions import change_reason
+from molecule.node.clocks.cluster_clock import wall_ms
+from molecule.node.leader.connection_tests import ClusterConnectionTest
+from molecule.node.notifications import notifier
+from molecule.node.notifications.routes import NotificationRoutes
+from molecule.node.replication import rejections, wire_conversion
+from molecule.node.replication.forwarder import Forwarder
+from molecule.wire.v1 import commands_pb2 as c
+from molecule.wire.v1 import worker_pb2 as w
+
+
+class ConnectionActions:
+    """Authorizes and carries out operator actions on connections."""
+
+    def __init__(
+        self,
+        *,
+        forwarder: Forwarder,
+        limits: Limits,
+        state: Callable[[], ClusterState],
+        test: ClusterConnectionTest,
+        routes: NotificationRoutes,
+    ) -> None:
+        self._routes = routes
+        self._state = state
+        self._test = test
+        self._forwarder = forwarder
+        self._limits = limits
+
+    async def set_override(
+        self, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
+    ) -> None:
+        """Set an override on the connection `ENVIRONMENT/NAME`. This is idempotent."""
+        policy.check(actor, Action.STEER)
+        environment, _, connection = name.partition("/")
+        override = c.SteerConnection(
+            environment=environment,
+            connection=connection,
+            lever=str(fields.get("lever", "")),
+            actor=wire_conversion.actor_to_wire(actor),
+            reason=change_reason.read(fields, self._limits),
+            rate_limit=int(fields.get("limit", 0)),
+            rate_per_ms=int(fields.get("per_ms", 0)),
+        )
+        command = c.Command(version=1, steer_connection=override)
+        result = await self._forwarder.propose_with_retry([command], within_s=within_s)
+        rejections.require_applied(result, connection=connection)
+
+    async def test(self, actor: Actor, name: str) -> Mapping[str, Any]:
+        """Test the connection `ENVIRONMENT/NAME` from every node, listing unreachable nodes too."""
+        policy.check(actor, Action.STEER)
+        environment, _, connection = name.partition("/")
+        state = self._state()
+        reply = await self._test(_test_request(state, environment, connection))
+        results = {entry.node: _result_view(entry.node, entry.told) for entry in reply.nodes}
+        unreachable = w.ConnectionTested(
+            code="unavailable", error="the leader has no contact with this node"
+        )
+        for node in state.nodes:
+            results.setdefault(node, _result_view(node, unreachable))
+        return {"items": [results[node] for node in sorted(results)], "next": None}
+
+    async def test_route(self, actor: Actor, name: str) -> Mapping[str, Any]:
+        """Send a test notification through `ENVIRONMENT/ROUTE`, and return the results."""
+        policy.check(actor, Action.STEER)
+        route = await self._routes.by_key(name)
+        at_ms = wall_ms()
+        notice = Notification(
+            id=f"test:{name}:{at_ms}",
+            kind="alert",
+            name="Test",
+            severity="info",
+            state="firing",
+            title=f"This is a test of the route {route.name}",
+            text=f"{actor.name} sent this notification to test delivery. No action is needed.",
+            labels={"by": actor.name},
+            environment=route.environment,
+            runbook="",
+            at_ms=at_ms,
+        )
+        request = notifier.delivery_request(
+            self._state(), route, [notice], key=notice.id, part=notice.id, at_ms=at_ms
+        )
+        reply = await self._test(request)
+        return {
+            "items": [_result_view(entry.node, entry.told) for entry in reply.nodes],
+            "next": None,
+        }
+
+
+def _test_request(state: ClusterState, environment: str, connection: str) -> w.TestConnection:
+    """Build the test request from any active version that uses the connection.
+
+    All versions in an environment share its settings, so the choice does not matter.
+    """
+    if connection.startswith("guard:"):
+        raise InvalidInput(
+            "a guard has no target system of its own: test the connections used inside it"
+        )
+    for (deployed_in, process), deployment in sorted(state.deployments.items()):
+        version = state.versions[process, deployment.version]
+        if deployed_in == environment and any(
+            gate.connection == connection for gate in version.gates
+        ):
+            return w.TestConnection(
+                process=process,
+                version=version.id,
+                environment=environment,
+                environment_digest=state.environments[environment].digest,
+                connection=connection,
+                credentials_version=state.credentials_version,
+            )
+    raise NotFound(f"no process deployed in this environment uses the connection {connection}")
+
+
+def _result_view(node: str, result: w.ConnectionTested) -> dict[str, Any]:
+    return {
+        "node": node,
+        "result": "failed" if result.code else "ok",
+        "seen": result.seen,
+        "error_code": result.code,
+        "error": result.error,
+        "duration_us": result.spent_us,
+    }

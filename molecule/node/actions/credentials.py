@@ -1,0 +1,190 @@
+"""Set and delete credentials, and rewrap them with a new master key.
+
+A value is encrypted here, before anything is proposed.
+
+Invariant: a plaintext value never appears in a command, response or message, and this process never
+decrypts one.
+"""
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from molecule.access import policy
+from molecule.access.policy import Action, Actor
+from molecule.cluster.handlers import credential_commands
+from molecule.cluster.snapshot import credential_rows
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.credential import CredentialName
+from molecule.cluster.state.outcome import Outcome, Rejected
+from molecule.cluster.views import credential_views
+from molecule.config import Limits
+from molecule.model.errors import Conflict, InvalidInput, LimitExceeded, MoleculeError, NotFound
+from molecule.model.naming import credential_references
+from molecule.node.replication import rejections, wire_conversion
+from molecule.node.replication.forwarder import Forwarder
+from molecule.vault.vault import Vault
+from molecule.wire.v1 import commands_pb2 as c
+
+View = Mapping[str, Any]
+
+
+class CredentialActions:
+    """Encrypts and proposes credential changes. The caller should catch up the replica first."""
+
+    def __init__(
+        self,
+        *,
+        vault: Vault,
+        forwarder: Forwarder,
+        state: Callable[[], ClusterState],
+        limits: Limits,
+    ) -> None:
+        self._vault = vault
+        self._forwarder = forwarder
+        self._state = state
+        self._limits = limits
+
+    async def act(
+        self, verb: str, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
+    ) -> View:
+        """Carry out a credential action.
+
+        `name` is `ENVIRONMENT/NAME`. For `credential_wrap` it is an environment, or empty for all
+        environments.
+        """
+        policy.check(actor, Action.SET_CREDENTIAL)
+        if self._state().rules_version < credential_commands.RULES:
+            # A node running the previous version would halt on this command.
+            raise rejections.rejection_error(Rejected("older_rules"))
+        match verb:
+            case "credential_set":
+                return await self._set(actor, _parse_name(name), fields, within_s=within_s)
+            case "credential_delete":
+                return await self._delete(actor, _parse_name(name), within_s=within_s)
+            case _:
+                return await self._wrap(actor, name, within_s=within_s)
+
+    async def _set(
+        self, actor: Actor, name: CredentialName, fields: Mapping[str, Any], *, within_s: float
+    ) -> View:
+        value = str(fields["value"])
+        allowed = self._limits.credential_bytes_max
+        if len(value.encode()) > allowed:
+            size_bytes = len(value.encode())
+            raise LimitExceeded(limit="credential_bytes_max", allowed=allowed, asked=size_bytes)
+        state = self._state()
+        _check_precondition(name, fields, exists=name in state.credentials)
+        version = state.credentials_version + 1
+        encrypted = self._vault.seal(
+            value, environment=name.environment, name=name.name, version=version
+        )
+        command = c.SetCredential(
+            environment=name.environment,
+            name=name.name,
+            version=version,
+            sealed=encrypted,
+            actor=wire_conversion.actor_to_wire(actor),
+        )
+        outcome = await self._propose(
+            c.Command(version=1, set_credential=command), within_s=within_s
+        )
+        if isinstance(outcome, Rejected):
+            raise self._rejection_error(outcome, name)
+        return {
+            "environment": name.environment,
+            "credential": name.name,
+            "version": version,
+            "master_key": encrypted.master_key,
+        }
+
+    async def _delete(self, actor: Actor, name: CredentialName, *, within_s: float) -> View:
+        credential = self._state().credentials.get(name)
+        if credential is None:
+            raise self._rejection_error(Rejected("unknown_credential"), name)
+        command = c.DeleteCredential(
+            environment=name.environment, name=name.name, actor=wire_conversion.actor_to_wire(actor)
+        )
+        outcome = await self._propose(
+            c.Command(version=1, delete_credential=command), within_s=within_s
+        )
+        if isinstance(outcome, Rejected):
+            raise self._rejection_error(outcome, name)
+        return credential_views.credential_view(name, credential)
+
+    async def _wrap(self, actor: Actor, environment: str, *, within_s: float) -> View:
+        """Rewrap every data key with this node's first master key, without decrypting any value.
+
+        After a failure the remaining keys are unchanged, and repeating the action continues with
+        them.
+        """
+        master_key, wrapped = self._vault.encryption_key_id, 0
+        for name, credential in sorted(self._state().credentials.items()):
+            if credential.master_key == master_key or environment not in ("", name.environment):
+                continue
+            encrypted = self._vault.rewrap(
+                credential_rows.encrypted_value(credential),
+                environment=name.environment,
+                name=name.name,
+                version=credential.version,
+            )
+            command = c.WrapCredential(
+                environment=name.environment,
+                name=name.name,
+                version=credential.version,
+                master_key=encrypted.master_key,
+                data_key=encrypted.data_key,
+                actor=wire_conversion.actor_to_wire(actor),
+            )
+            outcome = await self._propose(
+                c.Command(version=1, wrap_credential=command), within_s=within_s
+            )
+            # A credential that was deleted in the meantime needs no rewrapping.
+            if isinstance(outcome, Rejected) and outcome.reason != "unknown_credential":
+                raise self._rejection_error(outcome, name)
+            wrapped += 1
+        return {"master_key": master_key, "wrapped": wrapped}
+
+    async def _propose(self, command: c.Command, *, within_s: float) -> Outcome:
+        # A retry after an unknown outcome could overwrite a change that was made in between.
+        result = await self._forwarder.propose_with_retry(
+            [command], within_s=within_s, repeat_unknown=False
+        )
+        return result.outcomes[0]
+
+    def _rejection_error(self, rejected: Rejected, name: CredentialName) -> MoleculeError:
+        if rejected.reason == "limit":
+            limit = str(rejected.facts["limit"])
+            allowed = getattr(self._limits, limit)
+            message = (
+                f"cannot store credential {name.name}: the limit {limit} ({allowed}) has been "
+                "reached"
+            )
+            return Conflict(message, limit=limit)
+        return rejections.rejection_error(
+            rejected, environment=name.environment, credential=name.name
+        )
+
+
+def _parse_name(text: str) -> CredentialName:
+    environment, _, name = text.partition("/")
+    if not credential_references.is_name(name):
+        raise InvalidInput(
+            "a credential name may contain only lowercase letters, digits, '-', '_' and "
+            f"'.', and at most {credential_references.NAME_LENGTH_MAX} characters (for example "
+            "crm-token)",
+            field="credential",
+        )
+    return CredentialName(environment, name)
+
+
+def _check_precondition(name: CredentialName, fields: Mapping[str, Any], *, exists: bool) -> None:
+    condition = fields.get("if", "always")
+    if condition == "present" and not exists:
+        raise NotFound(
+            f"environment {name.environment} has no credential {name.name}: set it first"
+        )
+    if condition == "absent" and exists:
+        raise Conflict(
+            f"environment {name.environment} already has a credential {name.name}: rotate it "
+            "instead"
+        )

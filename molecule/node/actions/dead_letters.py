@@ -1,0 +1,263 @@
+"""Discard a dead letter, or redrive its document, optionally with edits.
+
+This module determines the document, step and version. The state machine checks that the dead letter
+is still open when the command commits.
+
+Invariant: redriving a dead letter twice creates one execution, and its effects have the same keys
+as in the original execution.
+"""
+
+import hashlib
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+from typing import Any, Final
+
+import orjson
+
+from molecule.access import policy
+from molecule.access.policy import Action, Actor
+from molecule.cluster.handlers import dead_letter_commands
+from molecule.cluster.rules import dead_letter_resolution
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.config import Limits
+from molecule.model.encoding import payload
+from molecule.model.encoding.dead_letter_origin import decode_origin
+from molecule.model.errors import (
+    Conflict,
+    InvalidInput,
+    MoleculeError,
+    NotFound,
+    Purged,
+    Unavailable,
+    WrongState,
+)
+from molecule.node.actions import change_reason
+from molecule.node.actions.retries import LONG_AGO_MS
+from molecule.node.clocks.cluster_clock import wall_ms
+from molecule.node.documents.payload_store import PayloadStore
+from molecule.node.queries.dispatch import QueryDispatcher
+from molecule.node.replication import rejections, wire_conversion
+from molecule.node.replication.forwarder import Forwarder
+from molecule.node.submission.submitter import (
+    AskWorker,
+    Submitter,
+    new_execution_id,
+    submission_result,
+)
+from molecule.storage.rows import DeadLetterRow
+from molecule.wire.v1 import commands_pb2 as c
+from molecule.wire.v1 import door_pb2 as d
+from molecule.wire.v1 import worker_pb2 as w
+
+BEGINNING: Final = "/"
+"""The step name that means "start from the first step"."""
+_BAD_RECORD_CODE: Final = "bad_record"
+
+
+class DeadLetterActions:
+    """Discards and redrives dead letters. The caller must catch up the replica first."""
+
+    def __init__(
+        self,
+        *,
+        state: Callable[[], ClusterState],
+        reads: QueryDispatcher,
+        payloads: PayloadStore,
+        forwarder: Forwarder,
+        submitter: Submitter,
+        ask_worker: AskWorker,
+        limits: Limits,
+    ) -> None:
+        self._state = state
+        self._reads = reads
+        self._payloads = payloads
+        self._forwarder = forwarder
+        self._submitter = submitter
+        self._ask_worker = ask_worker
+        self._limits = limits
+
+    async def discard(
+        self, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
+    ) -> None:
+        """Discard a dead letter so that it is never processed. This is idempotent."""
+        discard = await self.discard_command(actor, name, fields)
+        command = c.Command(version=1, discard_letter=discard)
+        result = await self._forwarder.propose_with_retry([command], within_s=within_s)
+        rejections.require_applied(result, letter=name, execution=discard.letter.execution)
+
+    async def discard_command(
+        self, actor: Actor, name: str, fields: Mapping[str, Any]
+    ) -> c.DiscardLetter:
+        """Build the command that discards a dead letter."""
+        policy.check(actor, Action.SETTLE)
+        reason = change_reason.read(fields, self._limits)
+        return c.DiscardLetter(
+            letter=self._ref(name, await self._reads.dead_letters.row(name)),
+            actor=wire_conversion.actor_to_wire(actor),
+            reason=reason,
+        )
+
+    async def redrive(
+        self, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
+    ) -> None:
+        """Submit an execution that resumes the dead letter's document where it stopped.
+
+        In `fields`, `document` is an edited value, `from` is another starting step, `version`
+        overrides the active version, and `repeat` allows `once` effects to run again. Repeating the
+        request gives the same execution; a different request raises `Conflict`.
+        """
+        command = await self.redrive_command(actor, name, fields)
+        outcome = dead_letter_commands.previous_redrive_outcome(self._state(), command)
+        if outcome is None:
+            result = await self._submitter.commit(command, within_s=within_s)
+        else:
+            result = submission_result(command, outcome)
+        if result.refusal is not None:
+            raise result.refusal
+
+    async def redrive_command(
+        self, actor: Actor, name: str, fields: Mapping[str, Any]
+    ) -> c.SubmitExecution:
+        """Build the redrive command.
+
+        Its details are omitted if the dead letter is already resolved.
+        """
+        policy.check(actor, Action.SETTLE)
+        reason = change_reason.read(fields, self._limits)
+        row = await self._reads.dead_letters.row(name)
+        content = await self._content(name, row, fields)
+        command = c.SubmitExecution(
+            execution=new_execution_id(wall_ms()),
+            idempotency_key=f"deadletter/{name}",
+            body_digest=_digest(content, fields),
+            actor=wire_conversion.actor_to_wire(actor),
+            redrive=c.Redrive(
+                letter=self._ref(name, row), edited="document" in fields, reason=reason
+            ),
+        )
+        if dead_letter_commands.previous_redrive_outcome(self._state(), command) is None:
+            await self._fill_command(command, name, row, fields)
+            command.input.CopyFrom(await self._payloads.payload(content))
+        return command
+
+    async def plan(self, actor: Actor, name: str, fields: Mapping[str, Any]) -> Mapping[str, Any]:
+        """Return where a redrive would resume, or why it would be rejected. Changes nothing."""
+        policy.check(actor, Action.READ)
+        row = await self._reads.dead_letters.row(name)
+        command = c.SubmitExecution(redrive=c.Redrive(letter=self._ref(name, row)))
+        try:
+            refused = dead_letter_resolution.check_resolvable(self._state(), command.redrive.letter)
+            if refused is not None:
+                raise rejections.rejection_error(refused, letter=name, execution=row.execution)
+            await self._content(name, row, fields)
+            await self._fill_command(command, name, row, fields)
+        except MoleculeError as error:
+            if not error.definite or error.retryable:
+                raise
+            return {"refused": error.message}
+        return {
+            "refused": "",
+            "version": command.version,
+            "begins_at": command.begins_at or BEGINNING,
+        }
+
+    async def _content(self, name: str, row: DeadLetterRow, fields: Mapping[str, Any]) -> bytes:
+        """Return the failed document, with its value replaced if edited.
+
+        Id and properties are kept.
+        """
+        if row.error_code == _BAD_RECORD_CODE:
+            raise WrongState(
+                f"dead letter {name} is a record that a trigger could not read, so it "
+                "never reached a process and cannot be redriven: fix the record at its "
+                "source, then discard the dead letter"
+            )
+        original = await self._payloads.read_row(row)
+        if "document" not in fields:
+            return original
+        (document,) = payload.decode_documents(original)
+        value = payload.decode_value(orjson.dumps(fields["document"]))
+        return payload.encode_documents([replace(document, value=value)])
+
+    async def _fill_command(
+        self, command: c.SubmitExecution, name: str, row: DeadLetterRow, fields: Mapping[str, Any]
+    ) -> None:
+        """Fill in the version and starting step, and copy the keys of the original execution."""
+        try:
+            original = await self._reads.read("execution", row.execution, {})
+        except NotFound as error:
+            raise Purged(
+                f"dead letter {name} cannot be redriven because its execution "
+                f"{row.execution} was purged, along with its keys: submit the document as "
+                "a new execution, then discard the dead letter"
+            ) from error
+        request = d.SubmitRequest(
+            process=row.process,
+            environment=row.environment,
+            version=str(fields.get("version") or ""),
+        )
+        deployment, version = self._submitter.find_deployment(request)
+        if version.durability != "durable":
+            raise Conflict(
+                f"process {row.process} is now {version.durability}, and a redrive needs "
+                "a durable version: specify the version that it originally ran on "
+                "(version)"
+            )
+        command.environment, command.process = deployment.environment, version.process
+        command.version, command.priority = version.id, original["priority"]
+        command.origin, command.concurrency_key = original["origin"], original["concurrency_key"]
+        command.track.update(original["track"])
+        command.came_at_ms = LONG_AGO_MS if original.get("assume") else 0
+        stood_at, failed_at = decode_origin(row.step)
+        begins_at = str(fields.get("from") or stood_at)
+        if not begins_at:
+            raise InvalidInput(
+                f"the step at which the document of dead letter {name} stopped is unknown: "
+                "specify the step to start from"
+            )
+        command.begins_at = "" if begins_at == BEGINNING else begins_at
+        beginning = w.Beginning(
+            begins_at=command.begins_at,
+            stood_at=stood_at,
+            failed_at=failed_at,
+            error_class=row.error_class,
+            error_code=row.error_code,
+            may_repeat=bool(fields.get("repeat")),
+            # An operator who names a step is assumed to have checked what ran before it.
+            ended_as="" if fields.get("from") else original["state"],
+        )
+        await self._validate_start(command, beginning)
+
+    async def _validate_start(self, command: c.SubmitExecution, beginning: w.Beginning) -> None:
+        """Have a worker validate the starting step. The node never loads process definitions."""
+        evaluation = w.EvaluateDoor(
+            version=command.version,
+            process=command.process,
+            environment=command.environment,
+            beginning=beginning,
+        )
+        reply = await self._ask_worker(w.WorkerRequest(door=evaluation))
+        if reply.code:
+            kind: type[MoleculeError] = _ERRORS_BY_CODE.get(reply.code, Unavailable)
+            raise kind(reply.message)
+
+    def _ref(self, name: str, row: DeadLetterRow) -> c.LetterRef:
+        state = self._state()
+        key = dead_letter_resolution.held_key(state, row.execution)
+        return c.LetterRef(
+            id=name,
+            execution=row.execution,
+            environment=row.environment,
+            process=row.process,
+            concurrency_key=key.key if key is not None else "",
+            seen_index=state.index,
+        )
+
+
+_ERRORS_BY_CODE: Final = {InvalidInput.code: InvalidInput, Conflict.code: Conflict}
+
+
+def _digest(content: bytes, fields: Mapping[str, Any]) -> str:
+    """Return a digest of the request, so that a different redrive is detected as a conflict."""
+    options = [str(fields.get(name) or "") for name in ("from", "version")]
+    return hashlib.sha256("\0".join([*options, ""]).encode() + content).hexdigest()

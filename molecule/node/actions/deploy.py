@@ -1,0 +1,302 @@
+"""Deploy processes: a worker validates and packages the files, and one log entry activates them.
+
+Deployment is all or nothing. A validation error in any file changes nothing, and all errors are
+reported together.
+"""
+
+import hashlib
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Any
+
+import orjson
+
+from molecule.access import policy
+from molecule.access.policy import Action, Actor
+from molecule.cluster.rules import feature_gates, listener_routes
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.outcome import Rejected
+from molecule.config import Limits
+from molecule.model.errors import (
+    Finding,
+    InvalidInput,
+    InvalidProcess,
+    LimitExceeded,
+    NeedsFinalize,
+    OutcomeUnknown,
+    Unavailable,
+)
+from molecule.model.naming.ids import ProcessName, VersionId
+from molecule.node.documents.payload_store import PayloadStore
+from molecule.node.queries.source_files import SourceQueries
+from molecule.node.replication import rejections, upgrade_guard, wire_conversion
+from molecule.node.replication.forwarder import Forwarder
+from molecule.node.replication.upgrade_guard import FINALIZE_COMMAND
+from molecule.node.submission.submitter import AskWorker
+from molecule.wire.v1 import commands_pb2 as c
+from molecule.wire.v1 import worker_pb2 as w
+
+
+class Deployer:
+    """Builds, validates and activates the processes and settings of an environment."""
+
+    def __init__(
+        self,
+        *,
+        forwarder: Forwarder,
+        payloads: PayloadStore,
+        ask_worker: AskWorker,
+        state: Callable[[], ClusterState],
+        sources: SourceQueries,
+        limits: Limits,
+    ) -> None:
+        self._state = state
+        self._sources = sources
+        self._forwarder = forwarder
+        self._payloads = payloads
+        self._ask_worker = ask_worker
+        self._limits = limits
+
+    async def apply(
+        self,
+        actor: Actor,
+        environment: str,
+        files: Mapping[str, bytes],
+        *,
+        within_s: float,
+        settings_only: bool = False,
+    ) -> Mapping[str, Any]:
+        """Deploy the files of a user's repository to `environment`.
+
+        Raises `InvalidProcess` with all validation errors, in which case the active versions do not
+        change.
+        """
+        reply = await self.build(actor, environment, files, settings_only=settings_only)
+        commands = await self._commands(actor, environment, reply, settings_only=settings_only)
+        result = await self._forwarder.propose_with_retry(commands, within_s=within_s)
+        for outcome in result.outcomes:
+            if isinstance(outcome, Rejected) and outcome.reason == "overtaken":
+                raise OutcomeUnknown(
+                    "the settings were applied, but some triggers were not switched "
+                    "because other versions became active in the meantime; apply the "
+                    "settings again"
+                )
+            if isinstance(outcome, Rejected):
+                # A concurrent apply may have taken a listener path since it was checked.
+                raise rejections.rejection_error(outcome, environment=environment)
+        return {
+            "environment": environment,
+            "index": result.index,
+            "processes": [
+                {
+                    "process": built.process,
+                    "version": built.version,
+                    "trigger_on": built.trigger_on,
+                    "has_trigger": built.options.has_trigger or built.options.HasField("listener"),
+                }
+                for built in reply.versions
+            ],
+            "warnings": self.warnings(environment, reply),
+        }
+
+    async def build(
+        self,
+        actor: Actor,
+        environment: str,
+        files: Mapping[str, bytes],
+        *,
+        settings_only: bool = False,
+    ) -> w.WorkerReply:
+        """Have a worker build and validate the files, without proposing anything.
+
+        With `settings_only`, the reply contains the currently active versions instead of the new
+        ones.
+        """
+        policy.check(actor, Action.APPLY)
+        if not environment:
+            raise InvalidInput("specify the environment to apply to", field="environment")
+        size = sum(map(len, files.values()))
+        if size > self._limits.package_bytes_max:
+            raise LimitExceeded(
+                limit="package_bytes_max", allowed=self._limits.package_bytes_max, asked=size
+            )
+        build = w.BuildPackage(environment=environment, files=dict(files))
+        reply = await self._ask_worker(w.WorkerRequest(build=build))
+        if reply.findings:
+            raise InvalidProcess(_findings(reply.findings))
+        if reply.code == Unavailable.code:
+            raise Unavailable(reply.message)
+        if reply.code:
+            raise InvalidInput(reply.message)
+        if settings_only:
+            reply = await self._with_active_versions(environment, reply)
+        upgrade_guard.check_components(self._state(), reply.versions)
+        self._check_paths(environment, reply.versions)
+        self._check_rates(reply.versions)
+        return reply
+
+    async def _with_active_versions(self, environment: str, reply: w.WorkerReply) -> w.WorkerReply:
+        """Combine the new settings with the active versions instead of the newly built ones."""
+        settings, state = reply.environment_settings, self._state()
+        triggers = orjson.loads(settings)["triggers"]
+        active_versions: list[w.BuiltVersion] = []
+        findings: dict[Finding, None] = {}
+        for built in reply.versions:
+            deployment = state.deployments.get((environment, ProcessName(built.process)))
+            if deployment is None:
+                continue
+            version = state.versions[deployment.process, deployment.version]
+            package = await self._sources.package(version)
+            description = await self._sources.describe(package, settings)
+            findings |= dict.fromkeys(
+                Finding(**finding) for finding in description["fit"]["findings"]
+            )
+            options = c.VersionOptions(
+                has_trigger=version.has_trigger, listener=listener_routes.encode(version.listener)
+            )
+            has_any = version.has_trigger or version.listener is not None
+            active_versions.append(
+                w.BuiltVersion(
+                    process=version.process,
+                    version=version.id,
+                    options=options,
+                    package=package,
+                    trigger_on=has_any and triggers.get(version.process, False),
+                )
+            )
+        if findings:
+            raise InvalidProcess(tuple(findings))
+        return w.WorkerReply(versions=active_versions, environment_settings=settings)
+
+    def warnings(self, environment: str, reply: w.WorkerReply) -> list[str]:
+        """Return the problems that do not block the deployment but may cause failures later."""
+        return [
+            *map(str, _findings(reply.warnings)),
+            *self._missing_connection_warnings(environment, reply),
+        ]
+
+    def _check_paths(self, environment: str, versions: Sequence[w.BuiltVersion]) -> None:
+        """Reject the deployment if two processes would listen on the same method and path."""
+        own = {built.process for built in versions}
+        taken = {
+            listener_routes.route_key(listener.method, listener.path): deployment.process
+            for deployment, listener in listener_routes.active(self._state())
+            if deployment.environment == environment and deployment.process not in own
+        }
+        for built in versions:
+            if not built.trigger_on or not built.options.HasField("listener"):
+                continue
+            wanted = built.options.listener
+            holder = taken.setdefault(
+                listener_routes.route_key(wanted.method, wanted.path), ProcessName(built.process)
+            )
+            if holder != built.process:
+                path = f"{wanted.method} {wanted.path}"
+                raise rejections.rejection_error(
+                    Rejected("path_taken", {"path": path, "process": holder})
+                )
+
+    def _check_rates(self, versions: Sequence[w.BuiltVersion]) -> None:
+        """Reject listener rates until the upgrade that introduced them is finalized.
+
+        Older nodes would drop the rate, and a version is never stored a second time.
+        """
+        if self._state().rules_version >= feature_gates.FIELDS["Listener.rate_per_ms"]:
+            return
+        for built in versions:
+            if built.options.listener.rate_per_ms:
+                problem = (
+                    f"{built.process}: the `rate` of a listener is not available until the "
+                    "upgrade is finalized"
+                )
+                hint = f"upgrade all nodes and run `{FINALIZE_COMMAND}` first, or leave `rate` out"
+                raise NeedsFinalize(f"{problem}: {hint}", command=FINALIZE_COMMAND, field="rate")
+
+    def _missing_connection_warnings(self, environment: str, reply: w.WorkerReply) -> list[str]:
+        """Warn about other active processes whose connections the new settings omit."""
+        state = self._state()
+        own = {built.process for built in reply.versions}
+        addressed = orjson.loads(reply.environment_settings)["connections"]
+        lost = [
+            (deployment.process, gate.connection)
+            for deployment in state.deployments.values()
+            if deployment.environment == environment and deployment.process not in own
+            for gate in state.versions[deployment.process, deployment.version].gates
+            if gate.connection not in addressed
+        ]
+        return [
+            (
+                f"process {process} is not in this folder and stays active, but "
+                f"environments/{environment}.yaml no longer defines its connection "
+                f"{connection}, so it will fail (add the connection to that file; each apply "
+                "replaces the settings of the whole environment)"
+            )
+            for process, connection in sorted(lost)
+        ]
+
+    def _activation_order(
+        self, environment: str, versions: Sequence[w.BuiltVersion]
+    ) -> list[w.BuiltVersion]:
+        """Order the versions so that, where possible, a path is released before it is claimed."""
+        taken = {
+            (deployment.process, listener_routes.route_key(listener.method, listener.path))
+            for deployment, listener in listener_routes.active(self._state())
+            if deployment.environment == environment
+        }
+
+        def waits(built: w.BuiltVersion) -> bool:
+            if not built.trigger_on or not built.options.HasField("listener"):
+                return False
+            wanted = listener_routes.route_key(
+                built.options.listener.method, built.options.listener.path
+            )
+            return any(claim == wanted for process, claim in taken if process != built.process)
+
+        return sorted(versions, key=waits)
+
+    async def _commands(
+        self, actor: Actor, environment: str, reply: w.WorkerReply, *, settings_only: bool
+    ) -> list[c.Command]:
+        wire_actor = wire_conversion.actor_to_wire(actor)
+        settings = reply.environment_settings
+        put = c.PutEnvironment(
+            environment=environment,
+            settings=await self._payloads.payload(settings),
+            digest=hashlib.sha256(settings).hexdigest(),
+            actor=wire_actor,
+        )
+        commands = [c.Command(version=1, put_environment=put)]
+        state = self._state()
+        for built in self._activation_order(environment, reply.versions):
+            name = ProcessName(built.process)
+            if (
+                settings_only
+                and state.deployments[environment, name].trigger_on == built.trigger_on
+            ):
+                continue
+            activate = c.ActivateVersion(
+                environment=environment,
+                process=built.process,
+                version=built.version,
+                trigger_on=built.trigger_on,
+                actor=wire_actor,
+                replaces=built.version if settings_only else "",
+            )
+            # Stored versions are immutable and never deleted, so they need not be stored again.
+            if (name, VersionId(built.version)) not in state.versions:
+                version = c.PutVersion(
+                    process=built.process,
+                    version=built.version,
+                    options=built.options,
+                    package=await self._payloads.payload(built.package),
+                    actor=wire_actor,
+                )
+                commands.append(c.Command(version=1, put_version=version))
+            commands.append(c.Command(version=1, activate_version=activate))
+        return commands
+
+
+def _findings(faults: Iterable[w.FoundFault]) -> tuple[Finding, ...]:
+    return tuple(
+        Finding(fault.file, fault.line, fault.column, fault.where, fault.what, fault.hint)
+        for fault in faults
+    )

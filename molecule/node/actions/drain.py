@@ -1,0 +1,176 @@
+"""Plan a drain, drain a node, and undrain it."""
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from molecule.access import policy
+from molecule.access.policy import Action, Actor
+from molecule.cluster.state.cluster_state import ClusterState, Node
+from molecule.cluster.state.outcome import Rejected
+from molecule.config import Limits
+from molecule.model.errors import Conflict, InvalidInput, NotFound
+from molecule.model.naming.ids import NodeId
+from molecule.node.actions import change_reason
+from molecule.node.documents.replica_locator import ReplicaLocator, ReplicaReport
+from molecule.node.replication import rejections, wire_conversion
+from molecule.node.replication.forwarder import Forwarder
+from molecule.scheduler import drain_preview, restart_safety
+from molecule.scheduler.drain_preview import DrainPlan, Move
+from molecule.wire.v1 import commands_pb2 as c
+
+View = Mapping[str, Any]
+
+
+class DrainActions:
+    """Authorizes, validates and proposes node drains."""
+
+    def __init__(
+        self,
+        *,
+        forwarder: Forwarder,
+        state: Callable[[], ClusterState],
+        replica_locator: ReplicaLocator,
+        limits: Limits,
+    ) -> None:
+        self._forwarder = forwarder
+        self._state = state
+        self._replica_locator = replica_locator
+        self._limits = limits
+
+    async def plan(self, actor: Actor, name: str) -> View:
+        """Return what draining the node would do, without changing anything."""
+        policy.check(actor, Action.READ)
+        node = self._node(name)
+        planned = drain_preview.plan_drain(self._state(), node)
+        holdings = await self._replica_locator.query()
+        return self._plan_view(node, planned, holdings)
+
+    async def drain(
+        self, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
+    ) -> None:
+        """Start draining the node.
+
+        The drain is rejected if it would endanger documents or if the work has nowhere to go.
+        """
+        policy.check(actor, Action.DRAIN)
+        timeout_ms = self._timeout_ms(fields)
+        node = self._node(name)
+        if node.is_up:
+            holdings, endangered = await self._replica_locator.count_at_risk_without(
+                name, within_s=within_s
+            )
+            if endangered:
+                raise Conflict(
+                    _under_replicated_message(name, endangered, holdings), documents=endangered
+                )
+        command = c.DrainNode(
+            node=name,
+            timeout_ms=timeout_ms,
+            actor=wire_conversion.actor_to_wire(actor),
+            reason=change_reason.read(fields, self._limits),
+        )
+        await self._propose(c.Command(version=1, drain_node=command), name, within_s)
+
+    async def undrain(
+        self, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
+    ) -> None:
+        """Let the node accept work again."""
+        policy.check(actor, Action.DRAIN)
+        command = c.UndrainNode(
+            node=name,
+            actor=wire_conversion.actor_to_wire(actor),
+            reason=change_reason.read(fields, self._limits),
+        )
+        await self._propose(c.Command(version=1, undrain_node=command), name, within_s)
+
+    def _node(self, name: str) -> Node:
+        node = self._state().nodes.get(NodeId(name))
+        if node is None:
+            raise NotFound(f"no node {name} has registered")
+        return node
+
+    def _timeout_ms(self, fields: Mapping[str, Any]) -> int:
+        requested_ms = fields.get("timeout_ms")
+        if requested_ms is None:
+            return self._limits.drain_ms_default
+        if not 0 <= int(requested_ms) <= self._limits.drain_ms_max:
+            raise InvalidInput(
+                f"timeout must be between 0 and {self._limits.drain_ms_max} ms (drain_ms_max)"
+            )
+        return int(requested_ms)
+
+    async def _propose(self, command: c.Command, name: str, within_s: float) -> None:
+        result = await self._forwarder.propose_with_retry([command], within_s=within_s)
+        rejections.require_applied(result, node=name)
+
+    def _plan_view(self, node: Node, planned: DrainPlan, holdings: ReplicaReport) -> View:
+        is_voter = node.id in holdings.voters
+        endangered = holdings.count_at_risk_without(node.id) if is_voter else 0
+        objections = []
+        if planned.refusal:
+            refused = rejections.rejection_error(Rejected(planned.refusal), node=node.id)
+            objections.append(refused.message)
+        if endangered:
+            objections.append(_under_replicated_message(node.id, endangered, holdings))
+        under_replicated = (
+            _under_replicated_message(node.id, endangered, holdings) if endangered else ""
+        )
+        safe, because = restart_safety.check_restart(self._state(), holdings.voters, node.id)
+        limit = self._limits.drain_plan_items_max
+        return {
+            "node": node.id,
+            "draining": node.is_draining,
+            "refused": bool(objections),
+            "refusals": objections,
+            "safe_to_restart": safe and not endangered,
+            "restart_because": under_replicated or because,
+            "notes": self._notes(node, planned, holdings),
+            "held": len(planned.executions),
+            "moves": planned.moves,
+            "waits": planned.waits,
+            "documents": holdings.referenced,
+            "documents_endangered": endangered,
+            "executions": [_move_view(move) for move in planned.executions[:limit]],
+            "triggers": [_move_view(move) for move in planned.triggers[:limit]],
+        }
+
+    def _notes(self, node: Node, planned: DrainPlan, holdings: ReplicaReport) -> list[str]:
+        notes = []
+        state = self._state()
+        if state.leader == node.id:
+            notes.append(f"{node.id} is the leader and will remain the leader until it is stopped")
+        if holdings.unresponsive and holdings.referenced:
+            notes.append(
+                f"{', '.join(holdings.unresponsive)} did not report which documents they store"
+            )
+        voters = holdings.voters
+        up = sum(other.is_up and other.id in voters for other in state.nodes.values())
+        needed = len(holdings.voters) // 2 + 1
+        if node.id in voters and node.is_up and up - 1 < needed:
+            notes.append(
+                f"do not stop {node.id} after it is drained: {up - 1} of {len(holdings.voters)} "
+                f"voters would be left and {needed} are needed"
+            )
+        stuck = [move for move in planned.triggers if move.node is None]
+        notes += [f"the trigger of {move.process} would wait for {move.why}" for move in stuck]
+        return notes
+
+
+def _move_view(move: Move) -> dict[str, Any]:
+    return {
+        "execution": move.execution,
+        "environment": move.environment,
+        "process": move.process,
+        "goes_to": move.node or "",
+        "why": move.why,
+    }
+
+
+def _under_replicated_message(name: str, endangered: int, holdings: ReplicaReport) -> str:
+    message = (
+        f"without {name}, {endangered} documents would be stored on less than a majority "
+        "of voters; wait until the missing-documents metric is 0 on the other voters"
+    )
+    if holdings.unresponsive:
+        message += f", and start {', '.join(voter for voter in holdings.unresponsive)}"
+    return message

@@ -1,0 +1,109 @@
+"""Operator actions on one execution: cancel, release, fail and resolve."""
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+
+from molecule.access import policy
+from molecule.access.policy import Action, Actor
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.config import Limits
+from molecule.model.naming.ids import ExecutionId
+from molecule.node.actions import change_reason
+from molecule.node.replication import rejections, wire_conversion
+from molecule.node.replication.forwarder import Forwarder
+from molecule.wire.v1 import commands_pb2 as c
+
+
+class ExecutionActions:
+    """Authorizes and proposes operator actions on executions."""
+
+    def __init__(
+        self, *, forwarder: Forwarder, state: Callable[[], ClusterState], limits: Limits
+    ) -> None:
+        self._forwarder = forwarder
+        self._state = state
+        self._limits = limits
+
+    async def cancel(
+        self, actor: Actor, execution: str, fields: Mapping[str, Any], *, within_s: float
+    ) -> None:
+        """Cancel the execution. Raises `WrongState` if it has already finished in another state."""
+        policy.check(actor, Action.CANCEL)
+        command = c.CancelExecution(
+            execution=execution,
+            actor=wire_conversion.actor_to_wire(actor),
+            reason=change_reason.read(fields, self._limits),
+        )
+        envelope = c.Command(version=1, cancel_execution=command)
+        await self._propose(envelope, execution, within_s, repeat_unknown=True)
+
+    async def release(
+        self, actor: Actor, execution: str, fields: Mapping[str, Any], *, within_s: float
+    ) -> None:
+        """Resume a quarantined or held execution and reset its crash count.
+
+        Raises `WrongState` if the execution is in any other state.
+        """
+        policy.check(actor, Action.RELEASE)
+        command = c.ReleaseParked(
+            execution=execution,
+            actor=wire_conversion.actor_to_wire(actor),
+            reason=change_reason.read(fields, self._limits),
+        )
+        await self._propose(c.Command(version=1, release_parked=command), execution, within_s)
+
+    async def fail(
+        self, actor: Actor, execution: str, fields: Mapping[str, Any], *, within_s: float
+    ) -> None:
+        """Fail a parked execution. Raises `WrongState` if it is not parked."""
+        policy.check(actor, Action.FAIL)
+        command = c.FailParked(
+            execution=execution,
+            actor=wire_conversion.actor_to_wire(actor),
+            reason=change_reason.read(fields, self._limits),
+        )
+        await self._propose(c.Command(version=1, fail_parked=command), execution, within_s)
+
+    async def resolve(
+        self, actor: Actor, execution: str, fields: Mapping[str, Any], *, within_s: float
+    ) -> None:
+        """Resolve in-doubt effects.
+
+        Raises `Conflict` if it is too early to declare one not done.
+        """
+        policy.check(actor, Action.RESOLVE)
+        command = c.ResolveEffects(
+            execution=execution,
+            answers=self._answers(execution, fields),
+            actor=wire_conversion.actor_to_wire(actor),
+            reason=change_reason.read(fields, self._limits),
+        )
+        await self._propose(c.Command(version=1, resolve_effects=command), execution, within_s)
+
+    def _answers(self, execution: str, fields: Mapping[str, Any]) -> Sequence[c.Answer]:
+        answer_for_all = fields.get("all")
+        if answer_for_all:
+            active = self._state().executions.get(ExecutionId(execution))
+            intents = active.intents.values() if active is not None else ()
+            return [
+                c.Answer(effect_key=intent.effect_key, answer=str(answer_for_all))
+                for intent in intents
+                if intent.is_in_doubt
+            ]
+        return [
+            c.Answer(effect_key=str(answer["effect"]), answer=str(answer["answer"]))
+            for answer in fields.get("answers", ())
+        ]
+
+    async def _propose(
+        self, command: c.Command, execution: str, within_s: float, *, repeat_unknown: bool = False
+    ) -> None:
+        """Propose the command and raise an error if it is rejected.
+
+        By default it is not retried after an unknown outcome, because by then the execution may be
+        in doubt or parked again for a new reason.
+        """
+        result = await self._forwarder.propose_with_retry(
+            [command], within_s=within_s, repeat_unknown=repeat_unknown
+        )
+        rejections.require_applied(result, execution=execution)

@@ -1,0 +1,328 @@
+"""Membership actions: create join tokens, add and remove nodes, and transfer leadership.
+
+Invariant: no node joins without a join token. A removal that would endanger documents or the quorum
+is rejected before it starts.
+"""
+
+import asyncio
+import hashlib
+import secrets
+from collections.abc import Awaitable, Callable, Mapping
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from molecule.access import policy
+from molecule.access.policy import Action, Actor
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.outcome import Rejected
+from molecule.config import NodeConfig
+from molecule.model.errors import (
+    Conflict,
+    InvalidInput,
+    MoleculeError,
+    NotFound,
+    OutcomeUnknown,
+    QuorumAtRisk,
+    Unavailable,
+    WrongState,
+)
+from molecule.model.naming.ids import NodeId
+from molecule.node.documents.replica_locator import ReplicaLocator
+from molecule.node.replication import rejections, wire_conversion
+from molecule.node.replication.forwarder import Forwarder
+from molecule.node.replication.member_addresses import MemberAddresses
+from molecule.rpc import certificate_authorities, certificate_signing, identity
+from molecule.wire.v1 import commands_pb2 as c
+from molecule.wire.v1 import peer_pb2 as p
+
+View = Mapping[str, Any]
+Change = Callable[[p.ChangeRequest], Awaitable[int]]
+
+_PAUSE_S = 0.2
+_GRACE_FRACTION = 0.3
+"""The fraction of a call's timeout spent waiting for nodes that may only be slow."""
+_ADMITTED_BY_OPERATOR = "admitted by a person"
+"""Stored in place of the digest of the certificate signing requests. Part of the replicated
+state.
+"""
+
+
+class MembershipActions:
+    """Authorizes and validates membership changes, and forwards them to the leader."""
+
+    def __init__(
+        self,
+        *,
+        config: NodeConfig,
+        forwarder: Forwarder,
+        state: Callable[[], ClusterState],
+        addresses: MemberAddresses,
+        replica_locator: ReplicaLocator,
+        change: Change,
+        leader: Callable[[], str | None],
+    ) -> None:
+        self._config = config
+        self._forwarder = forwarder
+        self._state = state
+        self._addresses = addresses
+        self._replica_locator = replica_locator
+        self._change = change
+        self._leader = leader
+
+    # ---- joining
+
+    async def token(self, actor: Actor, fields: Mapping[str, Any], *, within_s: float) -> View:
+        """Create a single-use join token.
+
+        It is only returned here; the cluster stores its digest.
+        """
+        policy.check(actor, Action.MEMBERS)
+        limits = self._config.limits
+        lifetime_ms = int(fields.get("lifetime_ms") or limits.join_token_ms_default)
+        if not 0 < lifetime_ms <= limits.join_token_ms_max:
+            raise InvalidInput(
+                "the lifetime of a join token must be between 1 and "
+                f"{limits.join_token_ms_max} ms (join_token_ms_max)"
+            )
+        role = str(fields.get("role", "voter"))
+        secret = secrets.token_urlsafe(32)
+        ca = await asyncio.to_thread(Path(self._config.tls.ca).read_bytes)
+        command = c.CreateJoinToken(
+            digest=_digest(secret),
+            role=role,
+            lifetime_ms=lifetime_ms,
+            actor=wire_conversion.actor_to_wire(actor),
+        )
+        expires_at_ms = await self._propose(
+            c.Command(version=1, create_join_token=command), within_s
+        )
+        token = f"mjt_{self._config.cluster}_{certificate_authorities.fingerprint(ca)}_{secret}"
+        return {"token": token, "role": role, "expires_at_ms": expires_at_ms}
+
+    async def admit(
+        self, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
+    ) -> View:
+        """Admit a node whose certificate was already issued by the holder of the CA key.
+
+        A join token is created and consumed internally, so the log looks the same as for any other
+        join.
+        """
+        policy.check(actor, Action.MEMBERS)
+        role = str(fields.get("role", "voter"))
+        digest = _digest(secrets.token_urlsafe(32))
+        create_token = c.CreateJoinToken(
+            digest=digest,
+            role=role,
+            lifetime_ms=self._config.limits.join_token_ms_default,
+            actor=wire_conversion.actor_to_wire(actor),
+        )
+        await self._propose(c.Command(version=1, create_join_token=create_token), within_s)
+        command = c.AdmitNode(digest=digest, node=name, role=role, request=_ADMITTED_BY_OPERATOR)
+        await self._propose(c.Command(version=1, admit_node=command), within_s, node=name)
+        return {"node": name, "role": role, "admitted": True}
+
+    async def ca_certificate(self) -> View:
+        """Return the public CA certificate, which a joining node checks against its join token."""
+        ca = await asyncio.to_thread(Path(self._config.tls.ca).read_bytes)
+        return {"cluster": self._config.cluster, "ca": ca.decode()}
+
+    async def join(self, fields: Mapping[str, Any], *, within_s: float) -> View:
+        """Redeem a join token: return the joining node's certificates and the peers to contact."""
+        config = self._config
+        if fields["cluster"] != config.cluster:
+            raise InvalidInput(
+                f"the join token belongs to cluster {fields['cluster']!r}, but this is "
+                f"cluster {config.cluster!r}"
+            )
+        if config.ca_key is None:
+            raise Conflict(self._missing_ca_key_message(), node=config.id)
+        digest = _digest(str(fields["secret"]))
+        if digest not in self._state().join_tokens:
+            # This call is unauthenticated, so check the token before signing or proposing anything.
+            raise rejections.rejection_error(Rejected("unknown_token"))
+        authority = await asyncio.to_thread(
+            certificate_signing.read_authority, Path(config.tls.ca), Path(config.ca_key)
+        )
+        trusted = await asyncio.to_thread(Path(config.tls.ca).read_bytes)
+        node = str(fields["node"])
+        role = str(fields["role"])
+        addresses = [str(address) for address in fields["addresses"]]
+        requests = {
+            identity.NODE: str(fields["node_request"]).encode(),
+            identity.GATEWAY: str(fields["gateway_request"]).encode(),
+        }
+        sign = partial(
+            certificate_signing.sign,
+            authority,
+            cluster=config.cluster,
+            node=node,
+            addresses=addresses,
+        )
+        signed = {kind: sign(request, role=kind) for kind, request in requests.items()}
+        command = c.AdmitNode(
+            digest=digest,
+            node=node,
+            role=role,
+            request=hashlib.sha256(b"".join(requests.values())).hexdigest(),
+        )
+        await self._propose(c.Command(version=1, admit_node=command), within_s, node=node)
+        token_digest = await asyncio.to_thread(Path(config.admin_token_file).read_text, "ascii")
+        return {
+            "cluster": config.cluster,
+            "node": node,
+            "role": role,
+            "ca": trusted.decode(),
+            "node_certificate": signed[identity.NODE].decode(),
+            "gateway_certificate": signed[identity.GATEWAY].decode(),
+            "admin_token_digest": token_digest.strip(),
+            "timing_profile": config.timing_profile,
+            "peers": [
+                {"id": voter, "rpc": self._addresses.address_of(voter) or config.rpc}
+                for voter in self._addresses.voters
+            ],
+        }
+
+    def _missing_ca_key_message(self) -> str:
+        state = self._state()
+        signers = [
+            f"{node.id} at https://{node.http_address}"
+            for node in state.nodes.values()
+            if node.signs and node.is_up
+        ]
+        message = f"node {self._config.id} does not have the CA key (`ca_key`); "
+        if signers:
+            return message + f"join through {', '.join(signers)}"
+        return message + "no running node has it: set `ca_key` on one node and restart it"
+
+    # ---- leaving
+
+    async def leave(
+        self, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
+    ) -> View:
+        """Permanently remove a drained node, or a lost one if the field `dead` is set."""
+        policy.check(actor, Action.MEMBERS)
+        is_member = name in (*self._addresses.voters, *self._addresses.learners)
+        self._check_may_leave(name, is_member=is_member, is_dead=bool(fields.get("dead")))
+        if name in self._addresses.voters:
+            _, endangered = await self._replica_locator.count_at_risk_without(
+                name, within_s=within_s
+            )
+            if endangered:
+                raise Conflict(
+                    f"without {name}, {endangered} documents would be stored on less than "
+                    "a majority of voters; wait until they have been replicated to the "
+                    "other voters",
+                    documents=endangered,
+                )
+        if is_member:
+            await self._change_with_retries(p.ChangeRequest(remove=name), within_s)
+        command = c.ForgetNode(node=name, actor=wire_conversion.actor_to_wire(actor))
+        try:
+            await self._forget(command, within_s)
+        except NotFound:
+            # The member never registered, so the state has nothing to remove.
+            if not is_member:
+                raise
+        except (Unavailable, WrongState) as error:
+            if not is_member:
+                raise
+            raise OutcomeUnknown(
+                f"node {name} is no longer a member, but has not been removed from the "
+                "cluster state yet"
+            ) from error
+        return {"node": name, "left": True}
+
+    async def _forget(self, command: c.ForgetNode, within_s: float) -> None:
+        """Remove the node from the state, retrying while a final acknowledgement is outstanding."""
+        clock = asyncio.get_running_loop().time
+        until_s = clock() + within_s * _GRACE_FRACTION
+        while True:
+            try:
+                envelope = c.Command(version=1, forget_node=command)
+                await self._propose(envelope, within_s, node=command.node)
+            except WrongState:
+                if clock() > until_s:
+                    raise
+            else:
+                return
+            await asyncio.sleep(_PAUSE_S)
+
+    def _check_may_leave(self, name: str, *, is_member: bool, is_dead: bool) -> None:
+        state = self._state()
+        node = state.nodes.get(NodeId(name))
+        if node is None:
+            # A node that was admitted but has not registered yet can still be removed.
+            if not is_member and NodeId(name) not in state.admissions:
+                raise NotFound(f"there is no node {name}")
+            return
+        if is_dead and node.is_up:
+            raise WrongState(f"node {name} is up: remove it without declaring it dead")
+        # A voter exits as soon as it learns of its removal, possibly before the response or a
+        # retry.
+        is_out = node.voter and not is_member
+        if not is_dead and not node.is_up and not is_out:
+            raise WrongState(
+                f"node {name} is lost ({node.lost_reason}): declare it dead to remove it"
+            )
+        if node.is_up and not node.is_draining:
+            # It could otherwise be assigned work while it is being removed.
+            raise WrongState(f"node {name} still accepts work: drain it first")
+        if node.held:
+            raise WrongState(f"node {name} still owns {len(node.held)} executions: drain it first")
+
+    async def transfer(self, actor: Actor, name: str, *, within_s: float) -> View:
+        """Transfer leadership to the named voter, or by default to the most up-to-date one."""
+        policy.check(actor, Action.MEMBERS)
+        if name and name not in self._addresses.voters:
+            raise NotFound(
+                f"{name} is not a voter; the voters are {', '.join(self._addresses.voters)}"
+            )
+        if name and name == self._leader():
+            return {"asked": False, "to": name, "leads_already": True}
+        await self._change_with_retries(p.ChangeRequest(transfer=name), within_s)
+        return {"asked": True, "to": name, "leads_already": False}
+
+    # ---- proposing
+
+    async def _change_with_retries(self, request: p.ChangeRequest, within_s: float) -> int:
+        """Request a membership change, retrying during an election or another change.
+
+        For part of `within_s`, also retry while a required voter is unresponsive, since it may only
+        be busy. Raises the last attempt's error, or `OutcomeUnknown` if any attempt may have taken
+        effect.
+        """
+        clock = asyncio.get_running_loop().time
+        silent_until_s = clock() + within_s * _GRACE_FRACTION
+        unknown = False
+        refused: MoleculeError = Unavailable("no leader was available in time")
+        try:
+            async with asyncio.timeout(within_s):
+                while True:
+                    was_unknown, unknown = unknown, True
+                    try:
+                        return await self._change(request)
+                    except Unavailable as error:
+                        # Removal and transfer are idempotent, so retrying is safe.
+                        unknown, refused = was_unknown or not error.definite, error
+                    except QuorumAtRisk:
+                        if clock() > silent_until_s:
+                            raise
+                        unknown = was_unknown
+                    await asyncio.sleep(_PAUSE_S)
+        except TimeoutError:
+            if unknown and refused.definite:
+                message = (
+                    "the change may have taken effect; the last attempt failed with: "
+                    f"{refused.message}"
+                )
+                raise OutcomeUnknown(message) from None
+            raise refused from None
+
+    async def _propose(self, command: c.Command, within_s: float, *, node: str = "") -> int:
+        result = await self._forwarder.propose_with_retry([command], within_s=within_s)
+        return rejections.require_applied(result, node=node).value
+
+
+def _digest(secret: str) -> str:
+    return hashlib.sha256(secret.encode()).hexdigest()

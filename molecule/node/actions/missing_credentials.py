@@ -1,0 +1,30 @@
+"""Describe the credentials that a version needs but an environment does not provide."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.credential import CredentialName
+from molecule.model.naming.credential_references import is_name
+
+
+def describe(
+    state: ClusterState, environment: str, fit: Mapping[str, Any], *, node: str
+) -> list[str]:
+    """Return a message for each unset credential and each secret missing on this node's host.
+
+    `fit` is the `fit` entry of the version's description.
+    """
+    named = [reference for reference in fit["credentials"] if is_name(reference)]
+    return [
+        *(
+            f"the credential {name} is not set in {environment}: "
+            f"molecule credential set {name} --environment {environment}"
+            for name in named
+            if CredentialName(environment, name) not in state.credentials
+        ),
+        *(
+            f"the credential {reference} does not exist on node {node}"
+            for reference in fit["credentials_missing"]
+        ),
+    ]

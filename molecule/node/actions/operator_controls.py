@@ -1,0 +1,199 @@
+"""Operator controls: pause, fire or rewind triggers, pause or purge queues, set maintenance mode.
+
+Overrides on connections are in `connections.py`. When an action is not possible, the error says
+what to do instead.
+"""
+
+from collections.abc import Callable, Mapping
+from typing import Any, Final
+
+from molecule.access import policy
+from molecule.access.policy import Action, Actor
+from molecule.cluster.state.cluster_state import ClusterState, Group
+from molecule.cluster.state.outcome import Applied
+from molecule.config import Limits
+from molecule.model.errors import MoleculeError, NotFound, OutcomeUnknown
+from molecule.model.naming.ids import GroupId, ProcessName
+from molecule.model.runtime import trigger_offsets
+from molecule.node.actions import change_reason
+from molecule.node.queries.source_files import SourceQueries
+from molecule.node.replication import rejections, wire_conversion
+from molecule.node.replication.forwarder import Forwarder
+from molecule.wire.v1 import commands_pb2 as c
+
+Fields = Mapping[str, Any]
+
+_PURGE_BATCH_SIZE: Final = 500
+
+
+class OperatorControls:
+    """Controls triggers, queues and maintenance mode.
+
+    The caller must catch up the replica first.
+    """
+
+    def __init__(
+        self,
+        *,
+        forwarder: Forwarder,
+        state: Callable[[], ClusterState],
+        sources: SourceQueries,
+        limits: Limits,
+        now_ms: Callable[[], int],
+    ) -> None:
+        self._forwarder = forwarder
+        self._state = state
+        self._sources = sources
+        self._limits = limits
+        self._now_ms = now_ms
+
+    async def pause_trigger(
+        self, actor: Actor, name: str, fields: Fields, *, paused: bool, within_s: float
+    ) -> None:
+        """Pause or resume the trigger `ENVIRONMENT/PROCESS`."""
+        policy.check(actor, Action.STEER_TRIGGER)
+        environment, _, process = name.partition("/")
+        body = c.PauseTrigger(
+            environment=environment,
+            process=process,
+            paused=paused,
+            actor=wire_conversion.actor_to_wire(actor),
+            reason=change_reason.read(fields, self._limits),
+        )
+        await self._propose(c.Command(version=1, pause_trigger=body), within_s, process=process)
+
+    def has_trigger(self, name: str) -> bool:
+        """Return whether the process's active version, if any, has a trigger or a listener."""
+        environment, _, process = name.partition("/")
+        state = self._state()
+        deployment = state.deployments.get((environment, ProcessName(process)))
+        if deployment is None:
+            return False
+        version = state.versions[deployment.process, deployment.version]
+        return version.has_trigger or version.listener is not None
+
+    async def fire(self, actor: Actor, name: str, fields: Fields, *, within_s: float) -> None:
+        """Fire a schedule once now, without changing its regular times."""
+        policy.check(actor, Action.STEER_TRIGGER)
+        environment, _, process = name.partition("/")
+        kind = await self._trigger_type(environment, process)
+        trigger_offsets.check_can_fire(process, kind)
+        body = self._trigger_command(actor, name, kind, fields)
+        body.fire = True
+        # A retry after an unknown outcome could fire it twice.
+        command = c.Command(version=1, order_trigger=body)
+        await self._propose(command, within_s, repeat_unknown=False, process=process)
+
+    async def rewind(self, actor: Actor, name: str, fields: Fields, *, within_s: float) -> None:
+        """Move a trigger back to an earlier position. Raises `Conflict` if it cannot rewind."""
+        policy.check(actor, Action.STEER_TRIGGER)
+        environment, _, process = name.partition("/")
+        kind = await self._trigger_type(environment, process)
+        body = self._trigger_command(actor, name, kind, fields)
+        group = self._state().groups.get(GroupId(body.group), _empty_group(environment, process))
+        body.name, body.through = trigger_offsets.rewind(
+            process,
+            kind,
+            name=group.name,
+            through=group.through,
+            to=str(fields.get("to", "")),
+            now_ms=self._now_ms(),
+        )
+        command = c.Command(version=1, order_trigger=body)
+        await self._propose(command, within_s, repeat_unknown=False, process=process)
+
+    async def pause_queue(
+        self, actor: Actor, name: str, fields: Fields, *, paused: bool, within_s: float
+    ) -> None:
+        """Pause or resume delivery from the queue `ENVIRONMENT/NAME`."""
+        policy.check(actor, Action.STEER_QUEUE)
+        environment, _, queue = name.partition("/")
+        body = c.PauseQueue(
+            environment=environment,
+            queue=queue,
+            paused=paused,
+            actor=wire_conversion.actor_to_wire(actor),
+            reason=change_reason.read(fields, self._limits),
+        )
+        await self._propose(
+            c.Command(version=1, pause_queue=body), within_s, environment=environment
+        )
+
+    async def purge_queue(
+        self, actor: Actor, name: str, fields: Fields, *, within_s: float
+    ) -> Mapping[str, Any]:
+        """Remove the unclaimed items that are in a queue now, and return how many were removed.
+
+        Once some items have been removed, any error is raised as `OutcomeUnknown`.
+        """
+        policy.check(actor, Action.STEER_QUEUE)
+        environment, _, queue = name.partition("/")
+        body = c.PurgeQueue(
+            environment=environment,
+            queue=queue,
+            through=self._state().serial_last,
+            items_max=_PURGE_BATCH_SIZE,
+            actor=wire_conversion.actor_to_wire(actor),
+            reason=change_reason.read(fields, self._limits),
+        )
+        removed = 0
+        while True:
+            command = c.Command(version=1, purge_queue=body)
+            try:
+                outcome = await self._propose(command, within_s, queue=queue)
+            except MoleculeError as error:
+                if not removed:
+                    raise
+                message = f"the purge failed after removing {removed} items: {error.message}"
+                raise OutcomeUnknown(message) from error
+            removed += outcome.value
+            if not outcome.facts.get("left"):
+                return {"environment": environment, "queue": queue, "removed": removed}
+
+    async def set_maintenance(self, actor: Actor, fields: Fields, *, within_s: float) -> None:
+        """Enter maintenance mode, or leave it if `mode` is `off`.
+
+        In maintenance no execution starts. Depending on `mode`, submissions are rejected too.
+        """
+        policy.check(actor, Action.MAINTAIN)
+        mode = str(fields.get("mode", ""))
+        body = c.SetMaintenance(
+            mode="" if mode == "off" else mode,
+            for_ms=int(fields.get("for_ms") or 0),
+            actor=wire_conversion.actor_to_wire(actor),
+            reason=change_reason.read(fields, self._limits),
+        )
+        await self._propose(c.Command(version=1, set_maintenance=body), within_s)
+
+    def _trigger_command(
+        self, actor: Actor, name: str, kind: str, fields: Fields
+    ) -> c.OrderTrigger:
+        environment, _, process = name.partition("/")
+        return c.OrderTrigger(
+            environment=environment,
+            process=process,
+            group=trigger_offsets.offset_group(environment, process, kind),
+            actor=wire_conversion.actor_to_wire(actor),
+            reason=change_reason.read(fields, self._limits),
+        )
+
+    async def _trigger_type(self, environment: str, process: str) -> str:
+        """Return the type of a deployed trigger, which a worker reads from the package."""
+        state, name = self._state(), ProcessName(process)
+        deployment = state.deployments.get((environment, name))
+        if deployment is None:
+            raise NotFound(f"no process {process} is deployed in {environment}")
+        package = await self._sources.package(state.versions[name, deployment.version])
+        return str((await self._sources.describe(package)).get("trigger", ""))
+
+    async def _propose(
+        self, command: c.Command, within_s: float, *, repeat_unknown: bool = True, **about: str
+    ) -> Applied:
+        result = await self._forwarder.propose_with_retry(
+            [command], within_s=within_s, repeat_unknown=repeat_unknown
+        )
+        return rejections.require_applied(result, **about)
+
+
+def _empty_group(environment: str, process: str) -> Group:
+    return Group(GroupId(""), environment, ProcessName(process))

@@ -1,0 +1,111 @@
+"""Operator actions on processes: pause, resume, set the log level, release a concurrency key."""
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from molecule.access import policy
+from molecule.access.policy import Action, Actor
+from molecule.cluster.rules import feature_gates
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.operator_controls import RULES
+from molecule.config import Limits
+from molecule.model.naming.ids import ProcessName
+from molecule.node.actions import change_reason
+from molecule.node.actions.connections import ConnectionActions
+from molecule.node.replication import rejections, upgrade_guard, wire_conversion
+from molecule.node.replication.forwarder import Forwarder
+from molecule.node.submission.submitter import find_deployment
+from molecule.node.volatile.dry_runs import DryRuns
+from molecule.wire.v1 import commands_pb2 as c
+
+
+class ProcessActions:
+    """Authorizes and proposes operator actions on processes."""
+
+    def __init__(
+        self,
+        *,
+        forwarder: Forwarder,
+        state: Callable[[], ClusterState],
+        limits: Limits,
+        dry_runs: DryRuns | None = None,
+        connections: ConnectionActions | None = None,
+    ) -> None:
+        self.connections = connections
+        self.dry_runs = dry_runs
+        self._forwarder = forwarder
+        self._state = state
+        self._limits = limits
+
+    async def pause(
+        self,
+        actor: Actor,
+        process: str,
+        fields: Mapping[str, Any],
+        *,
+        how: str,
+        within_s: float,
+    ) -> None:
+        """Stop or resume starting the process's executions. This is idempotent.
+
+        `how` decides what happens to running executions: `pause` lets them continue, `freeze` stops
+        them before their next step, and `stop` stops them immediately, cancelling them if the field
+        `cancel` is set. `resume` lifts all three.
+        """
+        policy.check(actor, Action.PAUSE)
+        mode = how if how in ("freeze", "stop") else ""
+        if mode and self._state().rules_version < RULES:
+            # Under older rules the mode would be ignored, and running executions would continue.
+            old = feature_gates.old_nodes(self._state(), rules=RULES)
+            raise upgrade_guard.needs_finalize_error(how, old)
+        command = c.PauseProcess(
+            environment=self._environment(process, fields),
+            process=process,
+            paused=how != "resume",
+            mode=mode,
+            cancel=mode == "stop" and bool(fields.get("cancel")),
+            actor=wire_conversion.actor_to_wire(actor),
+            reason=change_reason.read(fields, self._limits),
+        )
+        await self._propose(c.Command(version=1, pause_process=command), process, within_s)
+
+    async def set_log_level(
+        self, actor: Actor, process: str, fields: Mapping[str, Any], *, within_s: float
+    ) -> None:
+        """Temporarily change the log level that workers use for a process."""
+        policy.check(actor, Action.PAUSE)
+        level = str(fields.get("level", ""))
+        command = c.SetLogLevel(
+            environment=self._environment(process, fields),
+            process=process,
+            level="" if level == "off" else level,
+            for_ms=int(fields.get("for_ms") or 0),
+            actor=wire_conversion.actor_to_wire(actor),
+            reason=change_reason.read(fields, self._limits),
+        )
+        await self._propose(c.Command(version=1, set_log_level=command), process, within_s)
+
+    async def settle_key(
+        self, actor: Actor, process: str, fields: Mapping[str, Any], *, within_s: float
+    ) -> None:
+        """Release a concurrency key that dead letters block, so that its executions run."""
+        policy.check(actor, Action.SETTLE)
+        command = c.SettleKey(
+            environment=self._environment(process, fields),
+            process=process,
+            concurrency_key=str(fields.get("concurrency_key", "")),
+            actor=wire_conversion.actor_to_wire(actor),
+        )
+        await self._propose(c.Command(version=1, settle_key=command), process, within_s)
+
+    def _environment(self, process: str, fields: Mapping[str, Any]) -> str:
+        environment = str(fields.get("environment", ""))
+        return find_deployment(self._state(), ProcessName(process), environment).environment
+
+    async def _propose(self, command: c.Command, process: str, within_s: float) -> None:
+        # Retrying `settle_key` after an unknown outcome could release the key from dead letters
+        # that were created in between.
+        result = await self._forwarder.propose_with_retry(
+            [command], within_s=within_s, repeat_unknown=not command.HasField("settle_key")
+        )
+        rejections.require_applied(result, process=process)

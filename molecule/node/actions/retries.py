@@ -1,0 +1,115 @@
+"""Build the submission for a retry: a finished execution's input, with the same effect keys.
+
+Invariant: a retry names the first execution of its chain as its origin, so a target system that
+honours effect keys applies each effect once. Such a target would not repeat an effect that has been
+compensated, so an execution that ran a compensation cannot be retried.
+"""
+
+from collections.abc import Iterable
+from typing import Final
+
+from molecule.model.effect import TAKES_BACK
+from molecule.model.errors import Conflict, InvalidInput, NotFound, Purged, WrongState
+from molecule.model.naming import part_ids
+from molecule.model.runtime.execution_states import TERMINAL
+from molecule.node.documents.payload_store import PayloadStore
+from molecule.node.queries.dispatch import QueryDispatcher
+from molecule.storage.state_store import StateStore
+from molecule.wire.v1 import door_pb2 as d
+
+LONG_AGO_MS: Final = 1
+"""An arrival time that precedes any restore.
+
+It is set when retrying or redriving an execution that may have run in a restore's data-loss window,
+so that the new execution is treated with the same caution.
+"""
+
+
+class RetryBuilder:
+    """Builds retry requests from finished executions."""
+
+    def __init__(
+        self, *, reads: QueryDispatcher, store: StateStore, payloads: PayloadStore
+    ) -> None:
+        self._reads = reads
+        self._store = store
+        self._payloads = payloads
+
+    async def build_request(
+        self, request: d.SubmitRequest, *, is_known: bool = False
+    ) -> d.SubmitRequest:
+        """Return the request, completed with the input and settings of the execution it retries.
+
+        The retry runs on the active version unless the request names another. Raises `WrongState`
+        if the original has not finished, and `NotFound` if it or its input was purged.
+
+        `is_known` means that the idempotency key was already accepted. The request then only
+        fetches the first response, so compensations do not block it.
+        """
+        parent = part_ids.parent_of(request.retry_of)
+        if parent is not None:
+            raise InvalidInput(
+                f"{request.retry_of} is a child execution: retry its parent {parent}, which "
+                "retries all its children"
+            )
+        original = await self._reads.read("execution", request.retry_of, {})
+        if original["state"] not in {state.value for state in TERMINAL}:
+            raise WrongState(
+                f"execution {request.retry_of} is {original['state']}, and only a finished "
+                "execution can be retried; release, resolve or cancel it",
+                state=original["state"],
+            )
+        # Another retry of the same origin may have compensated effects that this one would skip.
+        chain = dict.fromkeys((request.retry_of, original["origin"]))
+        compensated = ", ".join(
+            dict.fromkeys(
+                [step for execution in chain for step in await self._compensated_steps(execution)]
+            )
+        )
+        if compensated and not is_known:
+            raise Conflict(
+                f"execution {request.retry_of}, or another attempt with the same origin, "
+                f"compensated these steps (undo): {compensated}. A retry sends the same effect "
+                "keys, so a target that honours them would report success without doing "
+                "anything: submit the input as a new execution",
+                steps=compensated,
+            )
+        row = await self._store.payload(request.retry_of, "input")
+        if row is None:
+            raise NotFound(f"the input of {request.retry_of} is no longer stored")
+        content = await self._payloads.read_row(row)
+        filled = d.SubmitRequest()
+        filled.CopyFrom(request)
+        filled.process = original["process"]
+        filled.environment = original["environment"]
+        for submission in filled.submissions:
+            submission.input = content
+            submission.origin = original["origin"]
+            if original.get("assume"):
+                submission.came_at_ms = LONG_AGO_MS
+            if compensated:
+                # Prevents a new run if the idempotency key has just expired.
+                submission.expires_at_ms = 1
+            if original.get("begins_at"):
+                submission.begins_at = original["begins_at"]
+                submission.concurrency_key = original["concurrency_key"]
+                submission.track.update(original["track"])
+        return filled
+
+    async def _compensated_steps(self, execution: str) -> Iterable[str]:
+        """Return the steps that were compensated, according to the retained timeline."""
+        steps: dict[str, None] = {}
+        cursor: str | None = ""
+        while cursor is not None:
+            try:
+                page = await self._reads.read("timeline", execution, {"cursor": cursor})
+            except (Purged, NotFound):
+                break
+            for line in page["items"]:
+                if line["kind"] == "taken_back":
+                    steps[line["facts"]["step"]] = None
+                first_line = str(line["facts"].get("detail", "")).partition("\n")[0]
+                if first_line.startswith(TAKES_BACK):
+                    steps[first_line.removeprefix(TAKES_BACK)] = None
+            cursor = page["next"]
+        return steps

@@ -1,0 +1,107 @@
+"""Put and delete rows of key tables."""
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+import orjson
+
+from molecule.access import policy
+from molecule.access.policy import Action, Actor
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.key_table import TableName
+from molecule.cluster.state.outcome import Rejected
+from molecule.config import Limits
+from molecule.model.encoding import lossless_json
+from molecule.model.errors import Conflict, LimitExceeded, MoleculeError, NotFound
+from molecule.node.replication import rejections, wire_conversion
+from molecule.node.replication.forwarder import Forwarder
+from molecule.wire.v1 import commands_pb2 as c
+
+
+class TableActions:
+    """Authorizes and proposes changes to table rows."""
+
+    def __init__(
+        self, *, forwarder: Forwarder, state: Callable[[], ClusterState], limits: Limits
+    ) -> None:
+        self._forwarder = forwarder
+        self._state = state
+        self._limits = limits
+
+    async def put(
+        self, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
+    ) -> None:
+        """Write a row. Raises `Conflict` if the `if` condition does not hold.
+
+        `OutcomeUnknown` is passed to the caller without a retry.
+        """
+        policy.check(actor, Action.EDIT_TABLE)
+        environment, table, key = name.split("/", 2)
+        condition = str(fields.get("if", "always"))
+        change = c.TableChange(
+            table=table,
+            key=key,
+            action="put",
+            value=lossless_json.canonical_json(fields.get("value")),
+            unique={str(unique): str(value) for unique, value in fields.get("unique", {}).items()},
+            condition="" if condition == "always" else condition,
+        )
+        if condition == "equals":
+            change.expected = self._expected(environment, change, fields.get("equals"))
+        await self._propose(actor, environment, change, within_s=within_s)
+
+    def _expected(self, environment: str, change: c.TableChange, value: Any) -> str:
+        """Return the string that the row must equal.
+
+        Version 0.1.0 stored numbers differently (2.0 for 2), so if the row holds an equal value,
+        return its stored form.
+        """
+        text = lossless_json.canonical_json(value)
+        table = self._state().key_tables.get(TableName(environment, change.table))
+        row = table.rows.get(change.key) if table is not None else None
+        if row is None or lossless_json.canonical_json(orjson.loads(row.value)) != text:
+            return text
+        return row.value
+
+    async def delete(self, actor: Actor, name: str, *, within_s: float) -> None:
+        """Delete a row. Raises `NotFound` if it is not in this node's replica."""
+        policy.check(actor, Action.EDIT_TABLE)
+        environment, table, key = name.split("/", 2)
+        key_table = self._state().key_tables.get(TableName(environment, table))
+        if key_table is None or key not in key_table.rows:
+            raise NotFound(f"table {table} in environment {environment} has no row {key}")
+        change = c.TableChange(table=table, key=key, action="delete")
+        await self._propose(actor, environment, change, within_s=within_s)
+
+    async def _propose(
+        self, actor: Actor, environment: str, change: c.TableChange, *, within_s: float
+    ) -> None:
+        edit = c.EditTable(
+            environment=environment, change=change, actor=wire_conversion.actor_to_wire(actor)
+        )
+        commands = [c.Command(version=1, edit_table=edit)]
+        # A retry after an unknown outcome could overwrite a change that was made in between.
+        result = await self._forwarder.propose_with_retry(
+            commands, within_s=within_s, repeat_unknown=False
+        )
+        outcome = result.outcomes[0]
+        if isinstance(outcome, Rejected):
+            raise self._rejection_error(environment, change, outcome)
+
+    def _rejection_error(
+        self, environment: str, change: c.TableChange, rejected: Rejected
+    ) -> MoleculeError:
+        if rejected.reason != "limit":
+            return rejections.rejection_error(
+                rejected, environment=environment, table=change.table, key=change.key
+            )
+        limit = str(rejected.facts.get("limit"))
+        allowed = int(getattr(self._limits, limit, 0))
+        if limit == "table_row_bytes_max":
+            size = len(change.key.encode()) + len(change.value.encode())
+            return LimitExceeded(limit=limit, allowed=allowed, asked=size)
+        row = f"row {change.key} of table {change.table}"
+        message = (
+            f"cannot store {row}: the limit {limit} ({allowed}) has been reached; delete rows first"
+        )
+        return Conflict(message, limit=limit)

@@ -1,0 +1,290 @@
+"""Report an upgrade's status, run its preflight checks, and finalize it.
+
+This module does not install software; nodes are replaced one at a time from outside.
+
+Invariant: an upgrade is only finalized once every voter has reported that it supports the new rules
+version.
+"""
+
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from dataclasses import asdict, dataclass
+from typing import Any, Final
+
+from molecule.access import policy
+from molecule.access.policy import Action, Actor
+from molecule.cluster.rules import feature_gates
+from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
+from molecule.config import NodeConfig
+from molecule.model.errors import Conflict, MoleculeError
+from molecule.model.runtime.disk_usage import DiskPressure
+from molecule.node.certificates.expiry import ExpiryByNode, FetchExpiries
+from molecule.node.clocks.cluster_clock import wall_ms
+from molecule.node.documents.replica_locator import ReplicaLocator
+from molecule.node.replication import rejections, upgrade_guard, wire_conversion
+from molecule.node.replication.forwarder import Forwarder
+from molecule.node.replication.member_addresses import MemberAddresses
+from molecule.wire.v1 import commands_pb2 as c
+
+View = Mapping[str, Any]
+Admission = Callable[[], tuple[DiskPressure, str]]
+"""A callback that returns the highest disk pressure level among the voters, and its node."""
+Recheck = Callable[[Actor, str], Awaitable[Sequence[str]]]
+"""A callback that revalidates an environment's active processes and returns the warnings."""
+
+_HOUR_MS: Final = 3_600_000
+_DAY_MS: Final = 24 * _HOUR_MS
+_CERTIFICATE_DAYS: Final = 7
+"""The minimum remaining validity, so that no certificate expires during a delayed upgrade."""
+_BACKUP_HOURS: Final = 26
+"""The same threshold as the `BackupTooOld` alert."""
+
+
+@dataclass(frozen=True, slots=True)
+class Check:
+    """The result of one preflight check. `ok` is None if the cluster cannot decide it."""
+
+    check: str
+    ok: bool | None
+    told: str
+    then: str = ""
+
+
+class UpgradeActions:
+    """Handles the status, preflight and finalize requests of an upgrade."""
+
+    def __init__(
+        self,
+        *,
+        config: NodeConfig,
+        state: Callable[[], ClusterState],
+        forwarder: Forwarder,
+        addresses: MemberAddresses,
+        replica_locator: ReplicaLocator,
+        admission: Admission,
+        recheck: Recheck,
+        certificates: FetchExpiries,
+        now_ms: Callable[[], int] = wall_ms,
+    ) -> None:
+        self._config = config
+        self._state = state
+        self._forwarder = forwarder
+        self._addresses = addresses
+        self._replica_locator = replica_locator
+        self._admission = admission
+        self._recheck = recheck
+        self._certificates = certificates
+        self._now_ms = now_ms
+
+    # ---- status and preflight
+
+    def status(self, actor: Actor) -> View:
+        """Return the node versions, the rules version, and what `finalize` would enable."""
+        policy.check(actor, Action.READ)
+        state = self._state()
+        waiting = self._blocking_nodes(RULES_VERSION)
+        return {
+            "rules": state.rules_version,
+            "newest_rules": RULES_VERSION,
+            "final": state.rules_version >= RULES_VERSION,
+            "can_finalize": state.rules_version < RULES_VERSION and not waiting,
+            "waits_for": list(waiting),
+            "switches_on": sorted(
+                name
+                for table in (feature_gates.COMMANDS, feature_gates.FIELDS)
+                for name, rules in table.items()
+                if rules > state.rules_version and name != "finalize_upgrade"
+            ),
+            "nodes": [
+                {
+                    "id": node.id,
+                    "software": feature_gates.version_of(node.software),
+                    "rules": feature_gates.rules_of(node.software),
+                    "up": node.is_up,
+                    "voter": node.voter,
+                }
+                for _, node in sorted(state.nodes.items())
+            ],
+            "upgrades": [
+                {"rules": rules, **upgrade._asdict()}
+                for rules, upgrade in sorted(state.upgrades.items())
+            ],
+        }
+
+    async def preflight(self, actor: Actor) -> View:
+        """Check whether the next version can be installed now, without changing anything."""
+        policy.check(actor, Action.MEMBERS)
+        checks = [
+            *self._check_versions(),
+            self._check_voters(),
+            await self._check_logs(),
+            await self._check_documents(),
+            self._check_disks(),
+            *self._check_certificates(await self._certificates()),
+            *[await self._check_processes(actor, name) for name in self._environments()],
+            self._check_backup(),
+        ]
+        return {
+            "node": self._config.id,
+            "may_upgrade": all(check.ok is not False for check in checks),
+            "checks": [asdict(check) for check in checks],
+        }
+
+    def _check_versions(self) -> Iterator[Check]:
+        state = self._state()
+        is_final = state.rules_version >= RULES_VERSION
+        yield Check(
+            "finalized",
+            is_final,
+            f"the cluster uses rules version {state.rules_version}; this software "
+            f"supports {RULES_VERSION}",
+            "" if is_final else f"finish this upgrade first: {upgrade_guard.FINALIZE_COMMAND}",
+        )
+        versions = sorted(
+            {
+                feature_gates.version_of(node.software)
+                for node in state.nodes.values()
+                if node.is_up or node.voter
+            }
+        )
+        yield Check(
+            "versions",
+            len(versions) <= 1,
+            f"nodes run {', '.join(versions)}",
+            "" if len(versions) <= 1 else "bring all nodes to one version first",
+        )
+
+    def _check_voters(self) -> Check:
+        nodes, voters = self._state().nodes, self._addresses.voters
+        ready = {node.id for node in nodes.values() if node.is_schedulable}
+        missing = [name for name in voters if name not in ready]
+        if missing:
+            advice = (
+                "start or undrain them: while one voter is being replaced, all others must "
+                "be available"
+            )
+            return Check(
+                "voters", False, f"voters that are not accepting work: {', '.join(missing)}", advice
+            )
+        if len(voters) < 3:
+            message = (
+                f"there are only {len(voters)} voters: the cluster is unavailable while one "
+                "restarts"
+            )
+            return Check("voters", None, message, "add more voters, or accept the downtime")
+        return Check("voters", True, f"all {len(voters)} voters are up")
+
+    async def _check_logs(self) -> Check:
+        silent = (await self._replica_locator.query(always=True)).unresponsive
+        if silent:
+            message = (
+                f"{', '.join(silent)} did not confirm having the same log entries as this node"
+            )
+            return Check("log", False, message, "wait until they have caught up, then check again")
+        return Check("log", True, "all voters have an up-to-date log")
+
+    async def _check_documents(self) -> Check:
+        holdings = await self._replica_locator.query()
+        endangered = {name: holdings.count_at_risk_without(name) for name in holdings.voters}
+        worst = max(endangered, key=lambda name: endangered[name], default="")
+        if len(holdings.voters) > 1 and worst and endangered[worst]:
+            message = (
+                f"without {worst}, {endangered[worst]} documents are stored on less than a majority "
+                "of voters"
+            )
+            return Check(
+                "documents",
+                False,
+                message,
+                "wait until they have been replicated to the other voters",
+            )
+        return Check(
+            "documents", True, f"{holdings.referenced} documents, all stored on enough voters"
+        )
+
+    def _check_disks(self) -> Check:
+        level, node = self._admission()
+        if level is DiskPressure.ROOMY:
+            return Check("disk", True, "all voters have enough free disk space")
+        message = f"the disk of {node} is nearly full ({level.name.lower()})"
+        return Check(
+            "disk", False, message, "free up disk space, or purge: molecule retention purge"
+        )
+
+    def _check_certificates(self, expiries: ExpiryByNode) -> Iterator[Check]:
+        # Skip nodes that have left and pods that were replaced: their certificates are never
+        # renewed.
+        members = {*self._state().nodes, *self._addresses.voters}
+        for node, expiry in sorted(expiries.items()):
+            if node not in members:
+                continue
+            if expiry is None:
+                advice = "check them: molecule ca status"
+                yield Check("certificate", None, f"{node} did not report its certificates", advice)
+                continue
+            days = (expiry.at_ms - self._now_ms()) // _DAY_MS
+            is_good = days >= _CERTIFICATE_DAYS
+            named = f"{expiry.kind} certificate" + (f" {expiry.path}" if expiry.path else "")
+            advice = "" if is_good else "renew it first: molecule ca status explains how"
+            yield Check(
+                "certificate", is_good, f"{node}: {named} is valid for {days} more days", advice
+            )
+
+    def _check_backup(self) -> Check:
+        last = self._state().backup
+        advice = (
+            "make a backup before you continue: after `finalize` it is the only way to roll back"
+        )
+        if not last.made_at_ms:
+            return Check("backup", None, "the cluster has no record of a backup", advice)
+        hours = (self._now_ms() - last.made_at_ms) // _HOUR_MS
+        message = f"{last.name} was made {hours} hours ago"
+        if not last.verified_at_ms:
+            return Check("backup", None, f"{message} but has not been verified", advice)
+        return Check(
+            "backup",
+            True if hours < _BACKUP_HOURS else None,
+            f"{message} and has been verified",
+            advice,
+        )
+
+    def _environments(self) -> list[str]:
+        return sorted({environment for environment, _ in self._state().deployments})
+
+    async def _check_processes(self, actor: Actor, environment: str) -> Check:
+        name = f"processes of {environment}"
+        try:
+            warnings = await self._recheck(actor, environment)
+        except Conflict as error:
+            return Check(name, None, f"they cannot be read as one repository: {error.message}")
+        except MoleculeError as error:
+            advice = "fix and apply them before you upgrade"
+            return Check(
+                name, False, f"the active processes would be rejected: {error.message}", advice
+            )
+        if warnings:
+            return Check(name, None, "; ".join(warnings), "review the warnings before you continue")
+        return Check(name, True, "the active processes would be accepted unchanged")
+
+    # ---- finalizing
+
+    async def finalize(self, actor: Actor, fields: Mapping[str, Any], *, within_s: float) -> View:
+        """Enable the features of the new version. This cannot be undone."""
+        policy.check(actor, Action.MEMBERS)
+        waiting = self._blocking_nodes(RULES_VERSION)
+        if waiting:
+            raise upgrade_guard.needs_finalize_error("finalize_upgrade", waiting)
+        command = c.FinalizeUpgrade(
+            rules=RULES_VERSION,
+            actor=wire_conversion.actor_to_wire(actor),
+            reason=str(fields.get("reason", "")),
+        )
+        envelope = c.Command(version=1, finalize_upgrade=command)
+        result = await self._forwarder.propose_with_retry([envelope], within_s=within_s)
+        outcome = rejections.require_applied(result)
+        return {"rules": outcome.value, "repeated": bool(outcome.facts.get("repeated"))}
+
+    def _blocking_nodes(self, rules: int) -> tuple[str, ...]:
+        """Return the nodes that do not support `rules`, including voters that never registered."""
+        state = self._state()
+        silent = {name for name in self._addresses.voters if name not in set(state.nodes)}
+        return tuple(sorted({*feature_gates.old_nodes(state, rules=rules), *silent}))

@@ -1,0 +1,194 @@
+"""Promote and roll back: activate another stored version without rebuilding it.
+
+The version is first validated against the target environment's settings. If it cannot run there,
+the error names what is missing.
+
+Invariant: the command is never retried after an unknown outcome, because that could undo a change
+that an operator made in between.
+"""
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+import orjson
+
+from molecule.access import policy
+from molecule.access.policy import Action, Actor
+from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
+from molecule.config import Limits
+from molecule.model.errors import Conflict, Finding, InvalidProcess, NotFound
+from molecule.model.naming.ids import ProcessName
+from molecule.node.actions import change_reason, missing_credentials
+from molecule.node.queries.source_files import (
+    JsonObject,
+    SourceQueries,
+    find_version,
+    short_version,
+)
+from molecule.node.replication import rejections, wire_conversion
+from molecule.node.replication.forwarder import Forwarder
+from molecule.node.submission.submitter import find_deployment
+from molecule.wire.v1 import commands_pb2 as c
+
+
+@dataclass(frozen=True, slots=True)
+class _Activation:
+    """The version to activate in an environment, replacing `active`."""
+
+    environment: str
+    version: Version
+    active: Deployment | None
+    reason: str
+
+
+class VersionActions:
+    """Promotes and rolls back versions. The caller must catch up the replica first."""
+
+    def __init__(
+        self,
+        *,
+        node: str,
+        forwarder: Forwarder,
+        sources: SourceQueries,
+        state: Callable[[], ClusterState],
+        limits: Limits,
+    ) -> None:
+        self._node = node
+        self._forwarder = forwarder
+        self._sources = sources
+        self._state = state
+        self._limits = limits
+
+    async def promote(
+        self, actor: Actor, process: str, fields: Mapping[str, Any], *, within_s: float
+    ) -> JsonObject:
+        """Activate in one environment the version that is active in another."""
+        policy.check(actor, Action.APPLY)
+        state, name = self._state(), ProcessName(process)
+        source, target = str(fields["from_environment"]), str(fields["environment"])
+        source_deployment = find_deployment(state, name, source)
+        expected = str(fields.get("version") or "")
+        if not source_deployment.version.startswith(expected):
+            running = short_version(source_deployment.version)
+            raise Conflict(f"{source} runs version {running} of {process} now, not {expected}")
+        if target not in state.environments:
+            available = ", ".join(sorted(state.environments))
+            raise NotFound(
+                f"there is no environment {target}; existing environments: {available} (to "
+                "create an environment, apply only its settings first)"
+            )
+        activation = _Activation(
+            target,
+            state.versions[name, source_deployment.version],
+            state.deployments.get((target, name)),
+            change_reason.read(fields, self._limits),
+        )
+        _check_expected_version(activation, fields)
+        fit = await self._check_fit(activation)
+        source_values = orjson.loads(await self._sources.settings(source))["values"]
+        # A value that the source does not set either is optional, or is a bug in the process.
+        lacking = [value for value in fit["values_missing"] if value in source_values]
+        if lacking:
+            raise InvalidProcess(
+                tuple(
+                    Finding(
+                        *(f"environments/{target}.yaml", 1, 1, f"values.{value}"),
+                        f"is missing; {process} reads it, and {source} has it",
+                    )
+                    for value in lacking
+                )
+            )
+        return await self._activate(actor, activation, fit, within_s=within_s)
+
+    async def roll_back(
+        self, actor: Actor, process: str, fields: Mapping[str, Any], *, within_s: float
+    ) -> JsonObject:
+        """Activate the previously active version, or the one named in `fields`."""
+        policy.check(actor, Action.APPLY)
+        state, name = self._state(), ProcessName(process)
+        active = find_deployment(state, name, str(fields.get("environment") or ""))
+        target = str(fields.get("version") or "")
+        if not target and not active.former:
+            forward = f"; it replaced {short_version(active.replaced)}" if active.replaced else ""
+            raise Conflict(
+                f"there is no record of a version of {process} that was active in "
+                f"{active.environment} before {short_version(active.version)}{forward}: specify "
+                "the version to roll back to"
+            )
+        target = target or active.former[0].version
+        version = find_version(state, name, target)
+        reason = change_reason.read(fields, self._limits)
+        activation = _Activation(active.environment, version, active, reason)
+        _check_expected_version(activation, fields)
+        fit = await self._check_fit(activation)
+        return await self._activate(actor, activation, fit, within_s=within_s)
+
+    async def _check_fit(self, activation: _Activation) -> JsonObject:
+        """Check the version against its environment. Raises `InvalidProcess` if it cannot run."""
+        settings = await self._sources.settings(activation.environment)
+        description = await self._sources.describe(
+            await self._sources.package(activation.version), settings
+        )
+        fit: JsonObject = description["fit"]
+        if fit["findings"]:
+            raise InvalidProcess(tuple(Finding(**finding) for finding in fit["findings"]))
+        return fit
+
+    async def _activate(
+        self, actor: Actor, activation: _Activation, fit: JsonObject, *, within_s: float
+    ) -> JsonObject:
+        version, active = activation.version, activation.active
+        settings = orjson.loads(await self._sources.settings(activation.environment))
+        is_on = settings["triggers"].get(version.process, active.trigger_on if active else False)
+        has_trigger = version.has_trigger or version.listener is not None
+        command = c.ActivateVersion(
+            environment=activation.environment,
+            process=version.process,
+            version=version.id,
+            trigger_on=is_on and has_trigger,
+            actor=wire_conversion.actor_to_wire(actor),
+            replaces=active.version if active else "",
+            reason=activation.reason,
+        )
+        result = await self._forwarder.propose_with_retry(
+            [c.Command(version=1, activate_version=command)],
+            within_s=within_s,
+            repeat_unknown=False,
+        )
+        rejections.require_applied(
+            result, process=version.process, environment=activation.environment
+        )
+        return {
+            "process": version.process,
+            "environment": activation.environment,
+            "version": version.id,
+            "replaced": active.version if active else "",
+            "has_trigger": has_trigger,
+            "trigger_on": command.trigger_on,
+            "index": result.index,
+            "warnings": self._warnings(activation, fit),
+        }
+
+    def _warnings(self, activation: _Activation, fit: JsonObject) -> list[str]:
+        return [
+            *(
+                f"$environment.values.{value} is not set in {activation.environment}"
+                for value in fit["values_missing"]
+            ),
+            *missing_credentials.describe(
+                self._state(), activation.environment, fit, node=self._node
+            ),
+        ]
+
+
+def _check_expected_version(activation: _Activation, fields: Mapping[str, Any]) -> None:
+    """Raise `Conflict` if the caller expected a different version to be active."""
+    expected = str(fields.get("instead_of") or "")
+    active = activation.active.version if activation.active else ""
+    if expected and (not active or not active.startswith(expected)):
+        running = f"runs version {short_version(active)}" if active else "runs no version"
+        raise Conflict(
+            f"{activation.environment} {running} now, not {expected}: check the active version and "
+            "try again"
+        )

@@ -1,0 +1,1 @@
+"""The agent, which runs this node's assignments in its worker processes."""

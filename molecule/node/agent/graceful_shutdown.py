@@ -1,0 +1,123 @@
+"""Prepare a node for a planned shutdown: release its work, then transfer its leadership.
+
+Invariant: every wait has a time limit. Work that remains afterwards fails over as if the node had
+crashed.
+"""
+
+import asyncio
+import contextlib
+from typing import Protocol
+
+from molecule.cluster.state.outcome import Applied
+from molecule.config import Limits
+from molecule.model.errors import MoleculeError, NoLeader, OutcomeUnknown
+from molecule.node.replication.forwarder import Forwarder
+from molecule.node.replication.proposer import GroupResult
+from molecule.wire.v1 import commands_pb2 as c
+
+_PAUSE_S = 0.1
+_DRAIN_REQUEST_S_MAX = 4.0
+"""The longest time to retry the drain command, since the supervisor waits little longer than the
+drain.
+"""
+_FINAL_ACK_S = 1.0
+"""Extra time for executions to acknowledge an immediate stop."""
+
+
+class Leadership(Protocol):
+    """The part of the Raft driver that the shutdown needs."""
+
+    @property
+    def is_leader(self) -> bool:
+        """Whether this node is currently the Raft leader."""
+        ...
+
+    def transfer_leadership(self) -> None:
+        """Ask another voter to start an election immediately."""
+        ...
+
+    def has_live_leader(self) -> bool:
+        """Return whether this node is in contact with a leader."""
+        ...
+
+
+class WaitUntilDrained(Protocol):
+    """Waits until this node has no work left."""
+
+    async def __call__(self, *, is_free: bool) -> None:
+        """Wait until the node is drained.
+
+        `is_free` means that the log already shows the node as draining with nothing assigned. The
+        leader may also be shutting down, and may never confirm this in a heartbeat reply.
+        """
+
+
+class GracefulShutdown:
+    """Drains this node and transfers its leadership before it stops."""
+
+    def __init__(
+        self,
+        *,
+        node: str,
+        life: str,
+        forwarder: Forwarder,
+        wait_until_drained: WaitUntilDrained,
+        leadership: Leadership,
+        limits: Limits,
+    ) -> None:
+        self._node = node
+        self._life = life
+        self._forwarder = forwarder
+        self._wait_until_drained = wait_until_drained
+        self._leadership = leadership
+        self._limits = limits
+        self.not_leading = asyncio.Event()
+        """An event that is set while this node is not the leader."""
+        self.not_leading.set()
+
+    def role_changed(self, *, is_leader: bool) -> None:
+        """Record whether this node is now the leader."""
+        if is_leader:
+            self.not_leading.clear()
+        else:
+            self.not_leading.set()
+
+    async def run(self) -> None:
+        """Drain the node and transfer leadership. Returns when the node may stop."""
+        await self._drain()
+        if self._leadership.is_leader:
+            self._leadership.transfer_leadership()
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(self._limits.hand_over_ms_max / 1000):
+                    await self.not_leading.wait()
+
+    async def _drain(self) -> None:
+        limits = self._limits
+        drain = c.DrainNode(
+            node=self._node,
+            life=self._life,
+            timeout_ms=limits.stop_drain_ms_max,
+            actor=c.Actor(kind="node", name=self._node),
+        )
+        with contextlib.suppress(MoleculeError, TimeoutError):
+            result = await self._propose(c.Command(version=1, drain_node=drain))
+            drained = result.outcomes[0]
+            is_free = isinstance(drained, Applied) and drained.value == 0
+            async with asyncio.timeout(limits.stop_drain_ms_max / 1000 + _FINAL_ACK_S):
+                await self._wait_until_drained(is_free=is_free)
+
+    async def _propose(self, command: c.Command) -> GroupResult:
+        """Propose `command`, retrying for longer while a leader is reachable.
+
+        A busy cluster needs more time, whereas a cluster that is shutting down has no leader.
+        """
+        clock, limits = asyncio.get_running_loop().time, self._limits
+        until_s = clock() + min(limits.stop_drain_ms_max / 2_000, _DRAIN_REQUEST_S_MAX)
+        while True:
+            try:
+                ask_s = limits.stop_drain_ask_ms_max / 1000
+                return await self._forwarder.propose_with_retry([command], within_s=ask_s)
+            except (NoLeader, OutcomeUnknown):
+                if clock() > until_s or not self._leadership.has_live_leader():
+                    raise
+            await asyncio.sleep(_PAUSE_S)

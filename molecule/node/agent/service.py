@@ -1,0 +1,422 @@
+"""Run this node's agent: heartbeats, the session with the leader, and the local workers.
+
+This is the I/O shell around the pure `AgentCore`: it feeds events to the core and carries out its
+decisions. The session follows leader changes. On the leader's own node it bypasses the network.
+"""
+
+import asyncio
+import contextlib
+import os
+import signal
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping
+from typing import Protocol
+
+import structlog
+
+from molecule.model.errors import MoleculeError
+from molecule.node.agent import cpu_starvation, memory_usage
+from molecule.node.agent.assignments import AgentOutbox
+from molecule.node.agent.decisions import AgentCore
+from molecule.node.agent.registration import register
+from molecule.node.agent.supervisor_channel import SupervisorChannel, WorkerDied
+from molecule.node.clocks import idle_backoff
+from molecule.node.clocks.cluster_clock import ClusterClock, boottime_us, wall_ms
+from molecule.node.leader import connection_tests
+from molecule.node.leader.connection_tests import LocalConnectionTest
+from molecule.node.replication.forwarder import Forwarder
+from molecule.wire.v1 import commands_pb2 as c
+from molecule.wire.v1 import peer_pb2 as p
+from molecule.wire.v1 import worker_pb2 as w
+
+_log = structlog.get_logger()
+
+_CLEAN_EXITS = (-signal.SIGTERM, -signal.SIGINT, 0)
+"""Exit codes of a worker that was asked to stop or exited normally. Its executions are not at
+fault.
+"""
+_OOM_SAMPLE_INTERVAL_S = 1.0
+"""The minimum time for which a kernel OOM kill is accepted as the cause of a worker's death."""
+_RETRY_S = 0.05
+_RETRY_MAX_S = 0.5
+_TEST_TASKS = range(8)
+"""The tasks that run connection tests and notification deliveries. There are several, so that an
+unresponsive target does not block the others.
+"""
+
+
+class _LeaderChanged(Exception):
+    """Raised to end the session with a former leader."""
+
+
+class LeaderSession(Protocol):
+    """An agent's open session with one leader."""
+
+    async def send(self, message: p.FromAgent) -> None:
+        """Send a message to the leader, or raise `MoleculeError` if the session is broken."""
+        ...
+
+    def incoming(self) -> AsyncIterator[p.ToAgent]:
+        """Yield the leader's messages until the session breaks."""
+        ...
+
+    async def run(self) -> None:
+        """Drive the session while it is open, and raise when it ends."""
+        ...
+
+    def close(self) -> None:
+        """Release the stream. This is safe to call on a broken session."""
+        ...
+
+
+OpenSession = Callable[[str], Awaitable[LeaderSession]]
+
+
+class Agent:
+    """Runs the assignments of this node for one incarnation of the node process."""
+
+    def __init__(
+        self,
+        *,
+        rounds: AgentCore,
+        registration: c.RegisterNode,
+        heartbeat_s: float,
+        report_s: float,
+        memory_sample_s: float,
+        supervisor: SupervisorChannel,
+        forwarder: Forwarder,
+        leader: Callable[[], str | None],
+        open_session: OpenSession,
+        send_worker: Callable[[str, w.ToWorker], None],
+        on_worker_death: Callable[[str], None],
+        on_fatal: Callable[[str], None],
+        on_removed: Callable[[str], None],
+        test: LocalConnectionTest = connection_tests.no_worker_tester,
+        disk: Callable[[], p.Heartbeat.Disk | None] = lambda: None,
+        wall: Callable[[], int] = wall_ms,
+    ) -> None:
+        self._clock: ClusterClock | None = None
+        self.readings: Callable[[], Iterable[p.Heartbeat.Reading]] = tuple
+        """Returns the readings that a heartbeat carries for the leader's alerts. Usually there are
+        none.
+        """
+        self._wall = wall
+        self._on_removed = on_removed
+        self.core = rounds
+        self._registration = registration
+        self._heartbeat_s = heartbeat_s
+        self._report_s = report_s
+        self._memory_sample_s = memory_sample_s
+        self._oom_kills = memory_usage.OomKillCounter()
+        self._starvation = cpu_starvation.StarvationDetector(lease_us=rounds.lease_us)
+        self._supervisor = supervisor
+        self._forwarder = forwarder
+        self._leader = leader
+        self._open_session = open_session
+        self._send_worker = send_worker
+        self._disk = disk
+        self._test = test
+        self._tests: asyncio.Queue[p.Test] = asyncio.Queue()
+        self._on_worker_death = on_worker_death
+        self._on_fatal = on_fatal
+        self._leader_changed = asyncio.Event()
+        self._register_now = asyncio.Event()
+        self._register_now.set()
+        self._heartbeat_now = asyncio.Event()
+        self._is_empty = asyncio.Event()
+        self._starts: asyncio.Queue[tuple[str, int]] = asyncio.Queue()
+        self._kills: asyncio.Queue[str] = asyncio.Queue()
+        self._groups: asyncio.Queue[list[c.Command]] = asyncio.Queue()
+
+    async def run(self) -> None:
+        """Run the agent until cancelled, then close the channel to the supervisor."""
+        with contextlib.closing(self._supervisor):
+            async with asyncio.TaskGroup() as group:
+                group.create_task(self._follow_leader())
+                group.create_task(self._keep_registered())
+                group.create_task(self._start_workers())
+                group.create_task(self._kill_workers())
+                group.create_task(self._handle_worker_deaths())
+                group.create_task(self._watch_memory())
+                group.create_task(self._report_loop())
+                group.create_task(self._tick_loop())
+
+    def attach_clock(self, clock: ClusterClock) -> None:
+        """Forward the cluster time reported by leaders to `clock`."""
+        self._clock = clock
+
+    def pids(self) -> Mapping[str, Iterable[int]]:
+        """Return the IDs of this node's processes, by role."""
+        workers = list(self._supervisor.pids.values())
+        return {"supervisor": [os.getppid()], "node": [os.getpid()], "worker": workers}
+
+    def gateway_deaths(self) -> Mapping[str, int]:
+        """Return the number of gateway deaths by reason, as reported by the supervisor."""
+        return self._supervisor.gateway_deaths
+
+    # ---- Events from other components
+
+    def leader_changed(self) -> None:
+        """Notify the agent that the known leader changed or was lost."""
+        self._leader_changed.set()
+
+    def worker_ready(self, worker: str) -> None:
+        """Notify the agent that a worker has opened its stream."""
+        self.perform(self.core.worker_ready(worker, now_us=boottime_us()))
+
+    def request_worker(self) -> None:
+        """Make sure that a worker is started, because a request is waiting for one."""
+        self.perform(self.core.request_worker(now_us=boottime_us()))
+
+    def assignment_ended(self, execution: str, token: int) -> None:
+        """Release an assignment whose final command was committed or rejected as stale."""
+        self.perform(self.core.assignment_ended(execution, token, now_us=boottime_us()))
+
+    async def wait_until_drained(self, *, is_free: bool) -> None:
+        """Wait until the node is draining and has no work left.
+
+        `is_free` means that the log already shows the node as draining with nothing assigned.
+        """
+        if is_free and self.core.is_empty:
+            return
+        self._update_drained()
+        await self._is_empty.wait()
+
+    def _update_drained(self) -> None:
+        if self.core.draining.is_on and self.core.is_empty:
+            self._is_empty.set()
+        else:
+            self._is_empty.clear()
+
+    def perform(self, out: AgentOutbox) -> None:
+        """Carry out the actions that the core has decided."""
+        self._update_drained()
+        for start in out.start_workers:
+            self._starts.put_nowait(start)
+        for worker in out.kill_workers:
+            self._kills.put_nowait(worker)
+        for worker, message in out.to_workers:
+            self._send_worker(worker, message)
+        for group in out.groups:
+            self._groups.put_nowait(group)
+        if out.register:
+            self._register_now.set()
+        if out.fatal is not None:
+            self._on_fatal(out.fatal)
+
+    # ---- Session with the leader
+
+    async def _follow_leader(self) -> None:
+        pause_s = _RETRY_S
+        while True:
+            self._leader_changed.clear()
+            leader = self._leader()
+            if leader is None:
+                await self._leader_changed.wait()
+                continue
+            try:
+                async with asyncio.TaskGroup() as group:
+                    session = await self._open_session(leader)
+                    # Drop the tests requested by the previous leader.
+                    self._tests = asyncio.Queue()
+                    for part in (
+                        session.run(),
+                        self._send_heartbeats(session),
+                        self._receive(session),
+                    ):
+                        group.create_task(part)
+                    for _ in _TEST_TASKS:
+                        group.create_task(self._answer_tests(session))
+                    await self._leader_changed.wait()
+                    # Raise instead of cancelling the tasks. If one failed while the group was
+                    # waiting for them, this task would stay marked as cancelled and its next wait
+                    # would end it.
+                    raise _LeaderChanged
+            except* _LeaderChanged:
+                pass
+            except* MoleculeError as broken:
+                _log.info("session_broken", leader=leader, reason=str(broken.exceptions[0]))
+            if (task := asyncio.current_task()) is not None and task.cancelling():
+                # A task group that is exiting with an error swallows the cancellation.
+                raise asyncio.CancelledError
+            # The leader may be gone without this node knowing yet, so retry with backoff. Do not
+            # wait in the `except*` clause above, which would turn a cancellation into an error.
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(pause_s):
+                    await self._leader_changed.wait()
+            pause_s = _RETRY_S if self._leader_changed.is_set() else min(pause_s * 2, _RETRY_MAX_S)
+
+    async def _send_heartbeats(self, session: LeaderSession) -> None:
+        while True:
+            self._heartbeat_now.clear()
+            heartbeat = self.core.heartbeat(
+                now_us=boottime_us(), slots=self._registration.slots, wall_clock_ms=self._wall()
+            )
+            disk = self._disk()
+            if disk is not None:
+                heartbeat.disk.CopyFrom(disk)
+            heartbeat.readings.extend(self.readings())
+            await session.send(p.FromAgent(heartbeat=heartbeat))
+            try:
+                async with asyncio.timeout(self._heartbeat_interval_s()):
+                    await self._heartbeat_now.wait()
+            except TimeoutError:
+                continue
+
+    def _heartbeat_interval_s(self) -> float:
+        core = self.core
+        is_idle = core.is_empty and not core.draining.is_on
+        return idle_backoff.heartbeat_interval_s(
+            self._heartbeat_s, lease_us=core.lease_us, is_idle=is_idle
+        )
+
+    async def _receive(self, session: LeaderSession) -> None:
+        try:
+            async for message in session.incoming():
+                if message.HasField("test"):
+                    self._tests.put_nowait(message.test)
+                    continue
+                now_us = boottime_us()
+                self.perform(self.core.handle_leader_message(message, now_us=now_us))
+                if self._clock is not None:
+                    time_ms, set_ms = self.core.cluster_time_ms, self.core.set_forward_ms
+                    self._clock.observe_leader_time(time_ms, at_us=now_us, set_forward_ms=set_ms)
+        finally:
+            session.close()
+
+    async def _answer_tests(self, session: LeaderSession) -> None:
+        while True:
+            request = await self._tests.get()
+            result = await self._test(request.order)
+            await session.send(p.FromAgent(tested=p.Tested(number=request.number, told=result)))
+
+    async def _keep_registered(self) -> None:
+        while True:
+            await self._register_now.wait()
+            self._register_now.clear()
+            try:
+                outcome = await register(
+                    self._forwarder, self._registration, within_s=self._report_s
+                )
+            except MoleculeError as error:
+                _log.info("registration_delayed", reason=error.message)
+                # Back off, so that a leader that rejects immediately (such as one of another
+                # version) is not flooded.
+                await asyncio.sleep(_RETRY_MAX_S)
+                self._register_now.set()
+                continue
+            value = getattr(outcome, "value", 0)
+            if value:
+                self.core.registered(value)
+                _log.info("node_registered", incarnation=value)
+                self._heartbeat_now.set()
+            else:
+                self._handle_rejection(outcome)
+
+    def _handle_rejection(self, outcome: object) -> None:
+        if getattr(outcome, "reason", "") == "removed":
+            self._on_removed(
+                "it was removed from the cluster; use a new join token to add it again"
+            )
+        else:
+            self._on_fatal(f"the cluster rejected this node: {outcome}")
+
+    # ---- Workers
+
+    async def _start_workers(self) -> None:
+        while True:
+            worker, memory_bytes_max = await self._starts.get()
+            await self._supervisor.start_worker(worker, memory_bytes_max=memory_bytes_max)
+
+    async def _kill_workers(self) -> None:
+        while True:
+            worker = await self._kills.get()
+            slot = self.core.pool.get(worker)
+            if slot is not None and slot.cause:
+                _log.warning("worker_killed", worker=worker, cause=slot.cause)
+            await self._supervisor.kill_worker(worker)
+
+    async def _handle_worker_deaths(self) -> None:
+        async for died in self._supervisor.deaths():
+            now_us = boottime_us()
+            is_starved = self._starvation.pop_was_starved(died.worker, now_us=now_us)
+            is_at_fault = died.exit_code not in _CLEAN_EXITS and self.core.is_at_fault(
+                died.worker,
+                by_lease=died.exit_code == -signal.SIGALRM,
+                is_starved=is_starved,
+                now_us=now_us,
+            )
+            if is_at_fault:
+                _log.warning("worker_died", worker=died.worker, exit=died.exit_code)
+            self._on_worker_death(_describe_exit(died.exit_code))
+            out = self.core.worker_died(
+                died.worker,
+                evidence=f"pid {died.pid} ended with {_describe_exit(died.exit_code)}",
+                charges=is_at_fault,
+                now_us=now_us,
+                cause=self._death_cause(died, is_at_fault=is_at_fault, is_starved=is_starved),
+            )
+            self.perform(out)
+        self._on_fatal("the supervisor has exited")
+
+    def _death_cause(self, died: WorkerDied, *, is_at_fault: bool, is_starved: bool) -> str:
+        """Return the cause of a worker's death as far as it can be observed, or ''."""
+        if died.exit_code == -signal.SIGALRM:
+            not_stuck = "starved" if is_starved else "lease"
+            return "stuck" if is_at_fault else not_stuck
+        killed = died.exit_code == -signal.SIGKILL
+        return (
+            "memory" if killed and (died.out_of_memory or self._oom_kills.has_recent_kill()) else ""
+        )
+
+    async def _watch_memory(self) -> None:
+        sampled_us = 0
+        while True:
+            is_idle = self.core.is_empty
+            await asyncio.sleep(
+                self._memory_sample_s * (idle_backoff.IDLE_BACKOFF_FACTOR if is_idle else 1)
+            )
+            if boottime_us() - sampled_us >= _OOM_SAMPLE_INTERVAL_S * 1_000_000:
+                sampled_us = boottime_us()
+                self._oom_kills.sample()
+            for worker, pid in list(self._supervisor.pids.items()):
+                memory_bytes = memory_usage.resident_bytes(pid)
+                now_us = boottime_us()
+                self.perform(self.core.record_memory(worker, memory_bytes, now_us=now_us))
+                if self._starvation.is_due(worker, is_idle=is_idle, now_us=now_us):
+                    times = cpu_starvation.read_cpu_times(pid)
+                    if times is not None:
+                        self._starvation.add_sample(worker, times, now_us=now_us)
+
+    async def _report_loop(self) -> None:
+        while True:
+            group = await self._groups.get()
+            # Retry until the report commits, because the dead worker's executions cannot run
+            # anywhere before that.
+            while not await self._try_report(group):
+                pass
+            for command in group:
+                self.core.report_committed(command)
+            self._update_drained()
+
+    async def _try_report(self, group: list[c.Command]) -> bool:
+        try:
+            await self._forwarder.propose_with_retry(group, within_s=self._report_s)
+        except MoleculeError as error:
+            _log.warning("report_undelivered", reason=error.message)
+            await asyncio.sleep(_RETRY_MAX_S)
+            return False
+        return True
+
+    async def _tick_loop(self) -> None:
+        while True:
+            await asyncio.sleep(self._heartbeat_s)
+            self.perform(self.core.tick(now_us=boottime_us()))
+
+
+def _describe_exit(code: int) -> str:
+    if code >= 0:
+        return f"exit code {code}"
+    try:
+        return signal.Signals(-code).name
+    except ValueError:
+        return f"signal {-code}"

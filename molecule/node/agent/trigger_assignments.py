@@ -1,0 +1,112 @@
+"""Track the triggers assigned to this node, with the worker and the health of each.
+
+This module is pure. Only `AgentCore` modifies the assignments.
+
+Invariant: a trigger runs in one worker at a time, with the newest fencing token from the leader.
+"""
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+from molecule.node.agent.assignments import AgentOutbox
+from molecule.node.agent.worker_pool import WorkerPool
+from molecule.wire.v1 import peer_pb2 as p
+from molecule.wire.v1 import worker_pb2 as w
+
+
+@dataclass(slots=True)
+class AssignedTrigger:
+    """A trigger that the leader assigned to this node."""
+
+    run: w.RunTrigger
+    worker: str | None = None
+    health: w.TriggerHealth | None = None
+    """The health last reported for this assignment, by any worker that has run it."""
+
+
+class TriggerAssignments:
+    """The triggers assigned to this node, keyed by environment and process."""
+
+    def __init__(self, pool: WorkerPool) -> None:
+        self._pool = pool
+        self._held: dict[tuple[str, str], AssignedTrigger] = {}
+
+    def __len__(self) -> int:
+        return len(self._held)
+
+    def run_message(self, environment: str, process: str) -> w.RunTrigger | None:
+        """Return the run message of a process's trigger, or None if it is not assigned here."""
+        held = self._held.get((environment, process))
+        return held.run if held is not None else None
+
+    def take(self, run: w.RunTrigger, out: AgentOutbox) -> None:
+        """Accept a trigger from the leader, first stopping one with an older fencing token."""
+        held = self._held.get((run.environment, run.process))
+        if held is not None:
+            if held.run.token >= run.token:
+                return
+            self._stop(held, out)
+        self._held[run.environment, run.process] = AssignedTrigger(run)
+
+    def unassign(self, stop: w.StopTrigger, out: AgentOutbox) -> None:
+        """Stop a trigger that the leader has unassigned from this node."""
+        held = self._held.get((stop.environment, stop.process))
+        if held is not None and held.run.token <= stop.token:
+            self._stop(held, out)
+
+    def stop_all(self, out: AgentOutbox) -> None:
+        """Stop all triggers, because the cluster may have reassigned them to other nodes."""
+        for held in list(self._held.values()):
+            self._stop(held, out)
+
+    def _stop(self, held: AssignedTrigger, out: AgentOutbox) -> None:
+        del self._held[held.run.environment, held.run.process]
+        if held.worker is not None and self._pool.get(held.worker) is not None:
+            stop = w.StopTrigger(
+                environment=held.run.environment, process=held.run.process, token=held.run.token
+            )
+            out.to_workers.append((held.worker, w.ToWorker(stop_trigger=stop)))
+
+    def undelivered(self, run: w.RunTrigger) -> None:
+        """Drop a trigger whose run message never reached a worker."""
+        held = self.run_message(run.environment, run.process)
+        if held is not None and held.token == run.token:
+            del self._held[run.environment, run.process]
+
+    def worker_died(self, worker: str) -> None:
+        """Mark the triggers of a dead worker as waiting for another worker."""
+        for held in self._held.values():
+            if held.worker == worker:
+                held.worker = None
+
+    def place_waiting(self, out: AgentOutbox) -> None:
+        """Give each trigger without a worker to a ready shared worker."""
+        for held in self._held.values():
+            slot = self._pool.choose(("", 0), alone=False) if held.worker is None else None
+            if slot is not None:
+                held.worker = slot.worker
+                out.to_workers.append((slot.worker, w.ToWorker(run_trigger=held.run)))
+
+    def record_health(self, worker: str, statuses: Iterable[w.TriggerStatus]) -> None:
+        """Record the health that a worker reports for its triggers.
+
+        The last success and error are carried over, because a new worker does not know them.
+        """
+        for status in statuses:
+            held = self._held.get((status.environment, status.process))
+            if held is None or (held.worker, held.run.token) != (worker, status.token):
+                continue
+            health, before = status.health, held.health or w.TriggerHealth()
+            health.succeeded_at_ms = max(health.succeeded_at_ms, before.succeeded_at_ms)
+            if not health.failed_at_ms:
+                health.failed_at_ms, health.error = before.failed_at_ms, before.error
+            held.health = health
+
+    def heartbeat_entries(self) -> list[p.Heartbeat.HeldTrigger]:
+        """Return the triggers as they are listed in a heartbeat."""
+        return [
+            p.Heartbeat.HeldTrigger(
+                environment=environment, process=process, token=held.run.token, health=held.health
+            )
+            for (environment, process), held in self._held.items()
+        ]

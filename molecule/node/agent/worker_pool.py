@@ -1,0 +1,229 @@
+"""Track a node's worker processes and decide which to start or kill.
+
+This module is pure. `AgentCore` decides what the workers run.
+
+Invariant: shared workers and dedicated (single-execution) workers have separate limits, and a
+dedicated worker exits with its execution. No more workers start at once than there are processors.
+"""
+
+from collections import deque
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass, field
+
+from molecule.config import Limits
+
+_SILENT_LEASES = 2
+"""The number of lease periods without a message after which a worker is killed."""
+_KILL_REQUESTS_MIN = 5
+"""The minimum number of ignored kill requests before the supervisor counts as stuck."""
+_DIED_MAX = 64
+"""The number of dead workers to remember, because their messages may arrive after their death."""
+_START_BACKOFF_US = 200_000
+_START_BACKOFF_MAX_US = 5_000_000
+
+Assignment = tuple[str, int]
+"""An execution ID and its fencing token."""
+
+
+@dataclass(slots=True)
+class WorkerSlot:
+    """The state of one worker process, from the start request until its death."""
+
+    worker: str
+    dedicated_to: Assignment | None = None
+    """The only assignment that a dedicated worker runs, or None for a shared worker."""
+    ready: bool = False
+    last_seen_us: int = 0
+    """The time of the worker's last message, or of its start request until it is ready."""
+    kill_requested_at_us: int = 0
+    kill_requests: int = 0
+    cause: str = ""
+    """Why the agent had the worker killed (`memory` or `silent`), or empty if it did not."""
+    is_leaving: bool = False
+    """Whether the worker's execution has ended or been unassigned. It then gets no more work."""
+    memory_bytes: int = 0
+    """The highest memory usage observed."""
+    leaving_at_us: int = 0
+    executions: dict[str, int] = field(default_factory=dict)
+    """The executions given to the worker, each with the time by the agent's clock."""
+    reported: set[Assignment] = field(default_factory=set)
+    """The assignments that the worker has reported as running."""
+
+    def mark_leaving(self, *, now_us: int) -> None:
+        """Mark the worker as exiting because its execution has ended."""
+        self.is_leaving = True
+        self.leaving_at_us = now_us
+
+    @property
+    def is_shared(self) -> bool:
+        """Whether the worker accepts any execution, as opposed to being dedicated to one."""
+        return self.dedicated_to is None
+
+
+class WorkerPool:
+    """The worker slots of this node. Only `AgentCore` modifies them."""
+
+    def __init__(
+        self, *, shared_max: int, starting_max: int, lease_us: int, limits: Limits
+    ) -> None:
+        self._shared_max = shared_max
+        self._starting_max = starting_max
+        self._limits = limits
+        self._allowed_us = lease_us * _SILENT_LEASES
+        self._start_us = limits.worker_start_ms_max * 1000
+        self._started = 0
+        self._deaths_in_a_row = 0
+        self._start_not_before_us = 0
+        self._by_name: dict[str, WorkerSlot] = {}
+        self._died: deque[str] = deque(maxlen=_DIED_MAX)
+
+    def __iter__(self) -> Iterator[WorkerSlot]:
+        return iter(self._by_name.values())
+
+    def get(self, worker: str | None) -> WorkerSlot | None:
+        """Return the slot of a worker that was requested and has not died, or None."""
+        return self._by_name.get(worker) if worker is not None else None
+
+    def is_shared_worker(self, worker: str) -> bool:
+        """Return whether `worker` is a shared worker, and so may be sent requests."""
+        slot = self.get(worker)
+        return slot is not None and slot.is_shared
+
+    def ready(self, worker: str, *, now_us: int) -> WorkerSlot | None:
+        """Mark a worker as ready and return its slot, or None if it has already died.
+
+        The death may be reported before the stream opens. A new slot for that worker would stay
+        silent and could never be killed.
+        """
+        if worker in self._died:
+            return None
+        slot = self._by_name.setdefault(worker, WorkerSlot(worker))
+        slot.ready = True
+        slot.last_seen_us = now_us
+        return slot
+
+    def mark_alive(self, worker: str, *, now_us: int) -> WorkerSlot | None:
+        """Record a message from a worker and return its slot, if it has one."""
+        slot = self._by_name.get(worker)
+        if slot is not None:
+            slot.last_seen_us = now_us
+            self._deaths_in_a_row = 0
+        return slot
+
+    def mark_dead(self, worker: str, *, now_us: int) -> WorkerSlot:
+        """Remove a reaped worker. Repeated unexpected deaths delay the next start."""
+        slot = self._by_name.pop(worker, None) or WorkerSlot(worker)
+        self._died.append(worker)
+        if slot.is_leaving:
+            return slot
+        self._deaths_in_a_row += 1
+        delay = min(_START_BACKOFF_US * 2 ** min(self._deaths_in_a_row, 8), _START_BACKOFF_MAX_US)
+        self._start_not_before_us = now_us + (0 if self._deaths_in_a_row == 1 else delay)
+        return slot
+
+    def choose(self, assignment: Assignment, *, alone: bool) -> WorkerSlot | None:
+        """Return the assignment's dedicated worker or the least busy shared one, if ready."""
+        if alone:
+            dedicated = (slot for slot in self if slot.ready and not slot.is_leaving)
+            return next((slot for slot in dedicated if slot.dedicated_to == assignment), None)
+        shared = [slot for slot in self if slot.ready and slot.is_shared and not slot.cause]
+        return min(shared, key=_load_key, default=None)
+
+    def dedicated_slot(self, execution: str, token: int) -> WorkerSlot | None:
+        """Return the dedicated worker of an assignment, whether or not it is ready."""
+        return next((slot for slot in self if slot.dedicated_to == (execution, token)), None)
+
+    def to_start(
+        self, waiting_alone: Collection[Assignment], *, is_needed: bool, now_us: int
+    ) -> list[str]:
+        """Add and return the workers to start now: a shared one if needed, and dedicated ones."""
+        if now_us < self._start_not_before_us:
+            return []
+        started: list[str] = []
+        # Starting a worker occupies a processor, so more concurrent starts would only slow each one
+        # down.
+        starting = sum(not (slot.ready or slot.is_leaving) for slot in self)
+        capacity = self._starting_max - starting
+        if capacity > 0 and is_needed and sum(slot.is_shared for slot in self) < self._shared_max:
+            started.append(self._add(None, now_us=now_us))
+        dedicated = {slot.dedicated_to for slot in self if not slot.is_shared}
+        capacity = min(capacity - len(started), self._limits.own_workers_max - len(dedicated))
+        for assignment in waiting_alone:
+            if capacity <= 0:
+                break
+            if assignment not in dedicated:
+                started.append(self._add(assignment, now_us=now_us))
+                capacity -= 1
+        return started
+
+    def _add(self, dedicated_to: Assignment | None, *, now_us: int) -> str:
+        self._started += 1
+        worker = f"w{self._started}"
+        self._by_name[worker] = WorkerSlot(worker, dedicated_to, last_seen_us=now_us)
+        return worker
+
+    def remove_lost(
+        self, slot: WorkerSlot, runs: set[Assignment], tokens: Mapping[str, int], *, now_us: int
+    ) -> list[str]:
+        """Remove and return the executions that are missing from a worker's full status.
+
+        An execution that the worker has never reported gets a grace period, because it may still be
+        queued behind its packages.
+        """
+        assigned = list(slot.executions.items())
+        lost = [
+            execution
+            for execution, assigned_us in assigned
+            if (name := (execution, tokens[execution])) not in runs
+            and (name in slot.reported or now_us - assigned_us > self._start_us)
+        ]
+        slot.reported &= runs
+        for execution in lost:
+            del slot.executions[execution]
+        return lost
+
+    def record_memory(self, worker: str, memory_bytes: int, *, now_us: int) -> bool:
+        """Record a worker's memory usage; return True the first time it exceeds its limit."""
+        slot = self._by_name.get(worker)
+        if slot is None:
+            return False
+        slot.memory_bytes = max(slot.memory_bytes, memory_bytes)
+        if slot.cause or memory_bytes <= self.memory_max(slot):
+            return False
+        slot.cause = "memory"
+        slot.kill_requested_at_us = now_us
+        return True
+
+    def memory_max(self, slot: WorkerSlot) -> int:
+        """Return the worker's memory limit in bytes."""
+        limits = self._limits
+        if slot.is_shared:
+            return limits.worker_memory_bytes_max
+        return limits.own_worker_memory_bytes_max
+
+    def unresponsive(self, *, now_us: int) -> Iterator[WorkerSlot]:
+        """Yield the workers to kill because they are unresponsive or have failed to exit.
+
+        Their executions would otherwise wait for them forever.
+        """
+        for slot in self:
+            allowed_us = self._allowed_us if slot.ready else self._start_us
+            failed_to_exit = slot.is_leaving and now_us - slot.leaving_at_us > allowed_us
+            if failed_to_exit or now_us - slot.last_seen_us > allowed_us:
+                slot.cause = slot.cause or "silent"
+                slot.kill_requested_at_us = slot.kill_requested_at_us or now_us
+                slot.kill_requests += 1
+                yield slot
+
+    def is_kill_overdue(self, slot: WorkerSlot, *, now_us: int) -> bool:
+        """Return whether the supervisor has ignored requests to kill the worker for too long."""
+        # Count requests as well as time, because the supervisor could not act while the machine was
+        # frozen.
+        return (
+            slot.kill_requests >= _KILL_REQUESTS_MIN
+            and now_us - slot.kill_requested_at_us > self._allowed_us
+        )
+
+
+def _load_key(slot: WorkerSlot) -> tuple[int, str]:
+    return len(slot.executions), slot.worker

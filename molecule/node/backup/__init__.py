@@ -1,0 +1,1 @@
+"""Write and read cluster backups and the log archive."""

@@ -1,0 +1,33 @@
+"""Choose the voter that writes backups and log segments, and the keys that encrypt them.
+
+The choice depends only on the replicated state. If two voters both believe it is their turn, the
+only effect is a redundant copy.
+"""
+
+from collections.abc import Sequence
+
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.config import NodeConfig
+from molecule.model.errors import Conflict
+from molecule.vault import master_keys
+from molecule.vault.master_keys import MasterKey
+
+
+def candidate_voters(state: ClusterState) -> list[str]:
+    """Return the live voters in order of preference: followers first, fewest slots first.
+
+    The order ignores the current load. Load changes every second and a backup takes minutes, so
+    every voter would end up writing one.
+    """
+    voters = [node for node in state.nodes.values() if node.is_up and node.voter]
+    voters.sort(key=lambda node: (node.id == state.leader, node.slots, node.id))
+    return [node.id for node in voters]
+
+
+def encryption_keys(config: NodeConfig) -> Sequence[MasterKey]:
+    """Return the backup keys, of which the first encrypts. Raises `Conflict` if none is set."""
+    backup_key = config.backup.key if config.backup is not None else None
+    reference = backup_key or config.master_key
+    if reference is None:
+        raise Conflict("backups must be encrypted: set `master_key`, or `key` under `backup`")
+    return master_keys.read(reference)

@@ -1,0 +1,1 @@
+"""Load, renew and sign the TLS certificates of nodes."""

@@ -1,0 +1,1 @@
+"""Clocks for leases and cluster time, and the back-off of an idle node."""

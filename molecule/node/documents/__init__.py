@@ -1,0 +1,1 @@
+"""Store, replicate and fetch payloads and process packages."""

@@ -1,0 +1,231 @@
+"""Load and cache the process packages, settings and credentials that a worker needs."""
+
+import asyncio
+import hashlib
+from collections.abc import Awaitable, Callable
+from typing import Final
+
+import structlog
+
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.views import credential_views
+from molecule.config import Limits
+from molecule.model.errors import DamagedData, MoleculeError, NotFound
+from molecule.node.documents.payload_store import PayloadStore
+from molecule.storage.state_store import StateStore
+from molecule.wire.v1 import worker_pb2 as w
+
+_log = structlog.get_logger()
+
+_SETTINGS: Final = "settings"
+_SEALED: Final = "sealed"
+
+_CREDENTIALS: Final = "credentials:"
+
+_CATCH_UP_TIMEOUT_S: Final = 0.5
+"""The timeout for fetching from peers what the log will deliver anyway. It is short because later
+messages to the worker queue behind the fetch.
+"""
+_CATCH_UP_BACKOFF_S: Final = 5.0
+"""How long such fetches are skipped after one has timed out."""
+
+_WorkRequest = (
+    w.RunExecution | w.RunTrigger | w.RunVolatile | w.DryRun | w.EvaluateDoor | w.TestConnection
+)
+
+ReadPackage = Callable[[str, str], Awaitable[bytes]]
+"""Reads the content of one slot of a process version or an environment."""
+
+
+class StoredPackages:
+    """Reads packages from this voter's state store or from the replicated document store."""
+
+    def __init__(
+        self, *, state: Callable[[], ClusterState], store: StateStore, payloads: PayloadStore
+    ) -> None:
+        self._state = state
+        self._store = store
+        self._payloads = payloads
+
+    async def read(self, owner: str, slot: str) -> bytes:
+        """Return the content of a slot, or raise `NotFound` if it is not replicated yet."""
+        if slot == _SEALED:
+            environment = owner.removeprefix(_CREDENTIALS)
+            return credential_views.encrypted_for_workers(
+                self._state(), environment
+            ).SerializeToString()
+        row = await self._store.payload(owner, slot)
+        if row is None:
+            raise NotFound(f"{owner} has not been replicated to this node yet")
+        return await self._payloads.read_row(row)
+
+    def environment_digest(self, name: str) -> str:
+        """Return the digest of the environment's current settings, or '' if it is unknown."""
+        environment = self._state().environments.get(name)
+        return environment.digest if environment is not None else ""
+
+    def credentials_version(self) -> int:
+        """Return the version of the latest credential change that this replica has applied."""
+        return self._state().credentials_version
+
+
+def with_remote_fallback(read_local: ReadPackage, read_remote: ReadPackage) -> ReadPackage:
+    """Return a reader that falls back to the other voters if the local copy is damaged.
+
+    Without the fallback, work that needs the package would be delivered to this node repeatedly and
+    never start. The reader raises the local error if no other voter has the package.
+    """
+
+    async def read(owner: str, slot: str) -> bytes:
+        try:
+            return await read_local(owner, slot)
+        except DamagedData as error:
+            _log.error("package_damaged", owner=owner, reason=error.message)
+            try:
+                return await read_remote(owner, slot)
+            except MoleculeError:
+                raise error from None
+
+    return read
+
+
+class CatchUpReader:
+    """Fetches packages from other voters while this replica is still catching up.
+
+    Without it, work assigned to a joining node would stall until that node had applied the whole
+    log.
+    """
+
+    def __init__(self, read_remote: ReadPackage) -> None:
+        self._read_remote = read_remote
+        self._not_before_s = float("-inf")
+
+    async def read(self, owner: str, slot: str) -> bytes | None:
+        """Return the content of a slot, or None if no voter provides it promptly."""
+        loop = asyncio.get_running_loop()
+        if loop.time() < self._not_before_s:
+            return None
+        try:
+            async with asyncio.timeout(_CATCH_UP_TIMEOUT_S):
+                return await self._read_remote(owner, slot)
+        except TimeoutError:
+            self._not_before_s = loop.time() + _CATCH_UP_BACKOFF_S
+            return None
+        except MoleculeError:
+            return None
+
+
+class PackageCache:
+    """An in-memory cache of recently loaded packages, since every execution needs one."""
+
+    def __init__(
+        self,
+        *,
+        read: ReadPackage,
+        environment_digest: Callable[[str], str],
+        limits: Limits,
+        credentials_version: Callable[[], int] = lambda: 0,
+        catch_up: CatchUpReader | None = None,
+    ) -> None:
+        self._read = read
+        self._catch_up = catch_up
+        self._credentials_version = credentials_version
+        self._environment_digest = environment_digest
+        self._cached_max = limits.packages_cached_max
+        self._cached: dict[tuple[str, str], bytes] = {}
+
+    @classmethod
+    def for_voter(
+        cls, stored: StoredPackages, limits: Limits, read_remote: ReadPackage | None = None
+    ) -> "PackageCache":
+        """Create the cache of a voter. `read_remote` reads from the other voters."""
+        return cls(
+            read=with_remote_fallback(stored.read, read_remote)
+            if read_remote is not None
+            else stored.read,
+            environment_digest=stored.environment_digest,
+            credentials_version=stored.credentials_version,
+            limits=limits,
+            catch_up=CatchUpReader(read_remote) if read_remote is not None else None,
+        )
+
+    async def needed_by(self, message: w.ToWorker) -> list[w.PutPackage]:
+        """Return the process package, settings and credentials that `message` refers to."""
+        work = _work_request(message)
+        if work is None:
+            return []
+        if message.WhichOneof("kind") == "request":
+            self._pin_versions(work)
+        environment = work.environment
+        needed = []
+        if work.version:  # A notification delivery belongs to no process.
+            package = await self._content(
+                f"version/{work.process}/{work.version}", "package", work.version
+            )
+            needed.append(w.PutPackage(version=work.version, content=package))
+        settings = await self._content(
+            f"environment/{environment}", _SETTINGS, work.environment_digest
+        )
+        needed.append(w.PutPackage(version=f"environment:{environment}", content=settings))
+        if work.credentials_version:
+            owner, version = f"{_CREDENTIALS}{environment}", str(work.credentials_version)
+            encrypted = await self._content(owner, _SEALED, version)
+            needed.append(w.PutPackage(version=owner, content=encrypted))
+        return needed
+
+    def _pin_versions(self, work: _WorkRequest) -> None:
+        """Fill in the current settings and credentials versions, unless the sender has set them."""
+        if not work.environment_digest:
+            work.environment_digest = self._environment_digest(work.environment)
+        needs_secrets = not isinstance(work, w.EvaluateDoor) or work.HasField("came")
+        if needs_secrets and not work.credentials_version:
+            work.credentials_version = self._credentials_version()
+
+    async def _content(self, owner: str, slot: str, digest: str) -> bytes:
+        """Return the content of a slot, cached under the requested digest or version."""
+        key = (owner, digest)
+        if key in self._cached:
+            return self._cached[key]
+        try:
+            content = await self._read(owner, slot)
+        except NotFound:
+            # Without a digest, a peer's copy could not be verified as the current one.
+            fetched = await self._catch_up.read(owner, slot) if self._catch_up and digest else None
+            if fetched is None:
+                raise
+            content = fetched
+        if _is_stale(slot, digest, content):
+            # Do not cache stale content, or it would be used for this digest from now on.
+            raise NotFound(f"this node's copy of {owner} does not match the leader's")
+        while len(self._cached) >= self._cached_max:
+            self._cached.pop(next(iter(self._cached)))
+        self._cached[key] = content
+        return content
+
+
+def _work_request(message: w.ToWorker) -> _WorkRequest | None:
+    """Return the part of `message` that names a process version and an environment, if any."""
+    match message.WhichOneof("kind"):
+        case "run":
+            return message.run
+        case "run_trigger":
+            return message.run_trigger
+        case "request":
+            request = message.request
+            match request.WhichOneof("kind"):
+                case "door":
+                    return request.door
+                case "volatile":
+                    return request.volatile
+                case "dry_run":
+                    return request.dry_run
+                case "test_connection":
+                    return request.test_connection
+    return None
+
+
+def _is_stale(slot: str, expected: str, content: bytes) -> bool:
+    """Return whether `content` is older than, or different from, the requested version."""
+    if slot == _SEALED:
+        return w.SealedCredentials.FromString(content).version < int(expected)
+    return slot == _SETTINGS and expected not in ("", hashlib.sha256(content).hexdigest())

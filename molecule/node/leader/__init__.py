@@ -1,0 +1,1 @@
+"""Tasks that run only on the leader: leases, scheduling and assignment delivery."""

@@ -1,0 +1,240 @@
+"""Build the messages that instruct a node to start or stop executions and triggers.
+
+The log is the source of truth for assignments; a message only announces one quickly. Each heartbeat
+is compared with the state, which repairs any lost message.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Final, Protocol
+
+from molecule.cluster.lifecycle import unrecorded_requests
+from molecule.cluster.rules import child_executions, run_queues
+from molecule.cluster.rules.document_refs import signal_slot
+from molecule.cluster.state.cluster_state import ClusterState, Node, TriggerAssignment
+from molecule.cluster.state.concurrency_key import Straggler
+from molecule.cluster.state.execution import Execution, Intent, Signal
+from molecule.model.naming import dispatch_signals
+from molecule.model.naming.ids import ExecutionId, ProcessName
+from molecule.storage.rows import PayloadRow
+from molecule.wire.v1 import commands_pb2 as c
+from molecule.wire.v1 import peer_pb2 as p
+from molecule.wire.v1 import worker_pb2 as w
+
+_RESULT: Final = "result"
+
+PayloadName = tuple[str, str]
+"""The key of a payload: the execution ID and the slot name."""
+
+
+class PayloadRows(Protocol):
+    """The part of the state store that supplies payloads for these messages."""
+
+    async def payloads(self, names: Sequence[PayloadName]) -> Mapping[PayloadName, PayloadRow]:
+        """Return the rows of the given slots, omitting slots that are empty."""
+        ...
+
+
+def required_payloads(execution: Execution) -> list[PayloadName]:
+    """Return the payload slots that `run_message` needs for `execution`."""
+    slots = ["input"]
+    if execution.sequence:
+        slots.append("position")
+    unconsumed = [item for item in execution.signals.values() if not item.consumed]
+    slots += [signal_slot(item.id) for item in unconsumed]
+    ended = [dispatch_signals.completed_execution(item.awaited.name) for item in unconsumed]
+    names: list[PayloadName] = [(execution.id, slot) for slot in slots]
+    return names + [(item, _RESULT) for item in ended if item]
+
+
+def run_message(
+    state: ClusterState, rows: Mapping[PayloadName, PayloadRow], execution: Execution
+) -> w.RunExecution:
+    """Return the message with which a worker starts or resumes `execution`.
+
+    `rows` must contain the payloads listed by `required_payloads`.
+    """
+    environment = state.environments.get(execution.environment)
+    version = run_queues.version_of(state, execution)
+    deadline_ms = child_executions.deadline_ms(state, execution)
+    run = w.RunExecution(
+        execution=execution.id,
+        token=execution.token,
+        attempt=execution.attempts,
+        process=execution.process,
+        version=execution.version,
+        environment=execution.environment,
+        environment_digest=environment.digest if environment is not None else "",
+        sequence=execution.sequence,
+        open_intents=[_open_intent(intent) for intent in execution.intents.values()],
+        submitted_at_ms=child_executions.parent_or_self(state, execution).accepted_at_ms,
+        deadline_in_ms=max(1, deadline_ms - state.time_ms) if deadline_ms else 0,
+        origin=execution.origin or execution.id,
+        alone=execution.is_isolated or version.isolation == "process",
+        cluster_time_ms=state.time_ms,
+        careful=execution.is_isolated or execution.reason == "worker_died",
+        begins_at=execution.begins_at,
+        assume=execution.progress.assume if execution.progress is not None else "",
+        cancelled=execution.is_cancelled,
+        credentials_version=state.credentials_version,
+        trace=execution.trace,
+        may_repeat=unrecorded_requests.may_resend_requests(state, execution),
+    )
+    input_row = rows.get((execution.id, "input"))
+    if input_row is not None:
+        if input_row.inline is not None:
+            run.input = input_row.inline
+        else:
+            run.input_ref.CopyFrom(stored_payload(input_row))
+    if execution.sequence:
+        position = rows.get((execution.id, "position"))
+        if position is not None and position.inline is not None:
+            run.position = position.inline
+        elif position is not None:
+            run.position_ref.CopyFrom(stored_payload(position))
+    for signal in execution.signals.values():
+        if not signal.consumed:
+            arrived = _signal_message(rows[execution.id, signal_slot(signal.id)], signal)
+            ended = dispatch_signals.completed_execution(signal.awaited.name)
+            if ended is not None and (result := rows.get((ended, _RESULT))) is not None:
+                arrived.result.CopyFrom(_payload(result))
+            run.signals.append(arrived)
+    return run
+
+
+def _signal_message(row: PayloadRow, signal: Signal) -> w.SignalArrived:
+    arrived = w.SignalArrived(
+        id=signal.id,
+        name=signal.awaited.name,
+        correlation=signal.awaited.correlation,
+        arrived_at_ms=signal.arrived_at_ms,
+    )
+    arrived.payload.CopyFrom(_payload(row))
+    return arrived
+
+
+def _payload(row: PayloadRow) -> c.Payload:
+    return c.Payload(inline=row.inline) if row.inline is not None else stored_payload(row)
+
+
+def stored_payload(row: PayloadRow) -> c.Payload:
+    """Return a reference to a payload that is in the document store."""
+    return c.Payload(stored=c.DocumentRef(digest=row.digest or "", size_bytes=row.size_bytes))
+
+
+def _open_intent(intent: Intent) -> w.OpenIntent:
+    return w.OpenIntent(
+        intent=c.Intent(
+            effect_key=intent.effect_key,
+            step=intent.step,
+            document=intent.document,
+            effect=intent.effect.value,
+            target=intent.target,
+            verifiable=intent.verifiable,
+            request=c.DocumentRef(
+                digest=intent.request_digest, size_bytes=intent.request_size_bytes
+            ),
+        ),
+        resolution=intent.resolution,
+        token=intent.token,
+    )
+
+
+def missing_executions(
+    node: Node, state: ClusterState, heartbeat: p.Heartbeat
+) -> Iterator[Execution]:
+    """Yield the executions that are assigned to the node but absent from its heartbeat."""
+    held = {held.execution: held.token for held in heartbeat.held}
+    for execution_id in node.held:
+        execution = state.executions[execution_id]
+        if held.get(execution_id) != execution.token:
+            yield execution
+
+
+def stop_messages(node: Node, state: ClusterState, heartbeat: p.Heartbeat) -> Iterator[p.ToAgent]:
+    """Yield stop messages for the executions that the node should no longer run.
+
+    These are the executions in the heartbeat that the node does not own or must release. A
+    straggler (a finished execution whose worker may still be running) keeps its concurrency key
+    until the node acknowledges the stop, so it gets a stop even if the heartbeat omits it.
+    """
+    stragglers = [straggler for straggler in state.stragglers.values() if straggler.node == node.id]
+    yield from map(straggler_stop_message, stragglers)
+    stopped = {(straggler.execution, straggler.token) for straggler in stragglers}
+    for held in heartbeat.held:
+        if (held.execution, held.token) in stopped:
+            continue
+        execution = state.executions.get(ExecutionId(held.execution))
+        owned = (
+            execution is not None and execution.token == held.token and held.execution in node.held
+        )
+        if (
+            owned
+            and execution is not None
+            and (release := release_message(state, execution)) is not None
+        ):
+            yield release
+        if not owned:
+            yield p.ToAgent(
+                stop=w.StopExecution(
+                    execution=held.execution, token=held.token, reason="not_assigned"
+                )
+            )
+
+
+def release_message(state: ClusterState, execution: Execution) -> p.ToAgent | None:
+    """Return a request to release `execution` if it is cancelled or its process is frozen."""
+    deployment = state.deployments.get((execution.environment, execution.process))
+    mode = deployment.pause.mode if deployment is not None and deployment.pause is not None else ""
+    if not mode and not execution.is_cancel_pending:
+        return None
+    stop = w.StopExecution(
+        execution=execution.id,
+        token=execution.token,
+        reason="frozen" if mode else "cancelled",
+        gives_back=True,
+        at_once=mode == "stop",
+    )
+    return p.ToAgent(stop=stop)
+
+
+def straggler_stop_message(straggler: Straggler) -> p.ToAgent:
+    """Return a stop that the node must acknowledge before the concurrency key is released."""
+    return p.ToAgent(
+        stop=w.StopExecution(
+            execution=straggler.execution, token=straggler.token, reason="has ended", key_waits=True
+        )
+    )
+
+
+def _trigger_message(state: ClusterState, assigned: TriggerAssignment) -> w.RunTrigger:
+    environment = state.environments.get(assigned.environment)
+    deployment = state.deployments[assigned.environment, assigned.process]
+    return w.RunTrigger(
+        environment=assigned.environment,
+        process=assigned.process,
+        version=assigned.version,
+        environment_digest=environment.digest if environment is not None else "",
+        token=assigned.token,
+        on_since_ms=deployment.trigger_since_ms,
+        activated_at_ms=deployment.activated_at_ms,
+        credentials_version=state.credentials_version,
+    )
+
+
+def trigger_messages(
+    node: Node, state: ClusterState, heartbeat: p.Heartbeat
+) -> Iterator[p.ToAgent]:
+    """Yield the starts and stops that align the node's triggers with its assignments."""
+    held = {(trigger.environment, trigger.process): trigger.token for trigger in heartbeat.triggers}
+    for name, assigned in state.triggers.items():
+        is_assigned_here = assigned.node == node.id and assigned.incarnation == node.incarnation
+        if is_assigned_here and held.get(name) != assigned.token:
+            yield p.ToAgent(run_trigger=_trigger_message(state, assigned))
+    for trigger in heartbeat.triggers:
+        current = state.triggers.get((trigger.environment, ProcessName(trigger.process)))
+        if current is None or current.token != trigger.token or current.node != node.id:
+            yield p.ToAgent(
+                stop_trigger=w.StopTrigger(
+                    environment=trigger.environment, process=trigger.process, token=trigger.token
+                )
+            )

@@ -1,0 +1,430 @@
+"""Run the tasks of the leader: heartbeat replies, scheduling and assignment delivery.
+
+This is the I/O shell around the pure `LeaderCore`. Leadership starts when the claim commits, not
+when the election is won: nothing is planned, renewed or delivered before that.
+
+Invariant: a heartbeat is answered only after a quorum round that started after it arrived, so a
+partitioned leader renews no lease.
+"""
+
+import asyncio
+import contextlib
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from itertools import islice
+from typing import Protocol
+
+import structlog
+
+from molecule.cluster.rules import feature_gates
+from molecule.cluster.state.changes import EntryResult
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.execution import Execution
+from molecule.cluster.state.outcome import Applied
+from molecule.config import Limits, Timing
+from molecule.model.errors import MoleculeError, NoLeader
+from molecule.model.naming.ids import Epoch, ExecutionId, NodeId, Token
+from molecule.model.runtime.disk_usage import DiskPressure, DiskReport
+from molecule.model.settings.storage_settings import Headroom
+from molecule.node.clocks.cluster_clock import ClusterClock, boottime_us
+from molecule.node.leader import assignment_messages, decisions, trigger_health
+from molecule.node.leader.connection_tests import ConnectionTestCoordinator
+from molecule.node.leader.deadline_checker import DeadlineChecker
+from molecule.node.leader.decisions import Delivery, LeaderCore
+from molecule.node.replication.proposer import Proposer
+from molecule.node.replication.replica import Replica
+from molecule.node.retention.purger import Purger
+from molecule.rpc.message_queue import MessageQueue
+from molecule.scheduler import disk_pressure, planner
+from molecule.wire.v1 import commands_pb2 as c
+from molecule.wire.v1 import peer_pb2 as p
+from molecule.wire.v1 import worker_pb2 as w
+
+_log = structlog.get_logger()
+
+_DELIVERY_BATCH_SIZE = 64
+_TICK_S = 0.1
+"""The longest wait between planning passes, since expired leases and due waits create work without
+any event.
+"""
+
+Write = Callable[[Sequence[p.ToAgent]], Awaitable[None]]
+"""Sends a batch of messages to an agent."""
+
+
+class Barrier(Protocol):
+    """Confirms leadership with a quorum round that starts after the call."""
+
+    def __call__(self, *, at_once: bool = True) -> Awaitable[int]:
+        """Wait for the confirmation. If `at_once` is false, use the next regular round."""
+        ...
+
+
+class AgentSession:
+    """An agent's open session with the leader, and its queue of outgoing messages."""
+
+    def __init__(self, node: NodeId, limits: Limits) -> None:
+        self.node = node
+        self._messages_max = limits.session_messages_max
+        self._outgoing: MessageQueue[p.ToAgent] = MessageQueue(limits)
+
+    def send(self, message: p.ToAgent) -> None:
+        """Queue a message, or end the session if the agent has stopped reading.
+
+        The agent then opens a new session, and the reply to its first heartbeat supplies what it
+        missed.
+        """
+        if len(self._outgoing) >= self._messages_max:
+            self._outgoing.clear()
+            self.end()
+            return
+        self._outgoing.put(message)
+
+    def end(self) -> None:
+        """End the session after the queued messages have been sent."""
+        self._outgoing.end()
+
+    async def outgoing(self) -> AsyncIterator[Sequence[p.ToAgent]]:
+        """Yield batches of queued messages in order until the session ends."""
+        while messages := await self._outgoing.take():
+            yield messages
+
+
+@dataclass(frozen=True, slots=True)
+class _ReceivedHeartbeat:
+    session: AgentSession
+    heartbeat: p.Heartbeat
+    at_us: int
+
+
+class LeaderService:
+    """The leader role.
+
+    It exists on every voter and is active once the node's claim has committed.
+    """
+
+    def __init__(
+        self,
+        *,
+        node: str,
+        life: str,
+        replica: Replica,
+        rows: assignment_messages.PayloadRows,
+        proposer: Proposer,
+        clock: ClusterClock,
+        barrier: Barrier,
+        timing: Timing,
+        limits: Limits,
+        headroom: Headroom | None = None,
+        purger: Purger | None = None,
+        on_metrics: Callable[[str, w.Measured], None] = lambda _node, _measured: None,
+    ) -> None:
+        self._on_metrics = on_metrics
+        self.on_readings: Callable[[str, p.Heartbeat], None] = lambda _node, _beat: None
+        """Called with each heartbeat that contains readings."""
+        self._node = node
+        self._life = life
+        self._replica = replica
+        self._rows = rows
+        self._proposer = proposer
+        self._clock = clock
+        self._barrier = barrier
+        self._timing = timing
+        self._limits = limits
+        self._headroom = headroom or Headroom()
+        self._purger = purger
+        self._deadlines = DeadlineChecker(
+            state=lambda: replica.state,
+            propose=proposer.propose,
+            now_ms=clock.now_ms,
+            limits=limits,
+        )
+        self._term: int | None = None
+        self._role_changed = asyncio.Event()
+        self._core: LeaderCore | None = None
+        self._sessions: dict[NodeId, AgentSession] = {}
+        self._tests = ConnectionTestCoordinator(limits)
+        self._unanswered: dict[NodeId, _ReceivedHeartbeat] = {}
+        """The newest unanswered heartbeat of each node, which supersedes the older ones."""
+        self._heartbeat_received = asyncio.Event()
+        self._plan_now = asyncio.Event()
+        self._to_deliver: dict[ExecutionId, Token] = {}
+        """The pending deliveries in order. There is at most one per assigned execution."""
+        self._deliver_now = asyncio.Event()
+        replica.add_listener(self._entry_applied)
+
+    # ---- Gaining and losing leadership
+
+    def role_changed(self, term: int | None) -> None:
+        """Record a Raft role change. `term` is None unless this node is the Raft leader."""
+        if term == self._term:
+            return
+        # Step down immediately, so that sessions opened from now on belong to the new term.
+        self._step_down()
+        self._term = term
+        self._role_changed.set()
+
+    @property
+    def epoch(self) -> Epoch | None:
+        """The epoch of this node's leadership, or None if it is not the leader."""
+        return self._core.epoch if self._core is not None else None
+
+    async def run(self) -> None:
+        """Run the leader tasks whenever this node is elected, until cancelled."""
+        while True:
+            self._role_changed.clear()
+            term = self._term
+            if term is None:
+                await self._role_changed.wait()
+                continue
+            async with asyncio.TaskGroup() as group:
+                leading = group.create_task(self._lead(term))
+                await self._role_changed.wait()
+                leading.cancel()
+
+    async def _lead(self, term: int) -> None:
+        epoch = await self._claim(term)
+        if epoch is None:
+            return
+        core = self._core = LeaderCore(epoch, self._timing, self._headroom)
+        self._plan_now.set()
+        _log.info("leadership_gained", epoch=epoch, term=term)
+        async with asyncio.TaskGroup() as group:
+            group.create_task(self._answer_heartbeats(core))
+            group.create_task(self._plan_loop(core))
+            group.create_task(self._delivery_loop(core))
+            group.create_task(self._deadlines.run_as_leader())
+            if self._purger is not None:
+                group.create_task(
+                    self._purger.run_as_leader(epoch, level=lambda: self._disk_level(core))
+                )
+
+    def _disk_level(self, core: LeaderCore) -> DiskPressure:
+        return disk_pressure.admission(self._replica.state, core.disks, self._headroom).level
+
+    @property
+    def disks(self) -> Mapping[NodeId, DiskReport]:
+        """The latest disk report of each node. Empty unless this node is the leader."""
+        return self._core.disks if self._core is not None else {}
+
+    def triggers(self) -> p.TriggersReply:
+        """Return the trigger health that the nodes reported. Raises `NoLeader` on a follower."""
+        if self._core is None:
+            raise NoLeader(f"node {self._node} is not the leader")
+        return trigger_health.health_reply(self._core.triggers)
+
+    async def test_connection(self, order: w.TestConnection) -> p.TestReply:
+        """Run a connection test or deliver a notification through the connected nodes.
+
+        Raises `NoLeader` on a follower.
+        """
+        if self._core is None:
+            raise NoLeader(f"node {self._node} is not the leader")
+        if order.HasField("delivery"):
+            return await self._tests.deliver(self._sessions, order, first=self._node)
+        return await self._tests.run_test(self._sessions, order)
+
+    def _step_down(self) -> None:
+        if self._core is not None:
+            _log.info("leadership_lost", epoch=self._core.epoch)
+        self._core = None
+        self._clock.reset()
+        self._unanswered.clear()
+        self._close_sessions()
+        self._to_deliver.clear()
+
+    def _close_sessions(self) -> None:
+        for session in self._sessions.values():
+            session.end()
+        self._sessions.clear()
+
+    async def _claim(self, term: int) -> Epoch | None:
+        claim = c.ClaimLeadership(
+            node=self._node,
+            life=self._life,
+            term=term,
+            bounds=decisions.shared_bounds(self._timing, self._limits),
+        )
+        while self._term == term:
+            # After the barrier, all entries of earlier leaders have been applied.
+            with contextlib.suppress(MoleculeError):
+                await self._barrier()
+                claim.rules_version = feature_gates.rules_to_claim(self._replica.state)
+                claim.leaderless_ms = self._clock.since_leader_time_ms()
+                self._clock.claim(state_ms=self._replica.state.time_ms)
+                command = c.Command(version=1, claim_leadership=claim)
+                result = await self._proposer.propose([command])
+                (outcome,) = result.outcomes
+                if isinstance(outcome, Applied) and self._term == term:
+                    return Epoch(outcome.value)
+            await asyncio.sleep(_TICK_S / 10)
+        return None
+
+    # ---- Sessions
+
+    async def serve(self, node: str, incoming: AsyncIterator[p.FromAgent], write: Write) -> None:
+        """Serve an agent's session until either side ends it. Raises `NoLeader` on a follower."""
+        if self._term is None:
+            raise NoLeader(f"node {self._node} is not the leader")
+        session = AgentSession(NodeId(node), self._limits)
+        former = self._sessions.get(session.node)
+        if former is not None:
+            former.end()
+        self._sessions[session.node] = session
+        if self._core is not None:
+            self._core.session_opened(session.node)
+        async with asyncio.TaskGroup() as group:
+            reading = group.create_task(self._read(session, incoming))
+            try:
+                async for messages in session.outgoing():
+                    await write(messages)
+            finally:
+                reading.cancel()
+                if self._sessions.get(session.node) is session:
+                    del self._sessions[session.node]
+
+    async def _read(self, session: AgentSession, incoming: AsyncIterator[p.FromAgent]) -> None:
+        async for message in incoming:
+            if message.HasField("tested"):
+                self._tests.record_result(session.node, message.tested)
+                continue
+            if message.heartbeat.HasField("measured"):
+                # Record metrics from every heartbeat here, because only the newest one is answered.
+                self._on_metrics(session.node, message.heartbeat.measured)
+            if message.heartbeat.readings:
+                self.on_readings(session.node, message.heartbeat)
+            # Ignore heartbeats that still arrive on a replaced session.
+            if self._sessions.get(session.node) is session:
+                self._unanswered[session.node] = _ReceivedHeartbeat(
+                    session, message.heartbeat, boottime_us()
+                )
+                self._heartbeat_received.set()
+        session.end()
+
+    async def _answer_heartbeats(self, core: LeaderCore) -> None:
+        while True:
+            while not self._unanswered:
+                self._heartbeat_received.clear()
+                await self._heartbeat_received.wait()
+            batch = list(self._unanswered.values())
+            self._unanswered.clear()
+            # A lease lasts many keep-alive intervals, so a plain renewal can wait for the next
+            # regular round.
+            can_wait = all(
+                core.only_renews(received.session.node, received.heartbeat) for received in batch
+            )
+            try:
+                await self._barrier(at_once=not can_wait)
+            except MoleculeError:
+                # No quorum confirmed this leader, so renew no lease. The role change will cancel
+                # this task.
+                await asyncio.sleep(_TICK_S)
+                continue
+            for arrived in batch:
+                self._answer(core, arrived)
+
+    def _answer(self, core: LeaderCore, arrived: _ReceivedHeartbeat) -> None:
+        session, beat = arrived.session, arrived.heartbeat
+        if self._core is not core or self._sessions.get(session.node) is not session:
+            return
+        self._clock.observe_wall_clock(
+            session.node, wall_clock_ms=beat.wall_clock_ms, at_us=arrived.at_us
+        )
+        answer = core.handle_heartbeat(
+            self._replica.state,
+            beat,
+            node=session.node,
+            at_us=arrived.at_us,
+            cluster_time_ms=self._clock.now_ms(),
+            set_forward_ms=self._clock.set_forward_ms(),
+        )
+        for message in answer.messages:
+            session.send(message)
+        self._queue_deliveries(answer.deliver)
+
+    # ---- Planning
+
+    def _entry_applied(self, result: EntryResult) -> None:
+        if self._core is None:
+            return
+        effects = self._core.applied(self._replica.state, result.changes)
+        if effects.plan_now:
+            self._plan_now.set()
+        self._queue_deliveries(effects.deliver)
+        for node, stop in effects.stops:
+            if (session := self._sessions.get(node)) is not None:
+                session.send(stop)
+
+    async def _plan_loop(self, core: LeaderCore) -> None:
+        while True:
+            self._plan_now.clear()
+            state = self._replica.state
+            moment = planner.Moment(now_ms=boottime_us() // 1000, time_ms=self._clock.now_ms())
+            core.liveness.track_nodes(state, now_ms=moment.now_ms)
+            planned = planner.plan(
+                state,
+                core.liveness,
+                moment,
+                timing=self._timing,
+                limits=self._limits,
+                slow_start=self._replica.slow_start,
+            )
+            if planned:
+                with contextlib.suppress(MoleculeError), core.proposing(planned) as commands:
+                    result = await self._proposer.propose(commands)
+                    # Plan again immediately only after progress. Otherwise the same rejected plan
+                    # would be written in a tight loop.
+                    if any(isinstance(outcome, Applied) for outcome in result.outcomes):
+                        continue
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(_TICK_S):
+                    await self._plan_now.wait()
+
+    # ---- Delivering assignments
+
+    def _queue_deliveries(self, pending: Iterable[Delivery]) -> None:
+        for delivery in pending:
+            self._to_deliver[delivery.execution] = delivery.token
+            self._deliver_now.set()
+
+    async def _delivery_loop(self, core: LeaderCore) -> None:
+        while True:
+            while not self._to_deliver:
+                self._deliver_now.clear()
+                await self._deliver_now.wait()
+            state = self._replica.state
+            batch = self._next_deliveries(state)
+            names = [
+                name
+                for _, execution in batch
+                for name in assignment_messages.required_payloads(execution)
+            ]
+            payloads, read = await self._rows.payloads(names), set(names)
+            for delivery, _ in batch:
+                # The execution may have been unassigned or moved while its rows were read.
+                execution = decisions.deliverable(state, delivery)
+                session = self._sessions.get(execution.node) if execution is not None else None
+                if (
+                    execution is None
+                    or session is None
+                    or not core.has_current_session(state, session.node)
+                ):
+                    continue
+                if not read.issuperset(assignment_messages.required_payloads(execution)):
+                    # A signal arrived in the meantime. Requeue the delivery so that its payload is
+                    # read too.
+                    self._queue_deliveries([delivery])
+                    continue
+                run = assignment_messages.run_message(state, payloads, execution)
+                core.record_delivery(session.node, delivery, now_us=boottime_us())
+                session.send(p.ToAgent(run=run))
+
+    def _next_deliveries(self, state: ClusterState) -> list[tuple[Delivery, Execution]]:
+        """Dequeue the next batch of deliveries, dropping stale ones and those without a session."""
+        batch = []
+        for execution_id in list(islice(self._to_deliver, _DELIVERY_BATCH_SIZE)):
+            delivery = Delivery(execution_id, self._to_deliver.pop(execution_id))
+            execution = decisions.deliverable(state, delivery)
+            if execution is not None and execution.node in self._sessions:
+                batch.append((delivery, execution))
+        return batch

@@ -1,0 +1,166 @@
+"""Report trigger health by combining the nodes' heartbeats with the replicated state.
+
+Health is not written to the log, so a trigger that keeps failing adds no entries.
+
+Invariant: a report whose fencing token differs from the one in the state belongs to an earlier
+assignment and is ignored.
+"""
+
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from typing import Any
+
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.model.errors import MoleculeError
+from molecule.model.naming.ids import NodeId
+from molecule.telemetry.trigger_metrics import TriggerSample
+from molecule.wire.v1 import peer_pb2 as p
+from molecule.wire.v1 import worker_pb2 as w
+
+Deployment = Mapping[str, Any]
+"""The JSON view of a deployment."""
+
+
+class TriggerHealthClient:
+    """Fetches trigger health from the current leader for the gateway service."""
+
+    def __init__(
+        self,
+        *,
+        me: str,
+        read_local: Callable[[], p.TriggersReply],
+        ask: Callable[[str], Awaitable[p.TriggersReply]],
+    ) -> None:
+        self._me = me
+        self._read_local = read_local
+        self._read_remote = ask
+
+    async def add_to(
+        self, deployments: Sequence[Deployment], leader: str | None
+    ) -> list[Deployment]:
+        """Return the deployments with the health of their triggers added."""
+        reports: p.TriggersReply | None = None
+        if leader is not None and any(deployment["trigger_node"] for deployment in deployments):
+            reports = await self._fetch(leader)
+        return [{**deployment, **health_fields(deployment, reports)} for deployment in deployments]
+
+    async def _fetch(self, leader: str) -> p.TriggersReply | None:
+        try:
+            return self._read_local() if leader == self._me else await self._read_remote(leader)
+        except MoleculeError:
+            # The node is no longer the leader or is too old for this call. The rest of the response
+            # is still valid.
+            return None
+
+
+def health_reply(triggers: Mapping[NodeId, Sequence[p.Heartbeat.HeldTrigger]]) -> p.TriggersReply:
+    """Return the trigger health from each node's latest heartbeat as a reply message."""
+    reply = p.TriggersReply()
+    for node, held in triggers.items():
+        for trigger in held:
+            if trigger.HasField("health"):
+                status = w.TriggerStatus(
+                    environment=trigger.environment,
+                    process=trigger.process,
+                    token=trigger.token,
+                    health=trigger.health,
+                )
+                reply.triggers.add(node=node, status=status)
+    return reply
+
+
+def health_fields(deployment: Deployment, reports: p.TriggersReply | None) -> dict[str, Any]:
+    """Return a deployment's trigger health fields. `reports` is None without a leader."""
+    reported = _find_health(deployment, reports)
+    health = reported if reported is not None else w.TriggerHealth()
+    return {
+        "trigger_state": _trigger_state(deployment, reported, has_reports=reports is not None),
+        "trigger_failures": health.failures,
+        "trigger_last_success_at_ms": health.succeeded_at_ms,
+        "trigger_last_error": health.error,
+        "trigger_last_error_at_ms": health.failed_at_ms,
+        "trigger_lag": health.lag if health.HasField("lag") else None,
+    }
+
+
+def trigger_metrics(
+    state: ClusterState, reports: p.TriggersReply, *, now_ms: int
+) -> Iterator[TriggerSample]:
+    """Yield the metrics of every trigger, given the health that the nodes reported."""
+    health_by_assignment = {
+        (
+            report.node,
+            report.status.environment,
+            report.status.process,
+            report.status.token,
+        ): report.status.health
+        for report in reports.triggers
+    }
+    for name, deployment in state.deployments.items():
+        version = state.versions[deployment.process, deployment.version]
+        trigger = state.triggers.get(name)
+        reported = (
+            health_by_assignment.get((trigger.node, *name, trigger.token))
+            if trigger is not None
+            else None
+        )
+        facts = {
+            "has_trigger": version.has_trigger or version.listener is not None,
+            "trigger_on": deployment.trigger_on,
+            "trigger_paused": name in state.controls.triggers,
+            "trigger_held": deployment.held is not None,
+            "listener": version.listener is not None,
+            "trigger_node": trigger.node if trigger is not None else "",
+        }
+        trigger_state = _trigger_state(facts, reported, has_reports=True)
+        if not trigger_state:
+            continue
+        health = reported if reported is not None else w.TriggerHealth()
+        since_ms = health.lags_since_ms
+        yield TriggerSample(
+            process=deployment.process,
+            state=trigger_state,
+            failures=health.failures,
+            lag=health.lag if health.HasField("lag") else None,
+            lags_for_s=max(0, now_ms - since_ms) / 1000 if since_ms else 0.0,
+            succeeded_s=health.succeeded_at_ms / 1000,
+        )
+
+
+def with_restore_holds(state: ClusterState, deployments: Sequence[Deployment]) -> list[Deployment]:
+    """Return the deployments with `trigger_held` added: whether a restore holds the trigger."""
+    held = {name for name, deployment in state.deployments.items() if deployment.held is not None}
+    return [
+        {**deployment, "trigger_held": (deployment["environment"], deployment["process"]) in held}
+        for deployment in deployments
+    ]
+
+
+def _find_health(deployment: Deployment, reports: p.TriggersReply | None) -> w.TriggerHealth | None:
+    wanted = tuple(
+        deployment[name] for name in ("trigger_node", "environment", "process", "trigger_token")
+    )
+    for report in reports.triggers if reports is not None else ():
+        status = report.status
+        if (report.node, status.environment, status.process, status.token) == wanted:
+            return status.health
+    return None
+
+
+def _trigger_state(
+    deployment: Deployment, health: w.TriggerHealth | None, *, has_reports: bool
+) -> str:
+    if not deployment["has_trigger"]:
+        return ""
+    if not deployment["trigger_on"]:
+        return "off"
+    if deployment.get("trigger_paused"):
+        return "paused"
+    if deployment["listener"]:
+        return "listening"
+    if not deployment["trigger_node"]:
+        return "held" if deployment.get("trigger_held") else "waiting"
+    if not has_reports:
+        return "unknown"
+    if health is None:
+        return "starting"
+    return "failing" if health.failures else "running"

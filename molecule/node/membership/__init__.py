@@ -1,0 +1,1 @@
+"""Join the cluster, change its members and discover the leader."""

@@ -1,0 +1,237 @@
+"""Admit joining nodes, promote learners to voters, and remove members.
+
+Raft validates each change against its log. This module checks what Raft cannot know: whether a node
+was admitted with a join token, and whether it has every referenced document.
+
+Invariant: a learner is promoted only when it lacks no document.
+"""
+
+import asyncio
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Any, Protocol
+
+import structlog
+
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.config import Limits
+from molecule.model.errors import Draining, Forbidden, MoleculeError, NoLeader, NotFound
+from molecule.model.naming.ids import NodeId
+from molecule.node.membership.join_client import JoinClient
+from molecule.node.replication.member_addresses import MemberAddresses
+from molecule.raft.model.configuration import Configuration, Member
+from molecule.raft.protocol.learner_progress import LearnerProgress
+from molecule.rpc.documents import MissingDocuments
+
+_log = structlog.get_logger()
+
+_CHECK_INTERVAL_S = 0.5
+
+
+class RaftGroup(Protocol):
+    """The part of the Raft driver that changes the membership."""
+
+    @property
+    def is_leader(self) -> bool:
+        """Whether this node is currently the Raft leader."""
+        ...
+
+    @property
+    def is_formed(self) -> bool:
+        """Whether this node takes part in a Raft group."""
+        ...
+
+    @property
+    def applied_index(self) -> int:
+        """The index of the last entry applied on this node."""
+        ...
+
+    @property
+    def configuration(self) -> Configuration:
+        """The membership configuration in effect on this node."""
+        ...
+
+    @property
+    def is_change_committed(self) -> bool:
+        """Whether the current configuration is known to be committed."""
+        ...
+
+    def learners(self) -> tuple[LearnerProgress, ...]:
+        """Return the replication progress of each learner."""
+        ...
+
+    async def add_learner(self, learner: Member) -> Configuration:
+        """Add a joining node as a learner, which replicates the log but does not vote."""
+        ...
+
+    async def promote(self, node: str) -> Configuration:
+        """Promote a learner to voter."""
+        ...
+
+    async def remove(self, node: str) -> Configuration:
+        """Remove a member."""
+        ...
+
+    def transfer_leadership(self, to: str | None = None) -> None:
+        """Transfer leadership to another voter."""
+        ...
+
+
+class MembershipManager:
+    """Manages the membership. Apart from joining, it acts only while this node is the leader."""
+
+    def __init__(
+        self,
+        *,
+        me: str,
+        group: RaftGroup,
+        state: Callable[[], ClusterState],
+        addresses: MemberAddresses,
+        missing_at: Callable[[str, int], Awaitable[MissingDocuments]],
+        limits: Limits,
+    ) -> None:
+        self._me = me
+        self._group = group
+        self._state = state
+        self._addresses = addresses
+        self._missing_at = missing_at
+        self._limits = limits
+        self.missing_documents: dict[str, int] = {}
+        """On the leader, the number of referenced documents that each learner lacked when last
+        asked.
+        """
+
+    # ---- Requests handled by the leader
+
+    async def admit(self, node: str, *, birth: str, address: str) -> int:
+        """Add a joining node as a learner, or raise `Forbidden` if no join token admitted it."""
+        self._require_leader()
+        admission = self._state().admissions.get(NodeId(node))
+        is_founder = self._group.configuration.member(node) is not None
+        if not is_founder and (admission is None or admission.gone or admission.role != "voter"):
+            raise Forbidden(
+                f"{node} was not admitted as a voter: join with a token from `molecule "
+                "cluster token`"
+            )
+        changed = await self._group.add_learner(Member(node, address, birth))
+        return changed.index
+
+    def check_api_sender(self, node: str) -> None:
+        """Raise if `node` may not forward API requests.
+
+        Raises `Forbidden` for a worker node, which has no API. Raises `Draining` for a node that
+        has left: its API stays open until it is stopped, and its callers should use another node.
+        """
+        self._require_leader()
+        admission = self._state().admissions.get(NodeId(node))
+        if admission is not None and admission.role != "voter":
+            raise Forbidden(f"{node} is a worker node and may not send operator commands")
+        is_admitted = admission is not None and not admission.gone
+        if not is_admitted and self._group.configuration.member(node) is None:
+            raise Draining(f"{node} is no longer a member of this cluster: use another node")
+
+    async def remove(self, node: str) -> int:
+        """Remove a member. Removing a node that is not a member succeeds without a change."""
+        self._require_leader()
+        configuration = self._group.configuration
+        if configuration.member(node) is None:
+            return configuration.index
+        return (await self._group.remove(node)).index
+
+    def transfer(self, to: str) -> int:
+        """Transfer leadership to voter `to`, or to any other voter if `to` is empty."""
+        self._require_leader()
+        if to and not self._group.configuration.is_voter(to):
+            raise NotFound(
+                f"{to} is not a voter; the voters are {', '.join(self._addresses.voters)}"
+            )
+        self._group.transfer_leadership(to or None)
+        return self._group.configuration.index
+
+    def _require_leader(self) -> None:
+        if not self._group.is_leader:
+            raise NoLeader(f"node {self._me} is not the leader")
+
+    # ---- Background work
+
+    async def run(self, join_client: JoinClient) -> None:
+        """Join the cluster if needed, then promote learners whenever this node leads."""
+        while join_client.must_join and not self._has_joined(join_client.directory_id):
+            await join_client.try_join()
+            await asyncio.sleep(_CHECK_INTERVAL_S)
+        while True:
+            await asyncio.sleep(_CHECK_INTERVAL_S)
+            if not self._group.is_leader:
+                self.missing_documents.clear()
+                continue
+            for learner in self._group.learners():
+                if learner.answers_in_time and not learner.needs_snapshot:
+                    await self._promote_if_complete(learner.node)
+
+    def _has_joined(self, directory_id: str) -> bool:
+        """Return whether this node has joined permanently.
+
+        An uncommitted entry that added this node may be lost together with its leader.
+        """
+        group = self._group
+        member = group.configuration.member(self._me)
+        if not group.is_formed or member is None or member.birth not in ("", directory_id):
+            return False
+        # A voter has joined permanently, because promotion requires the learner entry to be
+        # committed.
+        return group.is_change_committed or group.configuration.is_voter(self._me)
+
+    async def _promote_if_complete(self, node: str) -> None:
+        try:
+            missing = await self._missing_at(node, self._group.applied_index)
+            self.missing_documents[node] = missing.count
+            if missing.count:
+                return
+            await self._group.promote(node)
+        except MoleculeError as error:
+            _log.info("learner_not_promoted", node=node, reason=error.message)
+        else:
+            self.missing_documents.pop(node, None)
+            _log.info("learner_promoted", node=node)
+
+    def role(self, *, wants_in: bool, birth: str) -> str:
+        """Return this node's role: voter, learner, or the role name of a node still joining."""
+        if wants_in and not self._group.is_formed:
+            return "newcomer"
+        # A configuration from before this node joined omits it, or lists the voter that it
+        # replaces. The node is a voter only once a configuration lists it with its own data
+        # directory ID.
+        member = self._group.configuration.member(self._me)
+        if wants_in and (member is None or member.birth not in ("", birth)):
+            return "learner"
+        return "voter" if self._me in self._addresses.voters else "learner"
+
+    def view(self) -> Mapping[str, Any]:
+        """Return the voters and the learners. Learner progress is known only on the leader."""
+        progress = {learner.node: learner for learner in self._group.learners()}
+        return {
+            "voters": list(self._addresses.voters),
+            "learners": [
+                _learner_view(node, progress.get(node), self.missing_documents.get(node))
+                for node in self._addresses.learners
+            ],
+        }
+
+
+def _learner_view(
+    node: str, progress: LearnerProgress | None, missing_count: int | None
+) -> dict[str, Any]:
+    if progress is None:
+        return {"id": node, "log_index": 0, "log_end": 0, "missing_documents": 0, "waits_for": ""}
+    if progress.needs_snapshot:
+        waits_for = "snapshot"
+    elif not progress.answers_in_time:
+        waits_for = "log"
+    else:
+        waits_for = "documents" if missing_count else "promotion"
+    return {
+        "id": node,
+        "log_index": progress.match_index,
+        "log_end": progress.last_index,
+        "missing_documents": missing_count or 0,
+        "waits_for": waits_for,
+    }

@@ -1,0 +1,1 @@
+"""Metrics, built-in alerts, readiness checks and watchdogs."""

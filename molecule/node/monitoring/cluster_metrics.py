@@ -1,0 +1,216 @@
+"""Scan the replicated state for the cluster-wide metrics that only the leader exports.
+
+Executions are counted in slices, and less often when there are many, so that the scan does not
+block the event loop.
+"""
+
+import asyncio
+import contextlib
+import time
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Final, Protocol
+
+from molecule.cluster.state import collection_timers
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.execution import Execution
+from molecule.model.errors import DiskFailed, MoleculeError, StorageFull
+from molecule.model.runtime.execution_states import ACTIVE, PARKED, ExecutionState, WaitReason
+from molecule.node.leader import trigger_health
+from molecule.raft.model.configuration import Configuration
+from molecule.telemetry.cluster_metrics import ClusterGauges
+from molecule.telemetry.labels import Labels
+from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.wire.v1 import peer_pb2 as p
+
+_EVERY_S: Final = 1.0
+_DEAD_LETTERS_EVERY_S: Final = 15.0
+_PAUSE_FACTOR: Final = 30
+"""The pause after a scan is at least this many times as long as the scan."""
+_SLICE: Final = 2_000
+_REASONS: Final = frozenset(WaitReason)
+
+
+class RaftGroup(Protocol):
+    """The Raft driver's view of the cluster members."""
+
+    @property
+    def configuration(self) -> Configuration:
+        """The current cluster membership."""
+        ...
+
+    def voters_alive(self) -> tuple[str, ...]:
+        """Return the voters that responded recently, including this node."""
+        ...
+
+    def lags(self) -> Mapping[str, int]:
+        """Return how many log entries each other member is behind."""
+        ...
+
+
+class DeadLetterStore(Protocol):
+    """The store of dead letters."""
+
+    async def unresolved_dead_letters(self, resolved: Iterable[str]) -> list[tuple[Any, ...]]:
+        """Return open dead letters, grouped as (process, error class, count, earliest time)."""
+        ...
+
+
+@dataclass(slots=True)
+class _Counts:
+    """Counts and ages of the executions scanned so far."""
+
+    now_ms: int
+    waiting: Counter[Labels] = field(default_factory=Counter)
+    waiting_oldest_s: dict[Labels, float] = field(default_factory=lambda: defaultdict(float))
+    in_doubt: Counter[Labels] = field(default_factory=Counter)
+    quarantined: Counter[Labels] = field(default_factory=Counter)
+    pending_oldest_s: dict[Labels, float] = field(default_factory=lambda: defaultdict(float))
+    in_doubt_oldest_s: dict[Labels, float] = field(default_factory=lambda: defaultdict(float))
+
+    def add(self, execution: Execution) -> None:
+        """Count one execution."""
+        name = (execution.process,)
+        match execution.state:
+            case ExecutionState.PENDING:
+                _keep_older(self.pending_oldest_s, name, self.now_ms - execution.changed_at_ms)
+            case ExecutionState.WAITING:
+                reason = execution.reason if execution.reason in _REASONS else "other"
+                self.waiting[execution.process, reason] += 1
+                waits_ms = self.now_ms - execution.changed_at_ms
+                _keep_older(self.waiting_oldest_s, (execution.process, reason), waits_ms)
+            case ExecutionState.QUARANTINED:
+                self.quarantined[name] += 1
+            case ExecutionState.IN_DOUBT:
+                doubts = [intent for intent in execution.intents.values() if intent.is_in_doubt]
+                self.in_doubt[name] += len(doubts)
+                for intent in doubts:
+                    _keep_older(self.in_doubt_oldest_s, name, self.now_ms - intent.recorded_at_ms)
+
+
+class ClusterMetricsCollector:
+    """Updates the cluster-wide metrics.
+
+    It runs on every voter, but only the leader exports values.
+    """
+
+    def __init__(
+        self,
+        *,
+        state: Callable[[], ClusterState],
+        now_ms: Callable[[], int],
+        metrics: NodeMetrics,
+        leads: Callable[[], bool],
+        group: RaftGroup,
+        letters: DeadLetterStore,
+        triggers: Callable[[], p.TriggersReply],
+    ) -> None:
+        self._state = state
+        self._now_ms = now_ms
+        """Returns the cluster time. The state's own time only advances when an entry commits."""
+        self._metrics = metrics
+        self._leads = leads
+        self._group = group
+        self._dead_letters = letters
+        self._triggers = triggers
+        self._open_dead_letters: Sequence[tuple[Any, ...]] = ()
+
+    async def run(self) -> None:
+        """Update the metrics periodically, until cancelled."""
+        async with asyncio.TaskGroup() as group:
+            group.create_task(_repeat(self.update, _EVERY_S))
+            group.create_task(_repeat(self.count_dead_letters, _DEAD_LETTERS_EVERY_S))
+
+    async def count_dead_letters(self) -> None:
+        """Count the open dead letters, which are stored on disk."""
+        settled = list(self._state().resolved_letters)
+        # The query may need a temporary file for sorting. A full or failing disk must not stop the
+        # node for the sake of a metric.
+        with contextlib.suppress(StorageFull, DiskFailed):
+            self._open_dead_letters = (
+                await self._dead_letters.unresolved_dead_letters(settled) if self._leads() else ()
+            )
+
+    async def update(self) -> None:
+        """Update the metrics from the current state."""
+        metrics, state = self._metrics, self._state()
+        if not self._leads():
+            metrics.cluster.update(ClusterGauges())
+            metrics.triggers.update(())
+            metrics.workers.retain_nodes(())
+            return
+        metrics.workers.retain_nodes({node.id for node in state.nodes.values() if node.is_up})
+        try:
+            metrics.triggers.update(
+                trigger_health.trigger_metrics(state, self._triggers(), now_ms=self._now_ms())
+            )
+            snapshot = await self._collect(state)
+        except MoleculeError:
+            return  # Leadership was lost. The next update clears the metrics.
+        metrics.cluster.update(snapshot if self._leads() else ClusterGauges())
+
+    async def _collect(self, state: ClusterState) -> ClusterGauges:
+        now_ms = self._now_ms()
+        counts = await _count_executions(state, now_ms)
+        voters, alive = len(self._group.configuration.voters), len(self._group.voters_alive())
+        depths, oldest_s = _queue_stats(state, now_ms)
+        letters_oldest_s: dict[Labels, float] = defaultdict(float)
+        for process, _, _, at_ms in self._open_dead_letters:
+            _keep_older(letters_oldest_s, (process,), now_ms - at_ms)
+        return ClusterGauges(
+            active={(name.value,): state.counts[name] for name in (*ACTIVE, *PARKED)},
+            waiting=counts.waiting,
+            waiting_oldest_s=counts.waiting_oldest_s,
+            pending_oldest_s=counts.pending_oldest_s,
+            in_doubt=counts.in_doubt,
+            in_doubt_oldest_s=counts.in_doubt_oldest_s,
+            quarantined=counts.quarantined,
+            queue_depth=depths,
+            queue_oldest_s=oldest_s,
+            letters={
+                (process, cause): count for process, cause, count, _ in self._open_dead_letters
+            },
+            letters_oldest_s=letters_oldest_s,
+            voters={("up",): alive, ("down",): max(0, voters - alive)},
+            lags={(peer,): entries for peer, entries in self._group.lags().items()},
+        )
+
+
+def _queue_stats(state: ClusterState, now_ms: int) -> tuple[Counter[Labels], dict[Labels, float]]:
+    """Return each queue's depth and oldest age. A step's per-key lists count as one queue."""
+    depths: Counter[Labels] = Counter()
+    oldest_s: dict[Labels, float] = defaultdict(float)
+    for name, queue in state.item_queues.items():
+        if queue.items:
+            collection = state.collections.get(name)
+            queue_label = (
+                f"{collection_timers.PREFIX}{collection.process}/{collection.step}"
+                if collection
+                else name.queue
+            )
+            labels = (name.environment, queue_label)
+            depths[labels] += len(queue.items)
+            _keep_older(oldest_s, labels, now_ms - next(iter(queue.items.values())).put_at_ms)
+    return depths, oldest_s
+
+
+async def _count_executions(state: ClusterState, now_ms: int) -> _Counts:
+    counts = _Counts(now_ms)
+    executions = list(state.executions.values())
+    for start in range(0, len(executions), _SLICE):
+        for execution in executions[start : start + _SLICE]:
+            counts.add(execution)
+        await asyncio.sleep(0)
+    return counts
+
+
+async def _repeat(action: Callable[[], Any], every_s: float) -> None:
+    while True:
+        started_s = time.monotonic()
+        await action()
+        await asyncio.sleep(max(every_s, _PAUSE_FACTOR * (time.monotonic() - started_s)))
+
+
+def _keep_older(ages_s: dict[Labels, float], name: Labels, age_ms: int) -> None:
+    ages_s[name] = max(ages_s[name], age_ms / 1000)

@@ -1,0 +1,139 @@
+"""Construct and run a voter's monitors: metrics, alerts, watchdogs and consistency checks.
+
+This module only does wiring. The monitors do not schedule work; they only act on an unhealthy node.
+"""
+
+import asyncio
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from typing import Any
+
+from molecule.config import NodeConfig
+from molecule.node.agent.service import Agent
+from molecule.node.clocks.cluster_clock import ClusterClock
+from molecule.node.documents.payload_store import PayloadStore
+from molecule.node.leader.service import LeaderService
+from molecule.node.monitoring.alert_evaluator import AlertEvaluator
+from molecule.node.monitoring.clock_skew import ClockSkewMonitor
+from molecule.node.monitoring.cluster_metrics import ClusterMetricsCollector, DeadLetterStore
+from molecule.node.monitoring.conservation_check import ConservationCheck
+from molecule.node.monitoring.gray_failure import GrayFailureMonitor
+from molecule.node.monitoring.loop_watchdog import LoopWatchdog
+from molecule.node.monitoring.node_metrics import NodeMetricsCollector, NodeSample
+from molecule.node.replication.proposer import Proposer
+from molecule.node.replication.replica import Replica
+from molecule.raft.runtime.driver import RaftDriver
+from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.wire.v1 import commands_pb2 as c
+from molecule.wire.v1 import worker_pb2 as w
+
+
+class Monitors:
+    """All monitors of one voter."""
+
+    def __init__(
+        self,
+        *,
+        config: NodeConfig,
+        replica: Replica,
+        metrics: NodeMetrics,
+        parts: tuple[LeaderService, Agent, PayloadStore, Proposer],
+        voter: tuple[ClusterClock, RaftDriver, DeadLetterStore],
+        throttled: Callable[[], Mapping[tuple[str, str], float]],
+        propose: Callable[[Sequence[c.Command]], Awaitable[Any]],
+        send_to_worker: Callable[[w.ToWorker], None],
+    ) -> None:
+        leader, agent, payloads, _ = parts
+        clock, driver, dead_letters = voter
+        agent.attach_clock(clock)
+        self._node_metrics = NodeMetricsCollector(
+            replica=replica,
+            metrics=metrics,
+            leads=lambda: leader.epoch is not None,
+            slots=config.slots,
+            seen=lambda: NodeSample(
+                held=len(agent.core.held),
+                missing_documents=payloads.missing,
+                lease_until_us=agent.core.lease_until_us,
+                journal_bytes=driver.journal_bytes,
+                hears_leader=driver.has_live_leader(),
+            ),
+            throttled=throttled,
+            send_to_worker=send_to_worker,
+        )
+        metrics.processes.pids = agent.pids
+        self._cluster_metrics = ClusterMetricsCollector(
+            state=lambda: replica.state,
+            now_ms=clock.now_ms,
+            metrics=metrics,
+            leads=lambda: leader.epoch is not None,
+            group=driver,
+            letters=dead_letters,
+            triggers=leader.triggers,
+        )
+        self._clock_skew = ClockSkewMonitor(
+            me=config.id,
+            clock=clock,
+            leads=lambda: leader.epoch is not None,
+            transfer=driver.transfer_leadership,
+            metrics=metrics,
+            limits=config.limits,
+        )
+        self._gray_failure = _build_gray_failure_monitor(
+            config, replica, (leader, driver), metrics, propose
+        )
+        self._loop_watchdog = LoopWatchdog(limit_ms=config.limits.watchdog_loop_ms)
+        self._conservation = ConservationCheck(replica=replica, metrics=metrics)
+        self.alerts = _build_alert_evaluator(config.id, replica, metrics, clock, parts)
+
+    async def run(self) -> None:
+        """Run all monitors until cancelled."""
+        async with asyncio.TaskGroup() as group:
+            group.create_task(self._node_metrics.run())
+            group.create_task(self._cluster_metrics.run())
+            group.create_task(self._clock_skew.run())
+            group.create_task(self._gray_failure.run())
+            group.create_task(self._loop_watchdog.run())
+            group.create_task(self._conservation.run())
+            group.create_task(self.alerts.run())
+
+
+def _build_alert_evaluator(
+    node: str,
+    replica: Replica,
+    metrics: NodeMetrics,
+    clock: ClusterClock,
+    components: tuple[LeaderService, Agent, PayloadStore, Proposer],
+) -> AlertEvaluator:
+    leader, agent, _, proposer = components
+    evaluator = AlertEvaluator(
+        node=node,
+        registry=metrics.registry,
+        state=lambda: replica.state,
+        now_ms=clock.now_ms,
+        epoch=lambda: leader.epoch,
+        propose=proposer.propose,
+        gateway_ends=agent.gateway_deaths,
+    )
+    agent.readings = evaluator.readings
+    leader.on_readings = evaluator.receive_readings
+    return evaluator
+
+
+def _build_gray_failure_monitor(
+    config: NodeConfig,
+    replica: Replica,
+    leading: tuple[LeaderService, RaftDriver],
+    metrics: NodeMetrics,
+    propose: Callable[[Sequence[c.Command]], Awaitable[Any]],
+) -> GrayFailureMonitor:
+    leader, driver = leading
+    return GrayFailureMonitor(
+        me=config.id,
+        state=lambda: replica.state,
+        leads=lambda: leader.epoch is not None,
+        disks=lambda: leader.disks,
+        group=driver,
+        propose=propose,
+        metrics=metrics,
+        limits=config.limits,
+    )

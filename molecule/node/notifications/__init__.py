@@ -1,0 +1,1 @@
+"""Delivery of notifications through the routes of each environment."""

@@ -1,0 +1,1 @@
+"""The read side of the API: one module per kind of resource."""

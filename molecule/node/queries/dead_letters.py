@@ -1,0 +1,162 @@
+"""Query dead letters, combining their stored rows with their resolution from the state.
+
+The rows contain neither the resolution state nor the key, so these filters are applied row by row,
+up to a limit per page.
+
+Invariant: a page that ends early still returns the cursor of the next page.
+"""
+
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Any, Final
+
+import orjson
+
+from molecule.cluster.rules import dead_letter_resolution
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.dead_letter import DeadLetterRecord
+from molecule.model.encoding import dead_letter_origin as letter_names
+from molecule.model.errors import InvalidInput, NotFound
+from molecule.model.naming.ids import LetterId
+from molecule.node.documents.payload_store import PayloadStore
+from molecule.node.queries import execution_search
+from molecule.storage.rows import DeadLetterQuery, DeadLetterRow
+from molecule.storage.state_store import StateStore
+
+View = Mapping[str, Any]
+
+STATES: Final = ("open", "redriven", "discarded")
+_SCANNED_ROWS_MAX: Final = 1_000
+"""The maximum number of rows scanned for one page."""
+_DEFAULT_LIMIT: Final = 100
+_NAME_LENGTH_MAX: Final = 30
+
+
+class DeadLetterQueries:
+    """Reads dead letters for the API and for redrive and discard actions."""
+
+    def __init__(
+        self,
+        *,
+        state: Callable[[], ClusterState],
+        store: StateStore,
+        payloads: PayloadStore,
+        execution: Callable[[str, Mapping[str, str]], Awaitable[View]],
+        page_size_max: int,
+    ) -> None:
+        self._state = state
+        self._store = store
+        self._payloads = payloads
+        self._execution = execution
+        self._page_size_max = page_size_max
+
+    async def page(self, _name: str, query: Mapping[str, str]) -> View:
+        """Return a page of dead letter summaries, newest first."""
+        limit = execution_search.page_size(
+            query, default=_DEFAULT_LIMIT, maximum=self._page_size_max
+        )
+        wanted, key = query.get("state", ""), query.get("key", "")
+        if wanted and wanted not in STATES:
+            raise InvalidInput(f"state must be one of {', '.join(STATES)}, not {wanted!r}")
+        store_query = _store_query(query)
+        items: list[View] = []
+        key_matches: dict[str, bool] = {}
+        cursor, rows_left = query.get("cursor", ""), _SCANNED_ROWS_MAX
+        while True:
+            # Fetch only as many rows as still fit, so that the store's cursor is also this page's
+            # cursor.
+            page = await self._store.dead_letters(
+                store_query, cursor=cursor, limit=limit - len(items)
+            )
+            for row in page.rows:
+                summary = self._summary(row)
+                is_wanted = wanted in ("", summary["state"])
+                if is_wanted and (not key or await self._has_key(row.execution, key, key_matches)):
+                    items.append(summary)
+            cursor, rows_left = page.cursor, rows_left - limit
+            if not cursor or len(items) == limit or rows_left <= 0:
+                return {"items": items, "next": cursor or None}
+
+    async def row(self, name: str) -> DeadLetterRow:
+        """Return a dead letter's row. Raises `NotFound` if it does not exist or was purged."""
+        index, _, number = name.partition(".")
+        row = None
+        if index.isdecimal() and number.isdecimal() and len(name) <= _NAME_LENGTH_MAX:
+            row = await self._store.dead_letter(int(index), int(number))
+        if row is None:
+            raise NotFound(f"there is no dead letter {name}")
+        return row
+
+    async def get(self, name: str, _query: Mapping[str, str]) -> View:
+        """Return a dead letter with its documents, and any edited ones it was redriven with."""
+        row = await self.row(name)
+        view = {**self._summary(row), "documents": await self.documents(row)}
+        edit = await self._store.payload(
+            dead_letter_resolution.payload_owner(LetterId(name)), dead_letter_resolution.EDIT
+        )
+        if edit is not None:
+            view["edited_documents"] = orjson.loads(await self._payloads.read_row(edit))
+        return view
+
+    async def documents(self, row: DeadLetterRow) -> list[Any]:
+        """Return a dead letter's documents in their JSON form."""
+        has_content = row.inline is not None or row.digest
+        content = await self._payloads.read_row(row) if has_content else b""
+        documents: list[Any] = orjson.loads(content) if content else []
+        return documents
+
+    def _summary(self, row: DeadLetterRow) -> dict[str, Any]:
+        name = f"{row.log_index}.{row.position}"
+        origin = letter_names.decode_origin(row.step)
+        return {
+            "id": name,
+            "process": row.process,
+            "environment": row.environment,
+            "execution": row.execution,
+            "step": origin.failed_at,
+            "stood_at": origin.stood_at,
+            "document": row.document,
+            "error_class": row.error_class,
+            "error_code": row.error_code,
+            "error": row.error,
+            "at_ms": row.at_ms,
+            **_resolution_view(dead_letter_resolution.find_resolved(self._state(), name)),
+        }
+
+    async def _has_key(self, execution: str, key: str, cache: dict[str, bool]) -> bool:
+        """Return whether `key` is the execution's concurrency key or one of its business keys."""
+        if execution not in cache:
+            try:
+                view = await self._execution(execution, {})
+            except NotFound:
+                view = {}
+            keys = (view.get("concurrency_key", ""), *view.get("track", {}).values())
+            cache[execution] = key in keys
+        return cache[execution]
+
+
+def _resolution_view(resolution: DeadLetterRecord | None) -> dict[str, Any]:
+    if resolution is None:
+        return {"state": "open"}
+    return {
+        "state": "redriven" if resolution.execution else "discarded",
+        "redriven_as": resolution.execution,
+        "settled_at_ms": resolution.settled_at_ms,
+        "settled_by": resolution.actor,
+        "reason": resolution.reason,
+    }
+
+
+def _store_query(query: Mapping[str, str]) -> DeadLetterQuery:
+    return DeadLetterQuery(
+        process=query.get("process"),
+        environment=query.get("environment"),
+        execution=query.get("execution"),
+        error_class=query.get("error_class"),
+        error_code=query.get("error_code"),
+        from_ms=execution_search.int_parameter(query, "since", default=0)
+        if "since" in query
+        else None,
+        to_ms=execution_search.int_parameter(query, "until", default=0)
+        if "until" in query
+        else None,
+    )

@@ -1,0 +1,100 @@
+"""Query triggers, bulk actions and the change history (`cluster changes`)."""
+
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Any
+
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.views import override_views
+from molecule.model.errors import InvalidInput, NotFound
+from molecule.node.queries import execution_search
+
+View = Mapping[str, Any]
+Read = Callable[[str, Mapping[str, str]], Awaitable[View]]
+
+
+class OperatorControlQueries:
+    """Reads triggers, bulk actions and the change history.
+
+    Triggers are named `ENVIRONMENT/PROCESS`. `processes` reads the deployments.
+    """
+
+    def __init__(
+        self, *, state: Callable[[], ClusterState], processes: Read, page_size_max: int
+    ) -> None:
+        self._state = state
+        self._processes = processes
+        self._page_size_max = page_size_max
+
+    @property
+    def resources(self) -> Mapping[str, Read]:
+        """The readers that the gateway service can use, by resource name."""
+        return {
+            "triggers": self._triggers,
+            "trigger": self._trigger,
+            "bulks": self._bulks,
+            "bulk": self._bulk,
+            "bulk_items": self._items,
+            "changes": self._changes,
+        }
+
+    async def _triggers(self, _name: str, query: Mapping[str, str]) -> View:
+        page = await self._processes("", query)
+        triggers = [
+            _trigger_view(deployment) for deployment in page["items"] if deployment["has_trigger"]
+        ]
+        return {"items": triggers, "next": None}
+
+    async def _trigger(self, name: str, _query: Mapping[str, str]) -> View:
+        environment, _, process = name.partition("/")
+        for trigger in (await self._triggers("", {"environment": environment}))["items"]:
+            if trigger["process"] == process:
+                return dict(trigger)
+        raise NotFound(f"no process {process} with a trigger is deployed in {environment}")
+
+    async def _bulks(self, _name: str, _query: Mapping[str, str]) -> View:
+        return {"items": override_views.list_bulks(self._state()), "next": None}
+
+    async def _bulk(self, name: str, _query: Mapping[str, str]) -> View:
+        bulk = self._state().controls.bulks.get(name)
+        if bulk is None:
+            raise NotFound(f"bulk action {name} does not exist or is no longer retained")
+        return override_views.bulk_view(bulk)
+
+    async def _items(self, name: str, query: Mapping[str, str]) -> View:
+        await self._bulk(name, {})
+        bulk = self._state().controls.bulks[name]
+        after = (
+            execution_search.int_parameter(query, "cursor", default=0) if query.get("cursor") else 0
+        )
+        limit = execution_search.page_size(query, default=100, maximum=self._page_size_max)
+        page, following = override_views.list_bulk_items(bulk, after=after, limit=limit)
+        return {"items": page, "next": following}
+
+    async def _changes(self, _name: str, query: Mapping[str, str]) -> View:
+        state = self._state()
+        limit = execution_search.page_size(query, default=100, maximum=self._page_size_max)
+        index, _, number = (query.get("cursor") or "0.0").partition(".")
+        if not index.isdecimal() or not number.isdecimal():
+            # Ignoring an invalid cursor would return the first page forever.
+            raise InvalidInput(
+                "cursor must be the `next` value of the previous page", field="cursor"
+            )
+        changes = override_views.list_changes(state, filters=query, limit=limit + 1)
+        page = changes[:limit]
+        return {
+            "items": page,
+            "next": page[-1]["id"] if len(changes) > limit else None,
+            "complete_since_ms": override_views.complete_since_ms(state),
+        }
+
+
+def _trigger_view(deployment: View) -> View:
+    trigger_fields = {
+        name.removeprefix("trigger_"): value
+        for name, value in deployment.items()
+        if name.startswith("trigger_")
+    }
+    identity = {
+        name: deployment[name] for name in ("environment", "process", "version", "listener")
+    }
+    return {**identity, **trigger_fields}

@@ -1,0 +1,40 @@
+"""Query queues and their items."""
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.queue_item import QueueName
+from molecule.cluster.views import queue_views
+from molecule.model.errors import InvalidInput, NotFound
+from molecule.node.queries import execution_search
+
+View = Mapping[str, Any]
+
+
+class QueueQueries:
+    """Reads queues, which are named `ENVIRONMENT/QUEUE`."""
+
+    def __init__(self, *, state: Callable[[], ClusterState], page_size_max: int) -> None:
+        self._state = state
+        self._page_size_max = page_size_max
+
+    async def queues(self, _name: str, query: Mapping[str, str]) -> View:
+        """Return all queues that are not empty."""
+        items = queue_views.list_queues(self._state(), query.get("environment", ""))
+        return {"items": items, "next": None}
+
+    async def items(self, name: str, query: Mapping[str, str]) -> View:
+        """Return a page of items, oldest first. The cursor is the previous page's last item."""
+        environment, _, queue = name.partition("/")
+        item_queue = self._state().item_queues.get(QueueName(environment, queue))
+        if item_queue is None:
+            raise NotFound(f"queue {queue} in environment {environment} is empty or does not exist")
+        cursor = query.get("cursor", "0")
+        if not cursor.isascii() or not cursor.isdigit():
+            raise InvalidInput(
+                "cursor: must be the `next` value of the previous page", field="cursor"
+            )
+        limit = execution_search.page_size(query, default=100, maximum=self._page_size_max)
+        page, after = queue_views.list_items(item_queue, after=int(cursor[:18]), limit=limit)
+        return {"items": page, "next": after}

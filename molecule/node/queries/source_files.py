@@ -1,0 +1,136 @@
+"""Read back the source files of versions and environments, for plans, diffs and exports."""
+
+from collections.abc import Callable, Mapping
+from typing import Any, Final
+
+import orjson
+
+from molecule.cluster.state.cluster_state import ClusterState, Version
+from molecule.definition.resources import environment_export
+from molecule.model.errors import Conflict, InvalidInput, NotFound, Unavailable
+from molecule.model.naming.ids import ProcessName
+from molecule.node.documents.package_cache import ReadPackage
+from molecule.node.submission.submitter import AskWorker
+from molecule.wire.v1 import worker_pb2 as w
+
+JsonObject = Mapping[str, Any]
+
+_LISTED_VERSIONS_MAX: Final = 12
+"""How many recent versions are listed in the error for an unknown version."""
+
+
+class SourceQueries:
+    """Reads stored packages and environment settings, and has a worker describe them."""
+
+    def __init__(
+        self, *, state: Callable[[], ClusterState], read: ReadPackage, ask_worker: AskWorker
+    ) -> None:
+        self._state = state
+        self._read = read
+        self._ask_worker = ask_worker
+
+    async def package(self, version: Version) -> bytes:
+        """Return the package of a stored version."""
+        return await self._read(f"version/{version.process}/{version.id}", "package")
+
+    async def settings(self, environment: str) -> bytes:
+        """Return an environment's current settings, or empty bytes if it does not exist."""
+        if environment not in self._state().environments:
+            return b""
+        return await self._read(f"environment/{environment}", "settings")
+
+    async def describe(self, package: bytes, settings: bytes = b"") -> JsonObject:
+        """Return a package's description, including how it fits `settings` if they are given."""
+        request = w.DescribeVersion(package=package, environment_settings=settings)
+        reply = await self._ask_worker(w.WorkerRequest(describe=request))
+        if reply.code:
+            raise Unavailable(f"no worker could read this version: {reply.message}")
+        description: JsonObject = orjson.loads(reply.description)
+        return description
+
+    async def version(self, name: str, _query: Mapping[str, str]) -> JsonObject:
+        """Return the files, effects and deployments of the version named `PROCESS/VERSION`."""
+        process, _, text = name.partition("/")
+        state = self._state()
+        version = find_version(state, ProcessName(process), text)
+        description = await self.describe(await self.package(version))
+        return {
+            "process": version.process,
+            "version": version.id,
+            "put_at_ms": version.put_at_ms,
+            "actor": version.actor,
+            "active_in": sorted(
+                deployment.environment
+                for deployment in state.deployments.values()
+                if (deployment.process, deployment.version) == (version.process, version.id)
+            ),
+            "effects": description["effects"],
+            "files": description["files"],
+        }
+
+    async def environment(self, name: str, _query: Mapping[str, str]) -> JsonObject:
+        """Export the files of everything that is active in an environment.
+
+        Applying the exported files changes nothing. Raises `Conflict` if active versions contain
+        different contents for the same file, because one folder cannot hold both.
+        """
+        state = self._state()
+        if name not in state.environments:
+            available = ", ".join(sorted(state.environments)) or "none"
+            raise NotFound(f"there is no environment {name}; existing environments: {available}")
+        active = [
+            candidate for key, candidate in sorted(state.deployments.items()) if key[0] == name
+        ]
+        if not active:
+            raise NotFound(f"no process is active in {name}")
+        settings = orjson.loads(await self.settings(name))
+        files: dict[str, str] = {}
+        first_process_by_path: dict[str, str] = {}
+        differing = []
+        for deployment in active:
+            version = state.versions[deployment.process, deployment.version]
+            description = await self.describe(await self.package(version))
+            for path, text in description["files"].items():
+                if files.setdefault(path, text) != text:
+                    differing.append(f"{path} ({first_process_by_path[path]}, {version.process})")
+                first_process_by_path.setdefault(path, version.process)
+            # The latest settings may have been applied from a folder that no longer contains this
+            # process.
+            if deployment.trigger_on != settings["triggers"].get(deployment.process, False):
+                settings["triggers"][deployment.process] = deployment.trigger_on
+        if differing:
+            raise Conflict(
+                f"the active processes in {name} were not applied from the same folder, "
+                f"and have different contents for {', '.join(differing)}"
+            )
+        files = {**settings.get("route_files", {}), **files}
+        files[f"environments/{name}.yaml"] = environment_export.format_environment(settings)
+        return {"environment": name, "files": dict(sorted(files.items()))}
+
+
+def short_version(version: str) -> str:
+    """Return the short form of a version id, which the CLI and the API also accept."""
+    return version[:12]
+
+
+def find_version(state: ClusterState, process: ProcessName, text: str) -> Version:
+    """Return the version whose id starts with `text`.
+
+    Raises `NotFound`, listing the newest versions, if there is none, and `InvalidInput` if there
+    are several.
+    """
+    versions = [version for version in state.versions.values() if version.process == process]
+    if not versions:
+        raise NotFound(f"process {process} has never been applied")
+    matches = [version for version in versions if text and version.id.startswith(text)]
+    if len(matches) > 1:
+        raise InvalidInput(
+            f"{len(matches)} versions of {process} start with {text}: give a longer prefix"
+        )
+    if not matches:
+        newest = sorted(versions, key=lambda version: version.put_at_ms, reverse=True)[
+            :_LISTED_VERSIONS_MAX
+        ]
+        available = ", ".join(short_version(version.id) for version in newest)
+        raise NotFound(f"process {process} has no version {text}; the newest are: {available}")
+    return matches[0]

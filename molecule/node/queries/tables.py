@@ -1,0 +1,52 @@
+"""Query key tables and their rows."""
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.key_table import KeyTable, TableName
+from molecule.cluster.views import table_views
+from molecule.model.errors import NotFound
+from molecule.node.queries import execution_search
+
+View = Mapping[str, Any]
+
+
+class TableQueries:
+    """Reads tables (`ENVIRONMENT/TABLE`) and rows (`ENVIRONMENT/TABLE/KEY`).
+
+    Only the key may contain a slash.
+    """
+
+    def __init__(self, *, state: Callable[[], ClusterState], page_size_max: int) -> None:
+        self._state = state
+        self._page_size_max = page_size_max
+
+    async def tables(self, _name: str, query: Mapping[str, str]) -> View:
+        """Return all tables that have rows."""
+        items = table_views.list_tables(self._state(), query.get("environment", ""))
+        return {"items": items, "next": None}
+
+    async def rows(self, name: str, query: Mapping[str, str]) -> View:
+        """Return a page of rows. The cursor is the last key of the previous page."""
+        key_table = self._table(*name.split("/", 1))
+        limit = execution_search.page_size(query, default=100, maximum=self._page_size_max)
+        items, after = table_views.list_rows(key_table, after=query.get("cursor", ""), limit=limit)
+        return {"items": items, "next": after}
+
+    async def row(self, name: str, _query: Mapping[str, str]) -> View:
+        """Return one row."""
+        environment, table, key = name.split("/", 2)
+        row = self._table(environment, table).rows.get(key)
+        if row is None:
+            raise NotFound(f"table {table} in environment {environment} has no row {key}")
+        return {"environment": environment, "table": table, **table_views.row_view(key, row)}
+
+    def _table(self, environment: str, table: str) -> KeyTable:
+        key_table = self._state().key_tables.get(TableName(environment, table))
+        if key_table is None:
+            raise NotFound(
+                f"environment {environment} has no table {table}; a table is created with its "
+                "first row"
+            )
+        return key_table

@@ -1,0 +1,1 @@
+"""Propose, forward and apply commands, and persist the replicated state."""

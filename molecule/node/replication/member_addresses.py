@@ -1,0 +1,77 @@
+"""Track the addresses of cluster members, from the configuration file and the Raft log.
+
+The configuration file is accurate only for a new cluster. The membership from the log is cached in
+the data directory, so that a process that does not read the log (such as the node death report) can
+find the current members.
+"""
+
+import contextlib
+import json
+from pathlib import Path
+
+from molecule.config import NodeConfig
+from molecule.model.naming.members_file import FILE
+from molecule.raft.model.configuration import Configuration
+from molecule.raft.persistence.disk_files import replace_file
+from molecule.wire.v1 import peer_pb2 as p
+
+
+class MemberAddresses:
+    """The address book of cluster members, updated whenever a Raft configuration takes effect."""
+
+    def __init__(self, config: NodeConfig) -> None:
+        self._me = config.id
+        self._file = Path(config.data) / FILE
+        self._by_node = {peer.id: peer.rpc for peer in config.peers}
+        self._voters = config.voters
+        self._learners: tuple[str, ...] = ()
+        self._written = b""
+        with contextlib.suppress(OSError, ValueError, KeyError, TypeError):
+            cached = json.loads(self._file.read_text(encoding="utf-8"))
+            self._by_node |= {
+                str(node): str(address) for node, address in cached["addresses"].items()
+            }
+            self._voters = tuple(str(voter) for voter in cached["voters"])
+
+    @property
+    def voters(self) -> tuple[str, ...]:
+        """The sorted IDs of the voters known to this process."""
+        return self._voters
+
+    @property
+    def learners(self) -> tuple[str, ...]:
+        """The sorted IDs of the learners, which replicate the log but do not vote."""
+        return self._learners
+
+    def address_of(self, node: str) -> str | None:
+        """Return the internal RPC address of `node`, or None if it is unknown."""
+        return self._by_node.get(node)
+
+    def add_if_unknown(self, node: str, address: str) -> None:
+        """Record the address of `node` unless one is already known. The voters do not change."""
+        self._by_node.setdefault(node, address)
+
+    def to_members_reply(self, *, leader: str | None) -> p.MembersReply:
+        """Return the voters and the leader as a reply for another node."""
+        voters = [
+            p.MembersReply.Voter(node=voter, address=self.address_of(voter) or "")
+            for voter in self._voters
+        ]
+        return p.MembersReply(leader=leader or "", voters=voters)
+
+    def update(self, configuration: Configuration) -> None:
+        """Adopt the members of `configuration` and cache them on disk."""
+        addresses = {node: address for node, address in configuration.addresses.items() if address}
+        if not configuration.voters:
+            return
+        self._by_node |= addresses
+        self._voters = configuration.voter_ids
+        self._learners = configuration.learner_ids
+        encoded = json.dumps({"voters": list(self._voters), "addresses": addresses}).encode()
+        if encoded == self._written:
+            # Worker nodes receive the members every second, and the write blocks the event loop.
+            return
+        # The file is only a cache, so a full disk must not stop a voter here.
+        with contextlib.suppress(OSError):
+            replace_file(self._file, encoded)
+            self._written = encoded

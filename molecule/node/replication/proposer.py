@@ -1,0 +1,184 @@
+"""Batch groups of commands into Raft log entries on the leader (group commit).
+
+While one entry is being committed, arriving groups are collected for the next one. A group is never
+split, so its commands commit together.
+"""
+
+import asyncio
+from collections import deque
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass
+from typing import Final, Protocol
+
+from molecule.cluster.state.outcome import Outcome
+from molecule.config import Limits
+from molecule.model.errors import LimitExceeded, MoleculeError, NoLeader, OutcomeUnknown, Overloaded
+from molecule.wire.v1 import commands_pb2 as c
+
+_ENTRY_OVERHEAD_BYTES: Final = 24
+"""The size of an entry apart from its commands: the timestamp and the Raft header."""
+
+
+Admit = Callable[[Sequence[c.Command]], None]
+
+
+class Clock(Protocol):
+    """The source of the cluster time that this node writes into entries when it leads."""
+
+    def now_ms(self) -> int:
+        """Return the timestamp for a new entry."""
+
+    def set_forward_ms(self) -> int:
+        """Return the total of the clock's forward jumps since this leader's claim."""
+
+
+@dataclass(frozen=True, slots=True)
+class GroupResult:
+    """The result of a committed group: the index of its log entry and one outcome per command."""
+
+    index: int
+    outcomes: tuple[Outcome, ...]
+
+
+@dataclass(slots=True)
+class _QueuedGroup:
+    commands: Sequence[c.Command]
+    size_bytes: int
+    result: asyncio.Future[GroupResult]
+
+
+def _needs_time(command: c.Command) -> bool:
+    return command.WhichOneof("kind") != "claim_leadership"
+
+
+def check_size(commands: Sequence[c.Command], limits: Limits) -> int:
+    """Return a group's size in an entry; raise `LimitExceeded` if no entry can hold it."""
+    if len(commands) > limits.entry_commands_max:
+        raise LimitExceeded(
+            limit="entry_commands_max", allowed=limits.entry_commands_max, asked=len(commands)
+        )
+    size = _ENTRY_OVERHEAD_BYTES + sum(command.ByteSize() + 6 for command in commands)
+    if size > limits.entry_bytes_max:
+        raise LimitExceeded(limit="entry_bytes_max", allowed=limits.entry_bytes_max, asked=size)
+    return size
+
+
+class Proposer:
+    """Batches commands into log entries. On a follower, every proposal raises `NoLeader`."""
+
+    def __init__(
+        self,
+        commit: Callable[[bytes], Awaitable[tuple[int, tuple[Outcome, ...]]]],
+        clock: Clock,
+        has_time: Callable[[], bool],
+        limits: Limits,
+        admit: Admit = lambda _commands: None,
+    ) -> None:
+        """Create a proposer.
+
+        `has_time` returns whether cluster time has started, which happens with the cluster's first
+        leadership claim. `admit` raises for commands that must not enter the log yet.
+        """
+        self._commit = commit
+        self._clock = clock
+        self._has_time = has_time
+        self._limits = limits
+        self._admit = admit
+        self._queue: deque[_QueuedGroup] = deque()
+        self._queued = 0
+        self._wake = asyncio.Event()
+
+    async def propose(self, commands: Sequence[c.Command]) -> GroupResult:
+        """Commit `commands` in one entry, or raise `NoLeader`, `OutcomeUnknown` or `Overloaded`."""
+        return await self._enqueue(commands)
+
+    async def propose_all(self, groups: Sequence[Sequence[c.Command]]) -> list[GroupResult]:
+        """Commit several groups, each atomically, in one or more entries.
+
+        A definite error is raised only if no group was committed. Raises `OutcomeUnknown` if only
+        some were.
+        """
+        for group in groups:
+            check_size(group, self._limits)
+            self._admit(group)
+        self._check_capacity(sum(len(group) for group in groups))
+        results = await asyncio.gather(
+            *[self._enqueue(group) for group in groups], return_exceptions=True
+        )
+        done = [result for result in results if isinstance(result, GroupResult)]
+        failed = [result for result in results if isinstance(result, BaseException)]
+        if not failed:
+            return done
+        if done and isinstance(failed[0], MoleculeError):
+            raise OutcomeUnknown(
+                "only some of the command groups in the batch were committed"
+            ) from failed[0]
+        # If any outcome is unknown, the outcome of the whole batch is unknown.
+        raise min(failed, key=lambda result: isinstance(result, MoleculeError) and result.definite)
+
+    def _check_capacity(self, count: int) -> None:
+        if self._queued + count > self._limits.proposals_queued_max:
+            raise Overloaded(
+                "too many commands are waiting to be written to the log (limit: "
+                "proposals_queued_max)"
+            )
+
+    def _enqueue(self, commands: Sequence[c.Command]) -> asyncio.Future[GroupResult]:
+        size = check_size(commands, self._limits)
+        self._check_capacity(len(commands))
+        self._admit(commands)
+        if not self._has_time() and any(_needs_time(command) for command in commands):
+            # Entries proposed before cluster time starts would be dated 1970.
+            raise NoLeader("the cluster's first leader has not claimed leadership yet")
+        queued = _QueuedGroup(commands, size, asyncio.get_running_loop().create_future())
+        self._queue.append(queued)
+        self._queued += len(commands)
+        self._wake.set()
+        return queued.result
+
+    async def run(self) -> None:
+        """Commit one entry at a time until cancelled, batching groups that arrive meanwhile."""
+        while True:
+            while not self._queue:
+                self._wake.clear()
+                await self._wake.wait()
+            await self._send(self._next_batch())
+
+    def _next_batch(self) -> list[_QueuedGroup]:
+        limits = self._limits
+        # Keep entries small, because applying one blocks the event loop of every voter.
+        batch_max = min(limits.entry_commands_gathered_max, limits.entry_commands_max)
+        batch: list[_QueuedGroup] = []
+        count = size = 0
+        while self._queue:
+            head = self._queue[0]
+            count += len(head.commands)
+            size += head.size_bytes
+            if batch and (count > batch_max or size > limits.entry_bytes_max):
+                break
+            batch.append(self._queue.popleft())
+            self._queued -= len(head.commands)
+        return batch
+
+    async def _send(self, batch: list[_QueuedGroup]) -> None:
+        clock = self._clock
+        entry = c.Entry(at_ms=clock.now_ms(), set_forward_ms=clock.set_forward_ms())
+        for queued in batch:
+            entry.commands.extend(queued.commands)
+        try:
+            index, outcomes = await self._commit(entry.SerializeToString())
+        except MoleculeError as error:
+            for queued in batch:
+                if not queued.result.done():
+                    queued.result.set_exception(error)
+            return
+        except asyncio.CancelledError:
+            for queued in batch:
+                queued.result.cancel()
+            raise
+        start = 0
+        for queued in batch:
+            end = start + len(queued.commands)
+            if not queued.result.done():
+                queued.result.set_result(GroupResult(index, outcomes[start:end]))
+            start = end

@@ -1,0 +1,84 @@
+"""Convert the changes made by a log entry into rows for the state store."""
+
+import orjson
+
+from molecule.cluster.state import changes as cluster
+from molecule.model.encoding import dead_letter_origin
+from molecule.storage import rows as storage
+from molecule.wire.v1 import commands_pb2 as c
+
+
+def entry_batch(changes: cluster.Changes) -> storage.Batch:
+    """Return the timeline, history, payload and dead letter rows that one entry produced."""
+    return storage.Batch(
+        timeline=tuple(_timeline_row(row) for row in changes.timeline),
+        history=tuple(_history_row(row) for row in changes.history),
+        payloads=tuple(_payload_row(row) for row in changes.payloads),
+        dead_letters=tuple(_dead_letter_row(row) for row in changes.dead_letters),
+        letters_gone=tuple(changes.purged_dead_letters),
+    )
+
+
+def snapshot_batch(dirty: cluster.DirtyRows) -> storage.Batch:
+    """Return the changed objects as a batch that completes the snapshot at their log index."""
+    return storage.Batch(
+        mark=storage.Mark(dirty.index, dirty.term, dirty.rolling_hash),
+        rows=tuple(
+            storage.SnapshotRow(table, key.encode(), value) for table, key, value in dirty.rows
+        ),
+    )
+
+
+def _timeline_row(row: cluster.TimelineRow) -> storage.TimelineRow:
+    body = {"node": row.node, "token": row.token, "attempt": row.attempt, "facts": row.facts}
+    return storage.TimelineRow(
+        row.execution, row.index, row.number, row.at_ms, row.kind, orjson.dumps(body)
+    )
+
+
+def _history_row(row: cluster.HistoryRow) -> storage.HistoryRow:
+    return storage.HistoryRow(
+        execution=row.execution,
+        process=row.process,
+        environment=row.environment,
+        state=row.state.value,
+        submitted_at_ms=row.accepted_at_ms,
+        ended_at_ms=row.ended_at_ms,
+        log_index=row.index,
+        track=tuple(sorted(row.view.get("track", {}).items())),
+        body=orjson.dumps(row.view),
+    )
+
+
+def _payload_row(row: cluster.PayloadRow) -> storage.PayloadRow:
+    inline, digest, size = _decode_payload(row.payload)
+    return storage.PayloadRow(row.owner, row.slot, inline, digest, size)
+
+
+def _dead_letter_row(row: cluster.DeadLetterRow) -> storage.DeadLetterRow:
+    inline, digest, size = _decode_payload(row.payload or None)
+    return storage.DeadLetterRow(
+        log_index=row.index,
+        position=row.number,
+        at_ms=row.at_ms,
+        process=row.process,
+        environment=row.environment,
+        execution=row.execution or row.group,
+        document=row.document,
+        step=dead_letter_origin.encode_origin(row.stood_at, row.step),
+        error_class=row.error_class,
+        error_code=row.error_code,
+        error=row.error,
+        inline=inline,
+        digest=digest,
+        size_bytes=size,
+    )
+
+
+def _decode_payload(encoded: bytes | None) -> tuple[bytes | None, str | None, int]:
+    if encoded is None:
+        return None, None, 0
+    payload = c.Payload.FromString(encoded)
+    if payload.WhichOneof("body") == "stored":
+        return None, payload.stored.digest, payload.stored.size_bytes
+    return payload.inline, None, len(payload.inline)

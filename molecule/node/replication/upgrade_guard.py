@@ -1,0 +1,65 @@
+"""Keep commands of a new release out of the log until the upgrade is finalized.
+
+Invariant: a node never finds a command in the log that its software does not know, because it would
+have to stop. A current leader rejects such commands in `check_commands`. An older leader lacks that
+check but rejects unknown commands, so the forwarder sends such groups on their own.
+"""
+
+from collections.abc import Sequence
+from typing import Final
+
+from molecule.cluster.rules import feature_gates
+from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
+from molecule.model.errors import InvalidInput, MoleculeError, NeedsFinalize
+from molecule.wire.v1 import commands_pb2 as c
+from molecule.wire.v1 import worker_pb2 as w
+
+FINALIZE_COMMAND: Final = "molecule upgrade finalize"
+
+
+def check_commands(state: ClusterState, commands: Sequence[c.Command]) -> None:
+    """Raise `NeedsFinalize` for the first command that needs a newer rules version."""
+    if state.rules_version >= RULES_VERSION or not state.epoch:
+        return
+    for command in commands:
+        needed = feature_gates.required_rules(command)
+        if needed <= state.rules_version:
+            continue
+        kind = command.WhichOneof("kind") or ""
+        old = feature_gates.old_nodes(state, rules=needed)
+        if old or kind != "finalize_upgrade":
+            raise needs_finalize_error(kind, old)
+
+
+def check_components(state: ClusterState, versions: Sequence[w.BuiltVersion]) -> None:
+    """Raise `NeedsFinalize` if a process uses a component that needs a newer rules version."""
+    for built in versions:
+        for name in built.components:
+            needed = feature_gates.COMPONENTS.get(name, 0)
+            if needed > state.rules_version:
+                raise needs_finalize_error(
+                    f"{name} in {built.process}", feature_gates.old_nodes(state, rules=needed)
+                )
+
+
+def needs_finalize_error(kind: str, old: Sequence[str]) -> NeedsFinalize:
+    """Return an error that names the feature, the nodes to upgrade and the command to run."""
+    instruction = f"upgrade {', '.join(old)} first, then run" if old else "run"
+    if kind == "finalize_upgrade":
+        message = f"not all nodes run the new version: upgrade {', '.join(old)} first"
+    else:
+        message = f"{kind} is available only after the upgrade is finalized: {instruction} `{FINALIZE_COMMAND}`"
+    return NeedsFinalize(message, command=FINALIZE_COMMAND, kind=kind, old_nodes=list(old))
+
+
+def newest_command_kind(commands: Sequence[c.Command]) -> str:
+    """Return the kind of the first command that the previous release does not know, or ''."""
+    for command in commands:
+        if feature_gates.required_rules(command) >= RULES_VERSION:
+            return command.WhichOneof("kind") or ""
+    return ""
+
+
+def translate_old_leader_error(error: MoleculeError, kind: str, leader: str) -> MoleculeError:
+    """Convert an older leader's rejection of an unknown command to `NeedsFinalize`."""
+    return needs_finalize_error(kind, (leader,)) if kind and type(error) is InvalidInput else error

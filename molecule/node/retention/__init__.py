@@ -1,0 +1,1 @@
+"""Monitor disk space and purge data that is past its retention period."""

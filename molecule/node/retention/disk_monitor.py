@@ -1,0 +1,154 @@
+"""Measure free disk space and reject submissions when any voter is nearly full.
+
+Each node reports its disk in its heartbeat, and the leader replies with the disk pressure level of
+the fullest voter. The higher of that level and the local one applies.
+
+Invariant: only submissions are rejected. Worker commands, operator resolutions, purges and
+membership changes always pass.
+"""
+
+import asyncio
+import contextlib
+from collections.abc import Callable
+
+import structlog
+
+from molecule.model.errors import StorageFull
+from molecule.model.naming.ids import NodeId
+from molecule.model.runtime.disk_usage import DiskPressure, DiskReport
+from molecule.model.settings.storage_settings import Headroom
+from molecule.node.retention.sync_latency import SyncLatency
+from molecule.scheduler import disk_pressure
+from molecule.storage.disk_reserve import DiskReserve
+from molecule.wire.v1 import peer_pb2 as p
+
+_log = structlog.get_logger()
+
+LeaderReport = Callable[[], tuple[int, str]]
+"""Returns the disk pressure level last reported by the leader, and the node that has it."""
+
+
+class DiskMonitor:
+    """Monitors the disk of this node and the disk pressure level reported by the leader."""
+
+    def __init__(
+        self,
+        *,
+        node: str,
+        reserve: DiskReserve,
+        settings: Headroom,
+        leader_report: LeaderReport,
+        on_rejected: Callable[[str, str], None],
+        on_alarm: Callable[[], None],
+        sync_totals: Callable[[], tuple[int, float]] = lambda: (0, 0.0),
+    ) -> None:
+        """Create the monitor.
+
+        `sync_totals` returns the count and total seconds of journal syncs.
+        """
+        self.node = NodeId(node)
+        self._reserve = reserve
+        self._settings = settings
+        self._leader_report = leader_report
+        self._on_rejected = on_rejected
+        self._on_alarm = on_alarm
+        self._is_full = asyncio.Event()
+        self._sync_totals = sync_totals
+        self._sync_latency = SyncLatency()
+        self._last_level = DiskPressure.ROOMY
+        self.disk: DiskReport | None = None
+        """The latest measurement, or None while the disk cannot be measured."""
+        # Measure before the first heartbeat, because the leader treats a missing report as a full
+        # disk.
+        with contextlib.suppress(OSError):
+            self.disk = reserve.measure()
+
+    async def run(self) -> None:
+        """Measure the disk periodically, and immediately after a write finds it full."""
+        while True:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(self._settings.measure_every_ms / 1000):
+                    await self._is_full.wait()
+            release_reserve = self._is_full.is_set()
+            self._is_full.clear()
+            await self.measure(let_go=release_reserve)
+
+    async def measure(self, *, let_go: bool) -> None:
+        """Measure the disk, maintain or partly release the reserve, and alarm on a rising level."""
+        self._sync_latency.add_sample(*self._sync_totals())
+        work = self._reserve.release_step if let_go else self._reserve.adjust
+        try:
+            self.disk = await asyncio.to_thread(work)
+        except OSError as error:
+            self.disk = None
+            _log.error("disk_not_measured", reason=str(error))
+        self._report_level_change()
+
+    def on_full(self) -> None:
+        """Release part of the reserve, because accepted work ran out of disk space."""
+        self._is_full.set()
+
+    def heartbeat_report(self) -> p.Heartbeat.Disk | None:
+        """Return the disk report for the next heartbeat, or None if there is no measurement."""
+        disk = self.disk
+        if disk is None:
+            return None
+        return p.Heartbeat.Disk(
+            total_bytes=disk.total_bytes,
+            available_bytes=disk.available_bytes,
+            reserve_bytes=disk.reserve_bytes,
+            reserve_held_bytes=disk.reserve_held_bytes,
+            sync_us=self._sync_latency.average_us,
+        )
+
+    def admission(self) -> disk_pressure.Admission:
+        """Return the higher of the local disk level and the level reported by the leader."""
+        cluster_level, node = self._leader_report()
+        local_level = DiskPressure.ROOMY
+        if self.disk is not None:
+            local_level = disk_pressure.pressure_level(self.disk, self._settings)
+        if local_level >= cluster_level:
+            return disk_pressure.Admission(local_level, self.node)
+        return disk_pressure.Admission(
+            DiskPressure(min(cluster_level, max(DiskPressure))), NodeId(node)
+        )
+
+    @property
+    def is_disk_low(self) -> bool:
+        """Whether the disk pressure is high enough for early purging."""
+        return self.admission().level >= DiskPressure.PURGE_EARLY
+
+    def check_submission(self, *, brings_documents: bool, door: str) -> None:
+        """Raise `StorageFull` if the disk pressure level forbids this submission."""
+        level, node = self.admission()
+        reject_level = (
+            DiskPressure.NO_DOCUMENTS if brings_documents else DiskPressure.NO_SUBMISSIONS
+        )
+        if level < reject_level:
+            return
+        limit = disk_pressure.SETTING_BY_LEVEL[level]
+        self._on_rejected(limit, door)
+        documents_only = level < DiskPressure.NO_SUBMISSIONS
+        subject = "submissions with documents are" if documents_only else "new submissions are"
+        raise StorageFull(
+            f"the disk of node {node} exceeds {limit} ({getattr(self._settings, limit)} "
+            f"%): {subject} rejected until space is freed; run `molecule retention purge` or "
+            "enlarge the disk",
+            limit=limit,
+            node=node,
+        )
+
+    def _report_level_change(self) -> None:
+        level, node = self.admission()
+        if level > self._last_level:
+            self._on_alarm()
+        if level != self._last_level:
+            # The key is `now` because `level` is reserved for the log level.
+            log = _log.warning if level > self._last_level else _log.info
+            log(
+                "disk_level",
+                now=level.name.lower(),
+                before=self._last_level.name.lower(),
+                node=node,
+            )
+            self._last_level = level

@@ -1,0 +1,123 @@
+"""Serve the retention status and the purges that operators request."""
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+
+from molecule.access import policy
+from molecule.access.policy import Action, Actor
+from molecule.cluster.rules import retention
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.model.errors import InvalidInput
+from molecule.model.naming.ids import NodeId
+from molecule.model.runtime.disk_usage import DiskReport
+from molecule.model.runtime.retention_classes import RetentionClass
+from molecule.model.settings.storage_settings import Retention
+from molecule.node.replication import wire_conversion
+from molecule.node.retention.disk_monitor import DiskMonitor
+from molecule.node.retention.purger import Purger
+from molecule.scheduler.disk_pressure import Admission
+from molecule.storage.state_store import StateStore
+from molecule.wire.v1 import commands_pb2 as c
+
+View = Mapping[str, Any]
+
+
+class RetentionApi:
+    """The retention operations behind the gateway service."""
+
+    def __init__(
+        self,
+        *,
+        state: Callable[[], ClusterState],
+        store: StateStore,
+        purger: Purger,
+        disk_monitor: DiskMonitor,
+        disks: Callable[[], Mapping[NodeId, DiskReport]],
+        settings: Retention,
+    ) -> None:
+        self._state = state
+        self._store = store
+        self._purger = purger
+        self._disk_monitor = disk_monitor
+        self._disks = disks
+        self._settings = settings
+
+    def admission(self) -> Admission:
+        """Return the disk pressure level of the fullest voter, and that voter's ID."""
+        return self._disk_monitor.admission()
+
+    async def status(self) -> View:
+        """Return the limits, cutoff and local size of each class, and the known disk reports."""
+        state = self._state()
+        used = {usage.name: usage for usage in await self._store.usage()}
+        classes = []
+        for name in RetentionClass:
+            usage = used.pop(name.value, None)
+            classes.append(
+                {
+                    "class": name.value,
+                    "kept_ms": self._settings.kept_ms(name),
+                    "bytes_max": self._settings.bytes_max(name),
+                    "horizon_at_ms": retention.cutoff_ms(state, name),
+                    "rows": usage.rows if usage else 0,
+                    "bytes": usage.size_bytes if usage else 0,
+                }
+            )
+        never_purged = [
+            {"class": usage.name, "rows": usage.rows, "bytes": usage.size_bytes}
+            for usage in used.values()
+        ]
+        level, node = self._disk_monitor.admission()
+        # Skip nodes that have left, whose last report is retained for a while.
+        disks = {name: disk for name, disk in self._disks().items() if name in state.nodes}
+        if self._disk_monitor.disk is not None:
+            disks.setdefault(self._disk_monitor.node, self._disk_monitor.disk)
+        return {
+            "level": level.name.lower(),
+            "fullest_node": node,
+            "classes": classes,
+            "never_purged": never_purged,
+            "disks": [_disk_view(name, disk) for name, disk in sorted(disks.items())],
+        }
+
+    async def purge(self, actor: Actor, fields: Mapping[str, Any]) -> View:
+        """Purge executions older than the requested age, or only count them if `plan` is set."""
+        policy.check(actor, Action.PURGE)
+        names = _parse_classes(fields.get("classes", ()))
+        older_ms = fields.get("older_than_ms")
+        state = self._state()
+        planned = []
+        cutoffs: dict[RetentionClass, int] = {}
+        for name in names:
+            kept_ms = self._settings.kept_ms(name) if older_ms is None else int(older_ms)
+            before_ms = max(0, state.time_ms - kept_ms)
+            from_ms = retention.cutoff_ms(state, name)
+            count = await self._store.ended_count(name, from_ms=from_ms, before_ms=before_ms)
+            cutoffs[name] = before_ms
+            planned.append({"class": name.value, "before_at_ms": before_ms, "executions": count})
+        if fields.get("plan"):
+            return {"plan": True, "classes": planned, "documents_of": 0}
+        command = c.PurgeEnded(actor=wire_conversion.actor_to_wire(actor))
+        released = await self._purger.purge(command, cutoffs)
+        return {"plan": False, "classes": planned, "documents_of": released}
+
+
+def _parse_classes(requested: Sequence[str]) -> list[RetentionClass]:
+    valid = [str(name) for name in RetentionClass]
+    unknown = [name for name in requested if name not in valid]
+    if unknown:
+        raise InvalidInput(
+            f"there is no retention class {unknown[0]} (known: {', '.join(valid)})", field="class"
+        )
+    return [RetentionClass(name) for name in requested] or list(RetentionClass)
+
+
+def _disk_view(name: str, disk: DiskReport) -> View:
+    return {
+        "node": name,
+        "total_bytes": disk.total_bytes,
+        "available_bytes": disk.available_bytes,
+        "used_percent": round(disk.used_percent, 1),
+        "reserve_bytes": disk.reserve_bytes,
+        "reserve_held_bytes": disk.reserve_held_bytes,
+    }

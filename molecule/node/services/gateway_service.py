@@ -1,0 +1,281 @@
+"""The gRPC service that the gateway calls for submissions, reads and actions.
+
+The service is thin: it authenticates the caller, calls one handler and translates the result.
+"""
+
+import asyncio
+import contextlib
+from collections.abc import Awaitable, Callable, Iterable, Mapping
+from typing import Any
+
+import orjson
+
+from molecule.access import policy
+from molecule.access.policy import Action
+from molecule.cluster.rules import listener_routes
+from molecule.config import Limits
+from molecule.model.errors import (
+    InMaintenance,
+    MoleculeError,
+    NotFound,
+    OutcomeUnknown,
+    StorageFull,
+)
+from molecule.model.naming.ids import ExecutionId
+from molecule.node.actions.dispatch import ActionDispatcher
+from molecule.node.actions.retries import RetryBuilder
+from molecule.node.clocks.cluster_clock import wall_ms
+from molecule.node.documents.payload_store import PayloadStore
+from molecule.node.monitoring.scrape_cache import ScrapeCache
+from molecule.node.notifications.notifier import Notifier
+from molecule.node.queries.completion_waiter import CompletionWaiter, omit_documents
+from molecule.node.replication.replica import Replica
+from molecule.node.submission import listener_requests
+from molecule.node.submission.authentication import Authenticator
+from molecule.node.submission.submitter import SubmissionResult, Submitter
+from molecule.storage.state_store import StateStore
+from molecule.telemetry.exposition import MetricsFormat
+from molecule.wire.v1 import door_pb2 as d
+from molecule.wire.v1 import door_pb2_grpc
+
+_RESPONSE_MARGIN_MS = 250
+"""The part of a call's deadline that is reserved for sending the response."""
+
+_STALE_REPLICA_ERRORS = (NotFound, InMaintenance, StorageFull)
+"""Errors that a lagging replica may raise wrongly, because it lacks a deployment or a key."""
+
+SubmitVolatile = Callable[[d.SubmitRequest, int], Awaitable[d.SubmitReply | None]]
+"""A callback that runs volatile submissions within a wait in ms, or returns None if durable."""
+
+Metrics = Callable[[MetricsFormat], bytes]
+"""A callback that renders all metrics of this process. It is called in a thread."""
+
+Health = Callable[[], Mapping[str, Any]]
+
+
+class GatewayService(door_pb2_grpc.DoorServicer):
+    """Serves the gateway's requests on the node's unix socket."""
+
+    def __init__(
+        self,
+        *,
+        identifier: Authenticator,
+        submitter: Submitter,
+        actions: ActionDispatcher,
+        replica: Replica,
+        store: StateStore,
+        payloads: PayloadStore,
+        health: Health,
+        metrics: Metrics,
+        until_applied: Callable[[int], Awaitable[None]],
+        limits: Limits,
+        notifier: Notifier | None = None,
+        age_s: Callable[[], float | None] = lambda: 0.0,
+        volatile: SubmitVolatile | None = None,
+    ) -> None:
+        queries = actions.reads
+        self._actions, self._barrier, self._queries = actions, actions.fresh, queries
+        self._identifier, self._age_s = identifier, age_s
+        self._submitter, self._volatile = submitter, volatile
+        self._retries = RetryBuilder(reads=queries, store=store, payloads=payloads)
+        self._completions = CompletionWaiter(
+            replica=replica, reads=queries, store=store, payloads=payloads, limits=limits
+        )
+        self._health, self._scrapes, self._replica = health, ScrapeCache(metrics), replica
+        self._results_bytes_max = limits.document_bytes_max
+        self.notifier, self._until_applied = notifier, until_applied
+
+    async def run(self) -> None:
+        """Run the bulk runner and the notifier, which are active while this node leads."""
+        bulk_runner = self._actions.controls.bulk_runner
+        async with asyncio.TaskGroup() as group:
+            if bulk_runner is not None:
+                group.create_task(bulk_runner.run())
+            if self.notifier is not None:
+                group.create_task(self.notifier.run())
+
+    async def submit(self, request: d.SubmitRequest, left_s: float) -> d.SubmitReply:
+        """Accept the submissions and, if requested, wait for them to finish."""
+        loop = asyncio.get_running_loop()
+        deadline_s = loop.time() + left_s
+        if request.retry_of:
+            policy.check(self._identifier.actor(request.credentials.bearer), Action.SUBMIT)
+            # The original execution may have just finished on another node.
+            await self._barrier.catch_up()
+            keys = self._replica.state.keys
+            is_known = all(item.idempotency_key in keys for item in request.submissions)
+            request = await self._retries.build_request(request, is_known=is_known)
+        volatile_ms = _clamp_wait(request.wait_ms, deadline_s - loop.time())
+        outcome = await self._submit_with_catch_up(request, volatile_ms)
+        if isinstance(outcome, d.SubmitReply):
+            _limit_result_size(outcome.results, self._results_bytes_max)
+            return outcome
+        answers, index = outcome
+        results = [_submit_result(answer) for answer in answers]
+        try:
+            if request.wait_ms:
+                # This replica may not have applied the submissions yet. If it stays behind, the
+                # caller at least learns that they were accepted.
+                left_ms = _clamp_wait(request.wait_ms, deadline_s - loop.time())
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout(left_ms / 1000):
+                        await self._until_applied(index)
+            left_ms = _clamp_wait(request.wait_ms, deadline_s - loop.time())
+            await self._completions.wait(
+                results, left_ms, accepted=True, listens=bool(request.listener)
+            )
+        except MoleculeError as error:
+            # The submissions are accepted, so no later failure is definite.
+            raise OutcomeUnknown(
+                "the submission was accepted, but its result cannot be read right now: "
+                f"{error.message}"
+            ) from error
+        return d.SubmitReply(results=results)
+
+    async def _submit_with_catch_up(
+        self, request: d.SubmitRequest, volatile_ms: int
+    ) -> d.SubmitReply | tuple[list[SubmissionResult], int]:
+        """Submit, and retry after catching up if a lagging replica may have caused a rejection."""
+        try:
+            outcome = await self._try_submit(request, volatile_ms)
+        except _STALE_REPLICA_ERRORS:
+            # Nothing was proposed. A deployment, or a submission with the same key, may have gone
+            # through another node and not be applied here yet.
+            await self._barrier.catch_up()
+            return await self._try_submit(request, volatile_ms)
+        if isinstance(outcome, d.SubmitReply) or not any(
+            isinstance(item.refusal, (InMaintenance, StorageFull)) for item in outcome[0]
+        ):
+            return outcome
+        # Some keys are already known here, so the others may be known after catching up.
+        try:
+            await self._barrier.catch_up()
+        except MoleculeError:
+            return outcome
+        try:
+            return await self._try_submit(request, volatile_ms)
+        except MoleculeError as error:
+            if not error.definite:
+                raise  # The second attempt may have been accepted.
+            return outcome
+
+    async def _try_submit(
+        self, request: d.SubmitRequest, volatile_ms: int
+    ) -> d.SubmitReply | tuple[list[SubmissionResult], int]:
+        """Return the results of volatile submissions, or the accepted ones and their log index."""
+        if self._volatile is not None:
+            ended = await self._volatile(request, volatile_ms)
+            if ended is not None:
+                return ended
+        actor = listener_requests.submitting_actor(self._replica.state, request, self._identifier)
+        return await self._submitter.submit(actor, request, within_s=self._barrier.within_s)
+
+    async def Await(self, request: d.AwaitRequest, context: Any) -> d.AwaitReply:  # noqa: N802
+        """Wait for executions to finish, and return their status when the wait ends."""
+        policy.check(self._identifier.actor(request.credentials.bearer), Action.READ)
+        if any(not self._is_known(execution) for execution in request.executions):
+            # It was either just accepted through another node, or never existed.
+            await self._barrier.catch_up()
+        results = [d.SubmitResult(execution=execution) for execution in request.executions]
+        left_s = context.time_remaining()
+        wait_ms = request.wait_ms if left_s is None else _clamp_wait(request.wait_ms, left_s)
+        await self._completions.wait(results, wait_ms, accepted=False)
+        return d.AwaitReply(results=results)
+
+    async def Read(self, request: d.ReadRequest, _context: Any) -> d.ReadReply:  # noqa: N802
+        """Return a resource as JSON."""
+        match request.resource:
+            case "health":
+                return d.ReadReply(json=orjson.dumps(self._health()))
+            case "metrics":
+                text = await self._scrapes.text(MetricsFormat(request.query["form"] or "text"))
+                return d.ReadReply(json=orjson.dumps({"text": text.decode()}))
+            case "listeners":
+                # Unauthenticated: the gateway needs the listeners to decide how to authenticate a
+                # caller.
+                if request.fresh:
+                    await self._barrier.catch_up()
+                listener_views = listener_routes.gateway_views(self._replica.state)
+                return d.ReadReply(json=orjson.dumps({"items": listener_views}))
+        policy.check(self._identifier.actor(request.credentials.bearer), Action.READ)
+        if request.fresh:
+            await self._barrier.catch_up()
+        # Take the age before the read, so that it is an upper bound.
+        age_ms = 0 if request.fresh else self._age_ms()
+        if request.resource == "retention":
+            view = await self._actions.retention.status()
+            return d.ReadReply(json=orjson.dumps(view), age_ms=age_ms)
+        query = dict(request.query)
+        try:
+            view = await self._queries.read(request.resource, request.id, query)
+        except NotFound:
+            if request.fresh:
+                raise
+            # Another node may have just created it, and callers should see one consistent cluster.
+            await self._barrier.catch_up()
+            age_ms = 0
+            view = await self._queries.read(request.resource, request.id, query)
+        if query.get("key") and not view.get("items", True) and not request.fresh:
+            # Callers search by key to learn whether a submission whose response was lost was
+            # accepted.
+            await self._barrier.catch_up_if_possible()
+            view = await self._queries.read(request.resource, request.id, query)
+        return d.ReadReply(json=orjson.dumps(view), age_ms=age_ms)
+
+    def _age_ms(self) -> int:
+        """Return the replica's maximum age. Without leader contact, use its newest entry's time."""
+        age_s = self._age_s()
+        if age_s is not None:
+            return int(age_s * 1000)
+        return max(0, wall_ms() - self._replica.state.time_ms)
+
+    async def Act(self, request: d.ActRequest, _context: Any) -> d.ReadReply:  # noqa: N802
+        """Carry out an action and return what it changed."""
+        if request.action == "admit":
+            # The gateway's own admission check, made before it processes a caller's request body.
+            await self._admit(request)
+            return d.ReadReply()
+        actor = self._identifier.actor(request.credentials.bearer)
+        return d.ReadReply(json=orjson.dumps(await self._actions.act(actor, request)))
+
+    async def _admit(self, request: d.ActRequest) -> None:
+        try:
+            await self._submitter.authenticate_caller(request)
+        except NotFound:
+            # A deployment made through another node may not be applied here yet.
+            await self._barrier.catch_up()
+            await self._submitter.authenticate_caller(request)
+
+    def _is_known(self, execution: str) -> bool:
+        state = self._replica.state
+        name = ExecutionId(execution)
+        return name in state.executions or name in state.ended
+
+
+def _clamp_wait(wait_ms: int, left_s: float) -> int:
+    """Shorten the wait so that the response still fits within the call's deadline."""
+    return min(wait_ms, max(0, int(left_s * 1000) - _RESPONSE_MARGIN_MS))
+
+
+def _limit_result_size(results: Iterable[d.SubmitResult], bytes_max: int) -> None:
+    for result in results:
+        if len(result.result) > bytes_max:
+            omit_documents(result)
+        bytes_max -= len(result.result)
+
+
+def _submit_result(answer: SubmissionResult) -> d.SubmitResult:
+    if answer.refusal is None:
+        return d.SubmitResult(
+            execution=answer.execution,
+            repeated_key=answer.repeated_key,
+            idempotency_key=answer.idempotency_key,
+        )
+    refused = answer.refusal
+    return d.SubmitResult(
+        refused_code=refused.code,
+        refused_message=refused.message,
+        refused_retryable=refused.retryable,
+        refused_definite=refused.definite,
+        refused_http=refused.http,
+    )

@@ -1,0 +1,403 @@
+"""The gRPC service between nodes, and its client.
+
+The service is thin: it authenticates the peer, calls one handler and translates the result.
+
+Invariant: a node only acts for itself. The node named in a message must be the node in its
+certificate.
+"""
+
+import asyncio
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from molecule.config import Limits
+from molecule.model.errors import (
+    Forbidden,
+    InvalidInput,
+    MoleculeError,
+    NoLeader,
+    OutcomeUnknown,
+    Unavailable,
+)
+from molecule.node.leader.service import LeaderService
+from molecule.node.membership.manager import MembershipManager
+from molecule.node.replication import wire_conversion
+from molecule.node.replication.command_permissions import check_sender, is_operator_command
+from molecule.node.replication.forwarder import Commands
+from molecule.node.replication.member_addresses import MemberAddresses
+from molecule.node.replication.proposer import GroupResult, Proposer
+from molecule.rpc import errors, identity, proposals
+from molecule.rpc.peer_channels import PeerChannels
+from molecule.rpc.proposals import ProposalStreams
+from molecule.wire.v1 import commands_pb2 as c
+from molecule.wire.v1 import peer_pb2 as p
+from molecule.wire.v1 import peer_pb2_grpc
+from molecule.wire.v1 import worker_pb2 as w
+
+OnVolatileReply = Callable[[w.VolatileSaid], None]
+RunVolatile = Callable[[p.VolatileRequest, OnVolatileReply], Awaitable[w.VolatileSaid]]
+"""A callback that runs a volatile execution here, passing early responses to its second
+argument.
+"""
+
+
+@dataclass(frozen=True, slots=True)
+class PeerHandlers:
+    """The handlers for requests from other nodes, mostly from those that have no replica."""
+
+    members: Callable[[], p.MembersReply]
+    package: Callable[[str, str], Awaitable[bytes]]
+    group: Callable[[str, int], Awaitable[w.GroupState]]
+    gate: Callable[[w.GateAsk], Awaitable[p.GateReply]]
+    dispatch: Callable[[w.DispatchAsk], Awaitable[w.WordOutcome]]
+    volatile: RunVolatile
+
+
+class PeerService(peer_pb2_grpc.PeerServicer):
+    """Serves the requests of other nodes."""
+
+    def __init__(
+        self,
+        *,
+        proposer: Proposer,
+        leader: LeaderService,
+        membership: MembershipManager,
+        is_gone: Callable[[str], bool],
+        barrier: Callable[[], Awaitable[int]],
+        answers: PeerHandlers,
+        limits: Limits,
+    ) -> None:
+        self._handlers = answers
+        self._limits = limits
+        self._proposer = proposer
+        self._leader = leader
+        self._membership = membership
+        self._is_gone = is_gone
+        self._barrier = barrier
+
+    def _caller(self) -> str:
+        """Return the calling node. Raises `Forbidden` if it was removed from the cluster."""
+        node = identity.caller().name
+        if self._is_gone(node):
+            raise Forbidden(f"{node} was removed from the cluster; it can rejoin with a join token")
+        return node
+
+    async def Proposals(  # type: ignore[override]  # noqa: N802  # see `Session`
+        self, request_iterator: AsyncIterator[p.ProposeCallBatch], context: Any
+    ) -> None:
+        """Serve the stream of proposals from another node's forwarder."""
+
+        async def write(answers: Sequence[p.ProposeAnswer]) -> None:
+            await context.write(p.ProposeAnswerBatch(answers=answers))
+
+        # Authorize each proposal separately, so that a removed node learns of its removal from the
+        # reply to its registration.
+        peer = identity.caller().name
+        await proposals.serve(request_iterator, write, self.propose, peer=peer, limits=self._limits)
+
+    async def propose(self, request: p.ProposeRequest, _left_s: float = 0.0) -> p.ProposeReply:
+        """Commit command groups from another node's forwarder together in the next entry."""
+        node = identity.caller().name
+        commands = [command for group in request.groups for command in group.commands]
+        for command in commands:
+            check_sender(node, command)
+            if is_operator_command(node, command):
+                self._membership.check_api_sender(node)
+        if not commands or not all(command.HasField("register_node") for command in commands):
+            self._caller()
+        results = await self._proposer.propose_all([list(g.commands) for g in request.groups])
+        return p.ProposeReply(groups=[wire_conversion.result_to_wire(result) for result in results])
+
+    # gRPC also accepts a coroutine that writes to the context.
+    async def Session(  # type: ignore[override]  # noqa: N802
+        self, request_iterator: AsyncIterator[p.FromAgent], context: Any
+    ) -> None:
+        """Serve an agent's session. Only the leader accepts it."""
+
+        async def write(messages: Sequence[p.ToAgent]) -> None:
+            await context.write(p.ToAgentBatch(messages=messages))
+
+        await self._leader.serve(self._caller(), request_iterator, write)
+
+    async def ReportDeath(self, request: c.ReportNodeDeath, _context: Any) -> p.ReportDeathReply:  # noqa: N802
+        """Commit a supervisor's report that an incarnation of its own node has died.
+
+        Raises `NoLeader` on any node but the leader. The report is not forwarded, because the
+        leader must verify from the certificate that the node reports on itself.
+        """
+        if request.node != identity.caller().name:
+            raise Forbidden(
+                f"{identity.caller().name} cannot report the death of another node, {request.node}"
+            )
+        command = c.Command(version=1, report_node_death=request)
+        result = await self._proposer.propose([command])
+        return p.ReportDeathReply(
+            applied=wire_conversion.outcome_to_wire(result.outcomes[0]).applied
+        )
+
+    async def Members(  # noqa: N802
+        self, _request: p.MembersRequest, _context: Any
+    ) -> p.MembersReply:
+        """Return the leader and the voters, as known to this node."""
+        self._caller()
+        return self._handlers.members()
+
+    async def Package(self, request: p.PackageRequest, _context: Any) -> p.PackageReply:  # noqa: N802
+        """Return a version's package or an environment's settings."""
+        self._caller()
+        return p.PackageReply(content=await self._handlers.package(request.owner, request.slot))
+
+    async def Group(self, request: p.GroupRequest, _context: Any) -> p.GroupReply:  # noqa: N802
+        """Return a trigger group's progress, including everything committed before the call."""
+        self._caller()
+        return p.GroupReply(group=await self._handlers.group(request.group, request.token))
+
+    async def Gate(self, request: w.GateAsk, _context: Any) -> p.GateReply:  # noqa: N802
+        """Return whether a connection gate admits a call from an execution on the calling node."""
+        self._caller()
+        return await self._handlers.gate(request)
+
+    async def Dispatch(self, request: w.DispatchAsk, _context: Any) -> w.WordOutcome:  # noqa: N802
+        """Start an execution on behalf of one that runs on the calling node."""
+        self._caller()
+        return await self._handlers.dispatch(request)
+
+    async def Triggers(  # noqa: N802
+        self, _request: p.TriggersRequest, _context: Any
+    ) -> p.TriggersReply:
+        """Return the health of the triggers, as their nodes reported it to this leader."""
+        self._caller()
+        return self._leader.triggers()
+
+    async def Tests(self, request: w.TestConnection, _context: Any) -> p.TestReply:  # noqa: N802
+        """Test a connection from every node that is in contact with this leader."""
+        self._membership.check_api_sender(self._caller())
+        return await self._leader.test_connection(request)
+
+    async def Join(self, request: p.JoinRequest, _context: Any) -> p.ChangeReply:  # noqa: N802
+        """Add the calling node as a learner, so that it receives the log."""
+        node = self._caller()
+        index = await self._membership.admit(node, birth=request.birth, address=request.address)
+        return p.ChangeReply(index=index)
+
+    async def Change(self, request: p.ChangeRequest, _context: Any) -> p.ChangeReply:  # noqa: N802
+        """Carry out a membership change that an operator requested on the calling node."""
+        node = self._caller()
+        if request.remove != node:
+            self._membership.check_api_sender(node)
+        return p.ChangeReply(index=await change_members(self._membership, request))
+
+    async def Volatile(  # type: ignore[override]  # noqa: N802  # see `Session`
+        self, request: p.VolatileRequest, context: Any
+    ) -> None:
+        """Run a volatile execution for the calling node, and stream its responses."""
+        self._caller()
+        replies: asyncio.Queue[w.VolatileSaid | MoleculeError | None] = asyncio.Queue()
+
+        async def run() -> None:
+            try:
+                replies.put_nowait(await self._handlers.volatile(request, replies.put_nowait))
+            except MoleculeError as error:
+                replies.put_nowait(error)
+            replies.put_nowait(None)
+
+        refused: MoleculeError | None = None
+        async with asyncio.TaskGroup() as group:
+            group.create_task(run())
+            while (reply := await replies.get()) is not None:
+                if isinstance(reply, MoleculeError):
+                    refused = reply
+                else:
+                    await context.write(reply)
+        if refused is not None:
+            raise refused
+
+    async def ReadIndex(self, _request: p.ReadIndexRequest, _context: Any) -> p.ReadIndexReply:  # noqa: N802
+        """Return a log index that includes everything committed before the call."""
+        return p.ReadIndexReply(index=await self._barrier())
+
+
+async def change_members(membership: MembershipManager, request: p.ChangeRequest) -> int:
+    """Carry out a membership change on the leader, and return the configuration's log index."""
+    match request.WhichOneof("kind"):
+        case "remove":
+            return await membership.remove(request.remove)
+        case "transfer":
+            return membership.transfer(request.transfer)
+        case _:
+            raise InvalidInput(
+                "this version does not support the requested kind of membership change"
+            )
+
+
+class PeerClients:
+    """The client for calls to other nodes, which are addressed by node id."""
+
+    def __init__(self, addresses: MemberAddresses, channels: PeerChannels, limits: Limits) -> None:
+        self._addresses = addresses
+        self._channels = channels
+        self._limits = limits
+        self._proposals = ProposalStreams(self._stub, limits)
+
+    def _stub(self, node: str) -> Any:
+        address = self._addresses.address_of(node)
+        if address is None:
+            raise NoLeader(f"the address of node {node} is unknown")
+        return peer_pb2_grpc.PeerStub(self._channels.channel_to(node, address))
+
+    async def run(self) -> None:
+        """Run the proposal streams until cancelled."""
+        await self._proposals.run()
+
+    async def propose(self, node: str, groups: Sequence[Commands]) -> list[GroupResult]:
+        """Commit command groups through the leader `node`."""
+        request = p.ProposeRequest(groups=[p.CommandGroup(commands=group) for group in groups])
+        reply = await self._proposals.propose(node, request)
+        return [wire_conversion.result_from_wire(group) for group in reply.groups]
+
+    async def members(self, node: str) -> p.MembersReply:
+        """Return the leader and the voters, as known to `node`."""
+        within_s = self._limits.read_index_ms_max / 1000
+        with errors.translate_errors():
+            reply: p.MembersReply = await self._stub(node).Members(
+                p.MembersRequest(), timeout=within_s
+            )
+        return reply
+
+    async def package(self, node: str, owner: str, slot: str) -> bytes:
+        """Fetch a package or settings from a voter's store."""
+        request = p.PackageRequest(owner=owner, slot=slot)
+        within_s = self._limits.document_get_ms_max / 1000
+        with errors.translate_errors():
+            reply = await self._stub(node).Package(request, timeout=within_s)
+        return bytes(reply.content)
+
+    async def package_of_any(self, voters: Iterable[str], owner: str, slot: str) -> bytes:
+        """Fetch a package or settings from the first voter that has it, or raise the last error."""
+        refused: MoleculeError = NoLeader("no other voter is known")
+        for voter in voters:
+            try:
+                return await self.package(voter, owner, slot)
+            except MoleculeError as error:
+                refused = error
+        raise refused
+
+    async def group(self, node: str, name: str, token: int) -> w.GroupState:
+        """Return a trigger group's committed progress from the voter `node`."""
+        within_s = self._limits.read_index_ms_max / 1000
+        with errors.translate_errors():
+            request = p.GroupRequest(group=name, token=token)
+            reply = await self._stub(node).Group(request, timeout=within_s)
+        group_state: w.GroupState = reply.group
+        return group_state
+
+    async def gate(self, node: str, request: w.GateAsk) -> p.GateReply:
+        """Ask the voter `node` whether a connection gate admits a call now."""
+        within_s = self._limits.gate_wait_ms_max / 1000
+        with errors.translate_errors():
+            reply: p.GateReply = await self._stub(node).Gate(request, timeout=within_s)
+        return reply
+
+    async def dispatch(self, node: str, request: w.DispatchAsk) -> w.WordOutcome:
+        """Start an execution through the voter `node`, on behalf of one that runs here."""
+        within_s = self._limits.worker_word_ms_max / 1000
+        with errors.translate_errors():
+            reply: w.WordOutcome = await self._stub(node).Dispatch(request, timeout=within_s)
+        return reply
+
+    async def test_connection(self, node: str, order: w.TestConnection) -> p.TestReply:
+        """Ask the leader `node` to test a connection from every node."""
+        with errors.translate_errors():
+            within_s = self._limits.door_wait_for_leader_ms / 1000
+            reply: p.TestReply = await self._stub(node).Tests(order, timeout=within_s)
+        return reply
+
+    async def triggers(self, node: str) -> p.TriggersReply:
+        """Return the health of the triggers from the leader `node`."""
+        within_s = self._limits.read_index_ms_max / 1000
+        with errors.translate_errors():
+            reply: p.TriggersReply = await self._stub(node).Triggers(
+                p.TriggersRequest(), timeout=within_s
+            )
+        return reply
+
+    async def volatile(
+        self, node: str, request: p.VolatileRequest, on_reply: OnVolatileReply, *, within_s: float
+    ) -> w.VolatileSaid:
+        """Run a volatile execution on `node`. A definite error means that it did not start."""
+        last: w.VolatileSaid | None = None
+        with errors.translate_errors():
+            async for reply in self._stub(node).Volatile(request, timeout=within_s):
+                if reply.HasField("answer"):
+                    on_reply(reply)
+                else:
+                    last = reply
+        if last is None:
+            raise OutcomeUnknown(
+                f"node {node} closed the call without reporting the execution's result"
+            )
+        return last
+
+    async def join(self, node: str, *, birth: str, address: str) -> int:
+        """Ask the leader `node` to add this joining node as a learner."""
+        request = p.JoinRequest(birth=birth, address=address)
+        within_s = self._limits.change_members_ms_max / 1000
+        with errors.translate_errors():
+            reply = await self._stub(node).Join(request, timeout=within_s)
+        return int(reply.index)
+
+    async def change(self, node: str, request: p.ChangeRequest) -> int:
+        """Ask the leader `node` for a membership change."""
+        within_s = self._limits.change_members_ms_max / 1000
+        with errors.translate_errors():
+            reply = await self._stub(node).Change(request, timeout=within_s)
+        return int(reply.index)
+
+    async def read_index(self, node: str) -> int:
+        """Return the leader's commit index, confirmed by a majority."""
+        # A quorum round trip takes milliseconds. If it takes longer, `node` is not an effective
+        # leader.
+        within_s = self._limits.read_index_ms_max / 1000
+        with errors.translate_errors():
+            reply = await self._stub(node).ReadIndex(p.ReadIndexRequest(), timeout=within_s)
+        return int(reply.index)
+
+    def session(self, node: str) -> "RemoteSession":
+        """Return a session with the leader `node`, which opens with its first message."""
+        return RemoteSession(self._stub(node).Session())
+
+
+class RemoteSession:
+    """The agent's end of a session with a remote leader."""
+
+    def __init__(self, call: Any) -> None:
+        self._call = call
+        self._write_lock = asyncio.Lock()
+        """Serializes writes, because concurrent writes break a gRPC stream."""
+
+    async def send(self, message: p.FromAgent) -> None:
+        """Send a message. Raises a `MoleculeError` if the session is broken."""
+        with errors.translate_errors():
+            try:
+                async with self._write_lock:
+                    await self._call.write(message)
+            except asyncio.InvalidStateError as ended:
+                # The stream closed between two heartbeats. Only a read reveals why.
+                raise Unavailable("the session has ended") from ended
+
+    async def incoming(self) -> AsyncIterator[p.ToAgent]:
+        """Yield the leader's messages until the session breaks."""
+        with errors.translate_errors():
+            async for batch in self._call:
+                for message in batch.messages:
+                    yield message
+        raise Unavailable("the leader ended the session")
+
+    async def run(self) -> None:
+        """Wait forever: gRPC drives the stream itself, and `incoming` reports its end."""
+        await asyncio.Event().wait()
+
+    def close(self) -> None:
+        """Close the stream."""
+        self._call.cancel()

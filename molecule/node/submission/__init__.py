@@ -1,0 +1,1 @@
+"""Authenticate, validate and commit submissions of new executions."""

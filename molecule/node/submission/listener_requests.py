@@ -1,0 +1,146 @@
+"""Resolve the listener, the caller and the idempotency key of a request to an HTTP listener.
+
+The gateway only matches the path against a cached route table.
+
+Invariant: the rules of the version that is active on this node apply, so a gateway with a stale
+table cannot admit a caller under old rules.
+"""
+
+import hashlib
+from collections.abc import Awaitable, Callable
+from typing import Final
+
+import orjson
+import structlog
+
+from molecule.access.policy import Actor, ActorKind
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.listener import Listener
+from molecule.component.listener_protocols import CHECKED_AUTHS
+from molecule.model.errors import (
+    InMaintenance,
+    MoleculeError,
+    NotFound,
+    Unauthenticated,
+    Unavailable,
+)
+from molecule.model.naming.idempotency_keys import created_at_ms
+from molecule.model.naming.ids import ProcessName
+from molecule.node.submission.authentication import Authenticator
+from molecule.wire.v1 import door_pb2 as d
+from molecule.wire.v1 import worker_pb2 as w
+
+_log = structlog.get_logger()
+
+_KEY_LENGTH_MAX: Final = 200
+
+
+def find_listener(state: ClusterState, request: d.SubmitRequest) -> Listener | None:
+    """Return the listener that received `request`, or None for a direct submission.
+
+    Raises `NotFound` if the listener no longer exists.
+    """
+    if not request.listener:
+        return None
+    deployment = state.deployments.get((request.environment, ProcessName(request.process)))
+    listener = None
+    if deployment is not None and deployment.trigger_on:
+        listener = state.versions[deployment.process, deployment.version].listener
+    if listener is None or f"{listener.method} {listener.path}" != request.listener:
+        raise NotFound("there is no listener for this method and path", listener=request.listener)
+    return listener
+
+
+def derives_keys(state: ClusterState, request: d.SubmitRequest) -> bool:
+    """Return whether a worker may derive the idempotency keys, which are unknown until then."""
+    listener = find_listener(state, request)
+    return listener is not None and listener.checked
+
+
+def paused_error(state: ClusterState, request: d.SubmitRequest) -> InMaintenance | None:
+    """Return the error for new requests to a paused listener, or None if it is not paused.
+
+    Requests that were accepted before the pause still get their original response.
+    """
+    name = (request.environment, ProcessName(request.process))
+    paused = state.controls.triggers.get(name) if request.listener else None
+    if paused is None:
+        return None
+    because = f": {paused.reason}" if paused.reason else ""
+    return InMaintenance(f"the trigger of {request.process} is paused{because}")
+
+
+def submitting_actor(
+    state: ClusterState, request: d.SubmitRequest, authenticator: Authenticator
+) -> Actor:
+    """Return the submitting actor. For a listener without token auth, that is the trigger."""
+    listener = find_listener(state, request)
+    if listener is None or listener.auth == "token":
+        return authenticator.actor(request.credentials.bearer)
+    if listener.auth not in ("none", request.admitted):
+        # The gateway applied the rules of an earlier version and must refresh its routes.
+        raise NotFound(
+            "the listener was changed while the request was being handled",
+            listener=request.listener,
+        )
+    return Actor(ActorKind.TRIGGER, f"{request.environment}/{request.process}")
+
+
+async def authenticate_caller(
+    state: ClusterState,
+    request: d.ActRequest,
+    ask_worker: Callable[[w.WorkerRequest], Awaitable[w.WorkerReply]],
+) -> None:
+    """Verify the caller's credentials against the listener of the active version.
+
+    A worker does the check, because only workers read secrets. Raises `Unauthenticated`, or
+    `NotFound` if the listener no longer exists or no longer uses a key.
+    """
+    fields = orjson.loads(request.json)
+    environment, process = fields["environment"], request.id
+    lookup = d.SubmitRequest(environment=environment, process=process, listener=fields["listener"])
+    listener = find_listener(state, lookup)
+    if listener is None or listener.auth not in CHECKED_AUTHS:
+        raise NotFound(
+            "the listener was changed while the request was being handled", listener=lookup.listener
+        )
+    evaluation = w.EvaluateDoor(
+        version=state.deployments[environment, ProcessName(process)].version,
+        process=process,
+        environment=environment,
+        came=w.CameRequest(headers=fields["headers"], body=request.files["body"]),
+    )
+    reply = await ask_worker(w.WorkerRequest(door=evaluation))
+    if reply.code == Unauthenticated.code:
+        raise Unauthenticated(reply.message, auth=listener.auth)
+    if reply.code in (NotFound.code, Unavailable.code):
+        raise Unavailable("this node cannot load the process at the moment")
+    if reply.code:
+        # Log the details for operators, because the caller cannot fix this.
+        _log.error(
+            "listener_without_key", environment=environment, process=process, error=reply.message
+        )
+        raise MoleculeError(
+            "the listener cannot authenticate callers because its key cannot be read"
+        )
+
+
+def effective_key(request: d.SubmitRequest, actor: Actor, key: str) -> str:
+    """Return the effective idempotency key of a submission.
+
+    The key of a caller without an API token is scoped to the listener. Otherwise any caller could
+    use up the key of a scheduled run or of another caller's request in advance.
+    """
+    lacks_token = bool(request.listener) and actor.kind is ActorKind.TRIGGER
+    # Generated keys contain a timestamp and are too random to guess.
+    if not lacks_token or created_at_ms(key) is not None:
+        return key
+    return scoped_key(request.environment, request.process, key)
+
+
+def scoped_key(environment: str, process: str, value: str) -> str:
+    """Return an idempotency key that is scoped to one process, as `dedup` requires."""
+    key = f"{environment}/{process}/{value}"
+    if len(key) <= _KEY_LENGTH_MAX and key.isascii() and key.isprintable() and " " not in key:
+        return key
+    return f"{environment}/{process}/sha256:{hashlib.sha256(value.encode()).hexdigest()}"

@@ -1,0 +1,404 @@
+"""Validate submissions and commit them to the log as new executions.
+
+Each submission is checked and given its keys, and many are proposed in one entry. A caller receives
+an execution ID only after the entry has committed. If the outcome is unknown, the caller gets an
+error and can retry with the same idempotency key.
+"""
+
+import asyncio
+import hashlib
+import secrets
+from collections import Counter
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass, replace
+
+from molecule.access import policy
+from molecule.access.policy import Action, Actor
+from molecule.cluster.rules import maintenance_mode
+from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
+from molecule.cluster.state.outcome import Applied, Outcome
+from molecule.config import Limits
+from molecule.model.errors import (
+    Conflict,
+    InvalidInput,
+    LimitExceeded,
+    MoleculeError,
+    NotFound,
+    Overloaded,
+    StorageFull,
+    Unavailable,
+)
+from molecule.model.naming import execution_ids
+from molecule.model.naming.ids import NodeId, ProcessName, VersionId
+from molecule.node.clocks.cluster_clock import wall_ms
+from molecule.node.documents.payload_store import PayloadStore
+from molecule.node.replication import rejections, wire_conversion
+from molecule.node.replication.forwarder import Forwarder
+from molecule.node.submission import listener_requests
+from molecule.scheduler import placement_hint
+from molecule.wire.v1 import commands_pb2 as c
+from molecule.wire.v1 import door_pb2 as d
+from molecule.wire.v1 import worker_pb2 as w
+
+AskWorker = Callable[[w.WorkerRequest], Awaitable[w.WorkerReply]]
+
+_YIELD_EVERY = 100
+"""The number of submissions converted to commands before yielding to the event loop."""
+
+
+@dataclass(frozen=True, slots=True)
+class SubmissionResult:
+    """The result of one submission: an execution ID or an error."""
+
+    execution: str = ""
+    repeated_key: bool = False
+    idempotency_key: str = ""
+    """The idempotency key that the process derived, if it replaced the caller's key."""
+    refusal: MoleculeError | None = None
+
+
+def new_execution_id(now_ms: int) -> str:
+    """Return a new execution ID that sorts by submission time and has 50 random bits."""
+    return execution_ids.make_id(now_ms, secrets.randbits(execution_ids.UNIQUE_BITS))
+
+
+def find_deployment(state: ClusterState, process: ProcessName, environment: str) -> Deployment:
+    """Return the deployment of `process`. `environment` may be empty if there is only one."""
+    if not environment:
+        environments = [name for name, process_name in state.deployments if process_name == process]
+        if len(environments) > 1:
+            raise Conflict(
+                f"process {process} is deployed in {', '.join(sorted(environments))}: specify "
+                "the environment"
+            )
+        environment = environments[0] if environments else ""
+    deployment = state.deployments.get((environment, process))
+    if deployment is None:
+        where = f" in environment {environment}" if environment else ""
+        raise NotFound(
+            f"process {process} is not deployed{where}: apply it first (a process with "
+            "trigger `called` is part of the processes that call it; submit one of those)"
+        )
+    return deployment
+
+
+def body_digest(environment: str, process: str, content: bytes) -> str:
+    """Return the digest of a submission. Reusing a key with another digest is a conflict.
+
+    The digest excludes the process version, so a retry after a deployment is the same submission.
+    """
+    head = f"{environment}\0{process}\0\0".encode()
+    return hashlib.sha256(head + content).hexdigest()
+
+
+class Submitter:
+    """Admits submissions from the gateway service and the other entry points of this node."""
+
+    def __init__(
+        self,
+        *,
+        node: str,
+        state: Callable[[], ClusterState],
+        forwarder: Forwarder,
+        payloads: PayloadStore,
+        ask_worker: AskWorker,
+        limits: Limits,
+        check_disk: Callable[..., None] = lambda **_: None,
+    ) -> None:
+        self._check_disk = check_disk
+        self._node = NodeId(node)
+        self._state = state
+        self._forwarder = forwarder
+        self._payloads = payloads
+        self._ask_worker = ask_worker
+        self._limits = limits
+
+    async def submit(
+        self, actor: Actor, request: d.SubmitRequest, *, within_s: float
+    ) -> tuple[list[SubmissionResult], int]:
+        """Accept or reject each submission, and return the results in order with a log index.
+
+        The accepted executions are visible from that index on. An error that applies to all
+        submissions is raised.
+        """
+        policy.check(actor, Action.SUBMIT)
+        self.check_sizes(request.submissions)
+        blocking_error = self._admission_error(actor, request)
+        deployment, version = self.find_deployment(request)
+        stamps = await self._evaluate_keys(request, deployment, version)
+        commands: list[c.Command | None] = []
+        reserved: Counter[NodeId] = Counter()
+        answers: list[SubmissionResult] = []
+        derived_keys: dict[int, str] = {}
+        for position, (submission, stamp) in enumerate(
+            zip(request.submissions, stamps, strict=True)
+        ):
+            if stamp.idempotency_key:
+                derived_keys[position] = listener_requests.scoped_key(
+                    deployment.environment, version.process, stamp.idempotency_key
+                )
+            key = derived_keys.get(position) or listener_requests.effective_key(
+                request, actor, submission.idempotency_key
+            )
+            # A known key keeps its original result, even if the current version would reject the
+            # input.
+            error = InvalidInput(stamp.message) if stamp.code else blocking_error
+            if error is not None and key not in self._state().keys:
+                commands.append(None)
+                answers.append(SubmissionResult(refusal=error))
+                continue
+            submit_command = await self._build_command(
+                actor, submission, stamp, deployment, version, is_repeat=error is not None
+            )
+            submit_command.trace, submit_command.idempotency_key = request.credentials.trace, key
+            chosen = placement_hint.choose(
+                self._state(), submit_command, reserved=reserved, near=self._node
+            )
+            if chosen is not None:
+                submit_command.hint.CopyFrom(chosen)
+                reserved[NodeId(chosen.node)] += 1
+            commands.append(c.Command(version=1, submit_execution=submit_command))
+            answers.append(SubmissionResult())
+            if position % _YIELD_EVERY == _YIELD_EVERY - 1:
+                await asyncio.sleep(0)
+        proposed = [command for command in commands if command is not None]
+        if not proposed:
+            if blocking_error is not None and all(
+                answer.refusal is blocking_error for answer in answers
+            ):
+                raise blocking_error
+            return answers, 0
+        index, results = await self._commit_in_batches(proposed, within_s=within_s)
+        remaining = iter(results)
+        for position, command in enumerate(commands):
+            if command is not None:
+                derived_key = derived_keys.get(position, "")
+                result = next(remaining)
+                answers[position] = (
+                    replace(result, idempotency_key=derived_key) if derived_key else result
+                )
+        return answers, index
+
+    async def authenticate_caller(self, request: d.ActRequest) -> None:
+        """Verify the credentials of a caller of a listener that has its own key."""
+        await listener_requests.authenticate_caller(self._state(), request, self._ask_worker)
+
+    async def prepare_command(self, actor: Actor, request: d.SubmitRequest) -> c.SubmitExecution:
+        """Validate a request with a single submission and return its command, uncommitted."""
+        policy.check(actor, Action.SUBMIT)
+        self.check_sizes(request.submissions)
+        if request.submissions[0].idempotency_key not in self._state().keys:
+            self._check_disk_space(actor, request.submissions)
+        deployment, version = self.find_deployment(request)
+        (stamp,) = await self._evaluate_keys(request, deployment, version)
+        if stamp.code:
+            raise InvalidInput(stamp.message)
+        return await self._build_command(actor, request.submissions[0], stamp, deployment, version)
+
+    async def commit(self, submission: c.SubmitExecution, *, within_s: float) -> SubmissionResult:
+        """Commit a submission built from stored data, to which the size limits do not apply."""
+        has_documents = submission.input.WhichOneof("body") == "stored"
+        self._check_disk(brings_documents=has_documents, door=submission.actor.kind)
+        command = c.Command(version=1, submit_execution=submission)
+        _, (result,) = await self._commit_in_batches([command], within_s=within_s)
+        return result
+
+    async def _commit_in_batches(
+        self, commands: Sequence[c.Command], *, within_s: float
+    ) -> tuple[int, list[SubmissionResult]]:
+        """Commit the commands in order, in entries small enough to apply quickly.
+
+        Raises if the first entry fails. If a later entry fails, its submissions and all remaining
+        ones get that error. No further entry is proposed after an `Overloaded` rejection, because
+        its submissions could overtake the rejected one within their concurrency key.
+        """
+        loop = asyncio.get_running_loop()
+        end_s = loop.time() + within_s
+        index = 0
+        results: list[SubmissionResult] = []
+        size = self._limits.entry_commands_gathered_max
+        for start in range(0, len(commands), size):
+            part = commands[start : start + size]
+            try:
+                result = await self._forwarder.propose_with_retry(
+                    part, within_s=end_s - loop.time()
+                )
+            except MoleculeError as error:
+                if not results:
+                    raise
+                results.extend(SubmissionResult(refusal=error) for _ in commands[start:])
+                break
+            index = result.index
+            results.extend(
+                submission_result(command.submit_execution, outcome)
+                for command, outcome in zip(part, result.outcomes, strict=True)
+            )
+            full = next(
+                (item.refusal for item in results if isinstance(item.refusal, Overloaded)), None
+            )
+            if full is not None:
+                results.extend(SubmissionResult(refusal=full) for _ in commands[start + size :])
+                break
+        return index, results
+
+    def check_sizes(self, submissions: Sequence[d.Submission]) -> None:
+        """Raise if the batch is empty, lacks an idempotency key or exceeds a size limit."""
+        limits = self._limits
+        if not submissions:
+            raise InvalidInput("there is nothing to submit")
+        if len(submissions) > limits.submissions_per_batch_max:
+            raise LimitExceeded(
+                limit="submissions_per_batch_max",
+                allowed=limits.submissions_per_batch_max,
+                asked=len(submissions),
+            )
+        for submission in submissions:
+            key = submission.idempotency_key
+            if not key:
+                raise InvalidInput("a submission needs an idempotency key")
+            if len(key) > limits.idempotency_key_length_max:
+                raise LimitExceeded(
+                    limit="idempotency_key_length_max",
+                    allowed=limits.idempotency_key_length_max,
+                    asked=len(key),
+                )
+            if (
+                len(submission.input) > limits.submission_body_bytes_max
+                and not submission.begins_at
+            ):
+                raise LimitExceeded(
+                    limit="submission_body_bytes_max",
+                    allowed=limits.submission_body_bytes_max,
+                    asked=len(submission.input),
+                )
+
+    def _admission_error(self, actor: Actor, request: d.SubmitRequest) -> MoleculeError | None:
+        """Return the error that currently blocks new submissions, or None.
+
+        The error is raised instead if no submission in the request can be a repeat. A known key
+        must always get its original result; otherwise a caller that lost the response would wrongly
+        conclude that nothing was accepted.
+        """
+        state = self._state()
+        closed = maintenance_mode.rejection(state)
+        blocking_error = (
+            rejections.rejection_error(closed)
+            if closed
+            else listener_requests.paused_error(state, request)
+        )
+        if blocking_error is None:
+            try:
+                self._check_disk_space(actor, request.submissions)
+            except StorageFull as full:
+                blocking_error = full
+        if blocking_error is None or listener_requests.derives_keys(state, request):
+            return blocking_error
+        for submission in request.submissions:
+            if (
+                listener_requests.effective_key(request, actor, submission.idempotency_key)
+                in state.keys
+            ):
+                return blocking_error
+        raise blocking_error
+
+    def _check_disk_space(self, actor: Actor, submissions: Sequence[d.Submission]) -> None:
+        """Reject the batch if disk space is too low for its largest submission."""
+        inline_max = self._limits.payload_inline_bytes_max
+        has_documents = any(len(submission.input) > inline_max for submission in submissions)
+        self._check_disk(brings_documents=has_documents, door=actor.kind.value)
+
+    def find_deployment(self, request: d.SubmitRequest) -> tuple[Deployment, Version]:
+        """Return the deployment and version for `request`, or raise `NotFound`."""
+        state = self._state()
+        process = ProcessName(request.process)
+        deployment = find_deployment(state, process, request.environment)
+        version_id = VersionId(request.version) if request.version else deployment.version
+        version = state.versions.get((process, version_id))
+        if version is None:
+            raise NotFound(f"process {process} has no version {version_id}")
+        return deployment, version
+
+    async def _evaluate_keys(
+        self, request: d.SubmitRequest, deployment: Deployment, version: Version
+    ) -> Sequence[w.DoorStamp]:
+        """Have a worker evaluate the concurrency and business keys, off this event loop."""
+        if request.submissions[0].begins_at:
+            # The execution starts in the middle of its process, so its keys are supplied, not
+            # derived from the input.
+            return [
+                w.DoorStamp(concurrency_key=item.concurrency_key, track=item.track)
+                for item in request.submissions
+            ]
+        listener = listener_requests.find_listener(self._state(), request)
+        is_checked = listener is not None and listener.checked
+        if not version.keyed and not version.tracked and not is_checked:
+            return [w.DoorStamp() for _ in request.submissions]
+        evaluation = w.EvaluateDoor(
+            version=version.id,
+            process=version.process,
+            environment=deployment.environment,
+            inputs=[submission.input for submission in request.submissions],
+        )
+        reply = await self._ask_worker(w.WorkerRequest(door=evaluation))
+        if reply.code in (NotFound.code, Unavailable.code):
+            raise Unavailable(f"this node cannot load the process at the moment: {reply.message}")
+        if reply.code:
+            raise InvalidInput(reply.message)
+        return reply.stamps
+
+    async def _build_command(
+        self,
+        actor: Actor,
+        submission: d.Submission,
+        stamp: w.DoorStamp,
+        deployment: Deployment,
+        version: Version,
+        *,
+        is_repeat: bool = False,
+    ) -> c.SubmitExecution:
+        """Build the command for one submission.
+
+        If `is_repeat` is true, the command only retrieves the original result, so it omits the
+        input. It is also marked as expired, so that it cannot start if its key has just left the
+        dedup window.
+        """
+        return c.SubmitExecution(
+            execution=new_execution_id(wall_ms()),
+            idempotency_key=submission.idempotency_key,
+            body_digest=body_digest(
+                deployment.environment,
+                version.process,
+                submission.content.encode() or submission.input,
+            ),
+            environment=deployment.environment,
+            process=version.process,
+            version=version.id,
+            input=None if is_repeat else await self._payloads.payload(submission.input),
+            concurrency_key=stamp.concurrency_key,
+            track=stamp.track,
+            actor=wire_conversion.actor_to_wire(actor),
+            priority=submission.priority or version.priority,
+            origin=submission.origin,
+            begins_at=submission.begins_at,
+            expires_in_ms=submission.expires_in_ms,
+            expires_at_ms=1 if is_repeat else submission.expires_at_ms,
+            came_at_ms=submission.came_at_ms,
+        )
+
+
+def submission_result(command: c.SubmitExecution, outcome: Outcome) -> SubmissionResult:
+    """Return the result of a submission, given the outcome of its command."""
+    if isinstance(outcome, Applied):
+        first = str(outcome.facts.get("execution", command.execution))
+        # A retried proposal finds its own execution ID, so only a different ID means a repeated
+        # key.
+        return SubmissionResult(first, repeated_key=first != command.execution)
+    refusal = rejections.rejection_error(
+        outcome,
+        default_error=Unavailable,
+        key=command.idempotency_key,
+        execution=command.execution,
+        process=command.process,
+        environment=command.environment,
+    )
+    return SubmissionResult(refusal=refusal)

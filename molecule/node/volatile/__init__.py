@@ -1,0 +1,1 @@
+"""Volatile executions and dry runs, which bypass the replicated log."""

@@ -1,0 +1,1 @@
+"""Construction of a node's components at startup."""

@@ -1,0 +1,330 @@
+"""Construct the gateway service with all its query and action handlers."""
+
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from molecule.access.policy import Actor
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.config import Limits, NodeConfig
+from molecule.node.actions.alerts import AlertActions
+from molecule.node.actions.apply_plan import ApplyPlanner
+from molecule.node.actions.approvals import ApprovalActions
+from molecule.node.actions.backup_restore import BackupRestoreActions
+from molecule.node.actions.bulk import BulkActions
+from molecule.node.actions.bulk_runner import BulkRunner
+from molecule.node.actions.connections import ConnectionActions
+from molecule.node.actions.control_dispatch import ControlDispatcher
+from molecule.node.actions.credentials import CredentialActions
+from molecule.node.actions.dead_letters import DeadLetterActions
+from molecule.node.actions.deploy import Deployer
+from molecule.node.actions.dispatch import ActionDispatcher, ReadBarrier
+from molecule.node.actions.drain import DrainActions
+from molecule.node.actions.executions import ExecutionActions
+from molecule.node.actions.membership import Change, MembershipActions
+from molecule.node.actions.operator_controls import OperatorControls
+from molecule.node.actions.processes import ProcessActions
+from molecule.node.actions.retries import RetryBuilder
+from molecule.node.actions.signals import SignalActions
+from molecule.node.actions.tables import TableActions
+from molecule.node.actions.upgrades import UpgradeActions
+from molecule.node.actions.versions import VersionActions
+from molecule.node.backup.runner import BackupRunner
+from molecule.node.certificates.manager import CertificateManager
+from molecule.node.clocks.cluster_clock import wall_ms
+from molecule.node.documents.package_cache import StoredPackages
+from molecule.node.documents.payload_store import PayloadStore
+from molecule.node.documents.replica_locator import ReplicaLocator
+from molecule.node.leader.connection_tests import ClusterConnectionTest
+from molecule.node.leader.trigger_health import TriggerHealthClient
+from molecule.node.membership.manager import MembershipManager
+from molecule.node.notifications.notifier import Notifier
+from molecule.node.notifications.routes import NotificationRoutes
+from molecule.node.queries.dispatch import QueryDispatcher
+from molecule.node.queries.source_files import SourceQueries
+from molecule.node.replication.forwarder import Forwarder
+from molecule.node.replication.member_addresses import MemberAddresses
+from molecule.node.replication.replica import Replica
+from molecule.node.retention.operator_api import RetentionApi
+from molecule.node.services.gateway_service import GatewayService, Health
+from molecule.node.services.submission_service import SubmissionsService
+from molecule.node.submission.authentication import Authenticator
+from molecule.node.submission.submitter import Submitter
+from molecule.node.wiring.startup import LaunchParameters
+from molecule.node.wiring.volatile import VolatileComponents
+from molecule.node.workers.grpc_service import WorkerHost
+from molecule.node.workers.streams import WorkerStreams
+from molecule.rpc.server import LocalServer
+from molecule.storage.state_store import StateStore
+from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.vault.vault import Vault
+from molecule.wire.v1 import worker_pb2 as w
+from molecule.wire.v1.door_pb2_grpc import add_DoorServicer_to_server
+from molecule.wire.v1.submissions_pb2_grpc import add_SubmissionsServicer_to_server
+from molecule.wire.v1.worker_pb2_grpc import add_WorkerHostServicer_to_server
+
+
+@dataclass(frozen=True, slots=True)
+class GatewayDependencies:
+    """The node components that the gateway service depends on."""
+
+    config: NodeConfig
+    replica: Replica
+    store: StateStore
+    forwarder: Forwarder
+    submit: Submitter
+    payloads: PayloadStore
+    replica_locator: ReplicaLocator
+    backups: BackupRunner
+    retention: RetentionApi
+    membership: MembershipManager
+    change: Change
+    addresses: MemberAddresses
+    ask_worker: Callable[[w.WorkerRequest], Awaitable[w.WorkerReply]]
+    leader: Callable[[], str | None]
+    epoch: Callable[[], int | None]
+    health: Health
+    certificates: CertificateManager
+    diagnostics: Callable[[], Awaitable[Mapping[str, Any]]]
+    metrics: NodeMetrics
+    age_s: Callable[[], float | None]
+    catch_up: Callable[[], Awaitable[None]]
+    until_applied: Callable[[int], Awaitable[None]]
+    volatile: VolatileComponents
+    triggers: TriggerHealthClient
+    test: ClusterConnectionTest
+
+    def state(self) -> ClusterState:
+        """Return this node's replica of the cluster state."""
+        return self.replica.state
+
+
+def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
+    """Construct this node's gateway service."""
+    identifier = Authenticator.from_file(Path(deps.config.admin_token_file))
+    sources = _build_sources(deps)
+    routes = NotificationRoutes(state=deps.state, settings=sources.settings)
+    return GatewayService(
+        identifier=identifier,
+        submitter=deps.submit,
+        actions=_build_actions(deps, sources, routes),
+        replica=deps.replica,
+        store=deps.store,
+        payloads=deps.payloads,
+        health=deps.health,
+        metrics=deps.metrics.render,
+        notifier=_build_notifier(deps, routes),
+        until_applied=deps.until_applied,
+        limits=deps.config.limits,
+        age_s=deps.age_s,
+        volatile=deps.volatile.build_dispatcher(deps.submit, identifier).submit,
+    )
+
+
+def _build_actions(
+    deps: GatewayDependencies, sources: SourceQueries, routes: NotificationRoutes
+) -> ActionDispatcher:
+    config, forwarder, state = deps.config, deps.forwarder, deps.state
+    limits = config.limits
+    deploy = _build_deployer(deps, sources)
+    reads = _build_queries(deps, sources, routes)
+    dead_letters = _build_dead_letter_actions(deps, reads)
+    return ActionDispatcher(
+        fresh=ReadBarrier(deps.catch_up, limits.door_wait_for_leader_ms / 1000),
+        reads=reads,
+        deploy=deploy,
+        apply_plan=ApplyPlanner(node=config.id, deployer=deploy, sources=sources, state=state),
+        versions=VersionActions(
+            node=config.id, forwarder=forwarder, sources=sources, state=state, limits=limits
+        ),
+        executions=ExecutionActions(forwarder=forwarder, state=state, limits=limits),
+        tables=TableActions(forwarder=forwarder, state=state, limits=limits),
+        credentials=_build_credential_actions(deps),
+        processes=ProcessActions(
+            forwarder=forwarder,
+            state=state,
+            limits=limits,
+            dry_runs=deps.volatile.build_dry_runs(deps.submit),
+            connections=ConnectionActions(
+                forwarder=forwarder, limits=limits, state=state, test=deps.test, routes=routes
+            ),
+        ),
+        nodes=DrainActions(
+            forwarder=forwarder, state=state, replica_locator=deps.replica_locator, limits=limits
+        ),
+        signals=SignalActions(forwarder=forwarder, payloads=deps.payloads, limits=limits),
+        approvals=ApprovalActions(forwarder=forwarder, reads=reads.approvals, limits=limits),
+        members=_build_membership_actions(deps),
+        upgrades=_build_upgrade_actions(deps, deploy, sources),
+        generations=BackupRestoreActions(
+            backups=deps.backups, forwarder=forwarder, state=state, limits=limits
+        ),
+        alerts=AlertActions(forwarder=forwarder, state=state),
+        dead_letters=dead_letters,
+        retention=deps.retention,
+        controls=_build_controls(deps, reads, sources, dead_letters),
+    )
+
+
+def _build_notifier(deps: GatewayDependencies, routes: NotificationRoutes) -> Notifier:
+    return Notifier(
+        cluster=deps.config.cluster,
+        epoch=deps.epoch,
+        state=deps.state,
+        routes=routes,
+        propose=deps.forwarder.propose,
+        send=deps.test,
+        confirm=deps.catch_up,
+        now_ms=wall_ms,
+        metrics=deps.metrics.notifications,
+    )
+
+
+def _build_dead_letter_actions(
+    deps: GatewayDependencies, reads: QueryDispatcher
+) -> DeadLetterActions:
+    return DeadLetterActions(
+        state=deps.state,
+        reads=reads,
+        payloads=deps.payloads,
+        forwarder=deps.forwarder,
+        submitter=deps.submit,
+        ask_worker=deps.ask_worker,
+        limits=deps.config.limits,
+    )
+
+
+def _build_controls(
+    deps: GatewayDependencies,
+    reads: QueryDispatcher,
+    sources: SourceQueries,
+    dead_letters: DeadLetterActions,
+) -> ControlDispatcher:
+    forwarder, state, limits = deps.forwarder, deps.state, deps.config.limits
+    return ControlDispatcher(
+        controls=OperatorControls(
+            forwarder=forwarder, state=state, sources=sources, limits=limits, now_ms=wall_ms
+        ),
+        bulks=BulkActions(
+            forwarder=forwarder, state=state, read=reads.read, limits=limits, now_ms=wall_ms
+        ),
+        reads=reads,
+        bulk_runner=_build_bulk_runner(deps, reads, dead_letters),
+    )
+
+
+def _build_bulk_runner(
+    deps: GatewayDependencies, reads: QueryDispatcher, dead_letters: DeadLetterActions
+) -> BulkRunner:
+    return BulkRunner(
+        epoch=deps.epoch,
+        state=deps.state,
+        propose=deps.forwarder.propose,
+        letters=dead_letters,
+        retries=RetryBuilder(reads=reads, store=deps.store, payloads=deps.payloads),
+        submitter=deps.submit,
+    )
+
+
+def _build_queries(
+    deps: GatewayDependencies, sources: SourceQueries, routes: NotificationRoutes
+) -> QueryDispatcher:
+    async def certificates(_name: str, _query: Mapping[str, str]) -> Mapping[str, Any]:
+        return deps.certificates.view()
+
+    async def checkup(_name: str, _query: Mapping[str, str]) -> Mapping[str, Any]:
+        return await deps.diagnostics()
+
+    return QueryDispatcher(
+        config=deps.config,
+        state=deps.state,
+        store=deps.store,
+        payloads=deps.payloads,
+        leader=deps.leader,
+        triggers=deps.triggers,
+        age_s=deps.age_s,
+        members=deps.membership.view,
+        slow_start=deps.replica.slow_start,
+        more={
+            "version": sources.version,
+            "sources": sources.environment,
+            "certificates": certificates,
+            "checkup": checkup,
+            **routes.resources,
+        },
+    )
+
+
+def _build_sources(deps: GatewayDependencies) -> SourceQueries:
+    packages = StoredPackages(state=deps.state, store=deps.store, payloads=deps.payloads)
+    return SourceQueries(state=deps.state, read=packages.read, ask_worker=deps.ask_worker)
+
+
+def _build_credential_actions(deps: GatewayDependencies) -> CredentialActions:
+    config = deps.config
+    return CredentialActions(
+        vault=Vault(config.master_key, node=config.id),
+        forwarder=deps.forwarder,
+        state=deps.state,
+        limits=config.limits,
+    )
+
+
+def _build_deployer(deps: GatewayDependencies, sources: SourceQueries) -> Deployer:
+    return Deployer(
+        forwarder=deps.forwarder,
+        payloads=deps.payloads,
+        ask_worker=deps.ask_worker,
+        state=deps.state,
+        sources=sources,
+        limits=deps.config.limits,
+    )
+
+
+def _build_upgrade_actions(
+    deps: GatewayDependencies, deploy: Deployer, sources: SourceQueries
+) -> UpgradeActions:
+    async def recheck(actor: Actor, environment: str) -> Sequence[str]:
+        exported = await sources.environment(environment, {})
+        files = {path: text.encode() for path, text in exported["files"].items()}
+        return deploy.warnings(environment, await deploy.build(actor, environment, files))
+
+    return UpgradeActions(
+        config=deps.config,
+        state=deps.state,
+        forwarder=deps.forwarder,
+        addresses=deps.addresses,
+        replica_locator=deps.replica_locator,
+        admission=deps.retention.admission,
+        recheck=recheck,
+        certificates=deps.certificates.expiries,
+    )
+
+
+def _build_membership_actions(deps: GatewayDependencies) -> MembershipActions:
+    return MembershipActions(
+        config=deps.config,
+        forwarder=deps.forwarder,
+        state=deps.state,
+        addresses=deps.addresses,
+        replica_locator=deps.replica_locator,
+        change=deps.change,
+        leader=deps.leader,
+    )
+
+
+def build_local_server(
+    launch: LaunchParameters,
+    gateway_service: GatewayService,
+    *,
+    workers: WorkerStreams,
+    limits: Limits,
+) -> LocalServer:
+    """Construct the server on the node's unix socket, for its gateway and its workers."""
+    local = LocalServer(launch.socket_path, secret=launch.secret, limits=limits)
+    local.register(add_DoorServicer_to_server, gateway_service)
+    submission_service = SubmissionsService(gateway_service.submit, limits)
+    local.register(add_SubmissionsServicer_to_server, submission_service)
+    local.register(add_WorkerHostServicer_to_server, WorkerHost(workers))
+    return local

@@ -1,0 +1,155 @@
+"""Start a node process: take its launch parameters, and open and load its data directory.
+
+Invariant: if the data directory cannot be trusted, the node stops with an error. It never starts
+empty instead.
+"""
+
+import asyncio
+import contextlib
+import os
+import secrets
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import NoReturn
+
+from molecule import __version__
+from molecule.cluster.apply import StateMachine
+from molecule.cluster.rules import feature_gates
+from molecule.config import NodeConfig
+from molecule.node.agent.decisions import AgentCore
+from molecule.node.agent.worker_pool import WorkerPool
+from molecule.node.clocks import cluster_clock
+from molecule.raft.model.settings import RaftLimits
+from molecule.raft.runtime.data_directory import DataDirectory, open_data_directory
+from molecule.storage.disk_reserve import DiskReserve
+from molecule.storage.document_store import DocumentStore
+from molecule.storage.rows import EMPTY_MARK, Mark
+from molecule.storage.state_store import StateStore
+from molecule.wire.v1 import commands_pb2 as c
+
+
+@dataclass(frozen=True, slots=True)
+class LaunchParameters:
+    """The parameters that the supervisor passed to this incarnation of the node process."""
+
+    life: str
+    socket_path: Path
+    secret: str
+    control_fd: int
+    wall: Callable[[], int] = cluster_clock.wall_ms
+    """The wall clock that this node uses."""
+
+
+@dataclass(frozen=True, slots=True)
+class OpenedData:
+    """The open data directory, with its stores and the state loaded from them."""
+
+    folder: DataDirectory
+    store: StateStore
+    documents: DocumentStore
+    machine: StateMachine
+
+    async def failed(self) -> NoReturn:
+        """Wait until the document store fails, then raise its error. Only a restart recovers."""
+        raise await self.documents.failed()
+
+    async def close(self) -> None:
+        """Close the stores, then unlock the data directory so that it is not reopened too early."""
+        await self.store.close()
+        await self.documents.close()
+        self.folder.close()
+
+
+def registration_command(config: NodeConfig, launch: LaunchParameters) -> c.RegisterNode:
+    """Build the command that registers this incarnation of the node with the cluster."""
+    return c.RegisterNode(
+        node=config.id,
+        life=launch.life,
+        labels=config.labels,
+        zone=config.zone,
+        slots=config.slots,
+        rpc_address=config.rpc if config.role == "voter" else "",
+        http_address=config.http if config.role == "voter" else "",
+        software=feature_gates.software_string(__version__),
+        voter=config.role == "voter",
+        signs=config.ca_key is not None,
+    )
+
+
+def build_agent_core(config: NodeConfig, launch: LaunchParameters) -> AgentCore:
+    """Construct the agent's decision logic, sized for this machine."""
+    lease_us = config.effective_timing.lease_ms * 1000
+    return AgentCore(
+        node=config.id,
+        life=launch.life,
+        pool=WorkerPool(
+            shared_max=config.workers,
+            starting_max=len(os.sched_getaffinity(0)),
+            lease_us=lease_us,
+            limits=config.limits,
+        ),
+        lease_us=lease_us,
+        limits=config.limits,
+    )
+
+
+async def open_data(config: NodeConfig, *, bounds: RaftLimits | None = None) -> OpenedData:
+    """Lock, check and load the data directory.
+
+    `bounds` sets the size limits of a new journal. Raises `DamagedData`, which explains the problem
+    and its fix.
+    """
+    folder = await asyncio.to_thread(
+        open_data_directory,
+        Path(config.data),
+        cluster=config.cluster,
+        node=config.id,
+        voters=config.voters,
+        new_birth=secrets.token_hex(16),
+        bounds=bounds,
+    )
+    try:
+        # Even opening needs some space. On a full disk it is taken from the reserve.
+        with contextlib.suppress(OSError):
+            await asyncio.to_thread(DiskReserve(Path(config.data), config.headroom).adjust)
+        return await _load(config, folder)
+    except BaseException:
+        folder.close()
+        raise
+
+
+async def _load(config: NodeConfig, folder: DataDirectory) -> OpenedData:
+    state_file = folder.generation.state
+    if await asyncio.to_thread(state_file.exists):
+        store = await StateStore.open(state_file, limits=config.limits)
+    else:
+        store = await StateStore.create(state_file, limits=config.limits)
+    try:
+        machine = await restore_state_machine(store)
+        documents = await DocumentStore.open(
+            Path(config.data) / "documents",
+            limits=config.limits,
+            clock_ms=lambda: cluster_clock.boottime_us() // 1000,
+        )
+    except BaseException:
+        # The store's thread would otherwise keep the process alive after the error is printed.
+        await store.close()
+        raise
+    return OpenedData(folder, store, documents, machine)
+
+
+async def restore_state_machine(store: StateStore) -> StateMachine:
+    """Restore the state machine from the store's snapshot."""
+    mark = store.mark
+    if mark == EMPTY_MARK:
+        return StateMachine()
+    return await asyncio.to_thread(_restore, store, mark)
+
+
+def _restore(store: StateStore, mark: Mark) -> StateMachine:
+    # Close the cursor here even if a row is unreadable: SQLite forbids closing it from another
+    # thread.
+    with contextlib.closing(store.snapshot_rows()) as stored_rows:
+        rows = ((row.table, row.key.decode(), row.value) for row in stored_rows)
+        return StateMachine.restore(rows, index=mark.index, term=mark.term, rolling_hash=mark.hash)

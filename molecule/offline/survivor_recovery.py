@@ -1,0 +1,129 @@
+"""Rebuild a cluster from one surviving voter after a majority of the disks is lost.
+
+Data that only the other voters had is gone, and cannot be identified. Recovery is therefore
+rejected while a safer option exists, and its result reports what is known about the loss.
+
+Invariant: a voter that is still reachable is never superseded.
+"""
+
+import asyncio
+import secrets
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any, Final
+
+from molecule.config import NodeConfig
+from molecule.model.errors import Conflict, InvalidInput
+from molecule.node.clocks import cluster_clock
+from molecule.offline import bootstrap, liveness_check, replica_reader
+from molecule.offline.bootstrap import FirstVoter
+from molecule.offline.replica_reader import StoredReplica
+from molecule.raft.model.settings import RaftLimits
+from molecule.raft.runtime.data_directory import open_data_directory
+from molecule.storage.document_store import DocumentStore
+
+_LISTED_EXECUTIONS_MAX: Final = 100
+
+
+async def recover(config: NodeConfig, lost: Sequence[str], *, now_ms: int) -> dict[str, Any]:
+    """Turn this node's data directory into a single-voter cluster, and describe the data loss.
+
+    Raises `Conflict` if a lost voter is reachable or a majority remains, and `DamagedData` if the
+    directory is in use or damaged. An interrupted recovery can be run again.
+    """
+    folder = Path(config.data)
+    replica = await replica_reader.read(folder)
+    if not _was_interrupted(replica):
+        _check_lost(replica, lost)
+    addresses = {peer.id: peer.rpc for peer in config.peers}
+    addresses |= {node: at for node, at in replica.configuration.addresses.items() if at}
+    await liveness_check.check_unreachable({voter: addresses.get(voter, "") for voter in lost})
+    first_voter = FirstVoter(
+        config=config,
+        directory_id=secrets.token_hex(16),
+        generation=bootstrap.new_generation(replica.machine.state),
+        cause="recover",
+        former_members=replica.all_members(),
+    )
+    missing = await _start_generation(folder, replica, first_voter)
+    state = replica.machine.state
+    affected = [
+        execution.id
+        for execution in state.executions.values()
+        if missing.intersection(execution.input.digests)
+        or (execution.progress and missing.intersection(execution.progress.position.digests))
+    ]
+    return {
+        **replica.summary(now_ms=now_ms),
+        "generation": first_voter.generation,
+        "lost_voters": sorted(lost),
+        "may_lack_after_index": replica.journal.last_index,
+        "may_lack_after_ms": state.time_ms,
+        "missing_documents": len(missing),
+        "executions_without_documents": affected[:_LISTED_EXECUTIONS_MAX],
+    }
+
+
+def _was_interrupted(replica: StoredReplica) -> bool:
+    """Return whether an earlier recovery appended its entries but did not save the identity."""
+    voters = replica.configuration.voters
+    alone = len(voters) == 1 and voters[0].node == replica.identity.node
+    return alone and voters[0].birth not in ("", replica.identity.birth)
+
+
+def _check_lost(replica: StoredReplica, lost: Sequence[str]) -> None:
+    me, voters = replica.identity.node, replica.configuration.voter_ids
+    if me not in voters:
+        raise Conflict(f"{me} was not a voter: recover from one of {', '.join(voters)}")
+    unknown = sorted(set(lost) - set(voters))
+    if unknown or me in lost:
+        raise InvalidInput(
+            f"{', '.join(unknown) or me} cannot be listed as lost: list only the other voters "
+            f"among {list(voters)}"
+        )
+    others = sorted(set(voters) - set(lost) - {me})
+    if 2 * (len(others) + 1) > len(voters):
+        raise Conflict(
+            f"{', '.join([me, *others])} form a majority of the voters: start them, then "
+            "remove the others with `molecule cluster leave --dead`"
+        )
+    if others:
+        raise Conflict(
+            f"{', '.join(others)} may have newer data than {me}: compare them with "
+            "`molecule cluster inspect`, recover from the one with the highest last term "
+            "and index, and list all others as lost"
+        )
+
+
+async def _start_generation(
+    folder: Path, replica: StoredReplica, first_voter: FirstVoter
+) -> frozenset[str]:
+    """Write the new generation, and return the referenced documents that this node lacks."""
+    identity = replica.identity
+    data_folder = await asyncio.to_thread(
+        open_data_directory,
+        folder,
+        cluster=first_voter.config.cluster,
+        node=first_voter.config.id,
+        voters=identity.voters,
+        new_birth=identity.birth,
+    )
+    try:
+        documents = await DocumentStore.open(
+            folder / "documents",
+            limits=first_voter.config.limits,
+            clock_ms=lambda: cluster_clock.boottime_us() // 1000,
+        )
+        try:
+            missing = await documents.missing(list(replica.machine.state.documents))
+        finally:
+            await documents.close()
+        journal, files = await asyncio.to_thread(data_folder.open_journal, RaftLimits())
+        try:
+            bootstrap.append_bootstrap_entries(journal, first_voter, replica.machine.state.time_ms)
+        finally:
+            files.close()
+        first_voter.identity().save(folder)
+    finally:
+        data_folder.close()
+    return frozenset(missing)

@@ -1,0 +1,1 @@
+"""The PySyncObj adapter, peer links, and the context that a replica's components share."""

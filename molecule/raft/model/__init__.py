@@ -1,0 +1,1 @@
+"""Values and interfaces that the whole Raft package shares: configurations, settings, outbox."""

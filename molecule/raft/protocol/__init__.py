@@ -1,0 +1,1 @@
+"""The deterministic Raft replica: elections, replication, keep-alives and membership."""

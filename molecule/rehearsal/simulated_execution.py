@@ -1,0 +1,370 @@
+"""Run one execution in memory, attempt by attempt, with the same interpreter that workers use.
+
+The simulation carries out instructions like a worker and stores state like a cluster. Time is
+simulated, and advances when there is nothing else to do.
+
+Invariant: a new attempt knows only what was committed.
+"""
+
+import asyncio
+import heapq
+from collections import deque
+from dataclasses import dataclass, field
+from typing import Any, Final, assert_never
+
+from molecule.component.contract import CallContext
+from molecule.component.http_answer import Answer
+from molecule.component.triggering import TRIGGER_PROPERTY
+from molecule.config import Limits, Timing
+from molecule.definition.resources.build_results import RunnableProcess
+from molecule.engine.checkpoints import positions
+from molecule.engine.interpreter import Interpreter
+from molecule.engine.protocol.events import (
+    Committed,
+    Event,
+    OpenIntent,
+    RequestFailed,
+    RequestPerformed,
+    RequestsPrepared,
+    Started,
+    StepRan,
+    StoredSignal,
+    TimerFired,
+)
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.instructions import (
+    Awaited,
+    Commit,
+    FailedDocument,
+    Finish,
+    PerformRequest,
+    PrepareRequests,
+    ReadParts,
+    RunStep,
+    StartTimer,
+    StepNote,
+)
+from molecule.engine.state.run_state import ExecutionFacts
+from molecule.model.document import Document
+from molecule.model.effect import Effect, ErrorClass
+from molecule.model.encoding import payload
+from molecule.model.errors import invariant
+from molecule.model.naming.ids import Digest, DocumentId, EffectKey, SignalId
+from molecule.model.runtime.execution_states import ExecutionState
+from molecule.rehearsal import diff_baselines
+from molecule.rehearsal.case_files import Case, Crash
+from molecule.rehearsal.mock_targets import RecordedEffect, Responses
+from molecule.rehearsal.surroundings import EXECUTION_ID, Surroundings
+from molecule.worker.runtime import component_calls
+from molecule.worker.runtime.memory_cache import Caches
+
+_Work = RunStep | PrepareRequests | PerformRequest | Commit
+_SEED: Final = 7
+_ATTEMPTS_MAX: Final = 10_000
+_STEPS_MAX: Final = 1_000_000
+"""The maximum number of instructions per attempt; more indicates an infinite loop."""
+_TIMING: Final = Timing()
+_SETTLE_MS: Final = _TIMING.lease_ms + _TIMING.lease_margin_ms
+
+
+class Crashed(Exception):
+    """The simulated worker crashed, as the test case requested."""
+
+
+class EndlessExecution(Exception):
+    """The execution does not terminate."""
+
+
+@dataclass(frozen=True, slots=True)
+class RunResult:
+    """The final state of a simulated execution and everything that it produced."""
+
+    state: str
+    failure: Failure | None
+    reason: str
+    documents: tuple[Any, ...]
+    effects: tuple[RecordedEffect, ...]
+    dead_letters: tuple[FailedDocument, ...]
+    answer: Answer | None
+    crash_points: tuple[Crash, ...]
+    """All points before and after a step at which a worker could have crashed, in order."""
+    has_crashed: bool
+    responses: Responses
+    steps: tuple[StepNote, ...] = ()
+
+
+@dataclass(slots=True)
+class _CommittedState:
+    """The committed state, which survives a simulated crash."""
+
+    position: bytes = b""
+    blobs: dict[Digest, bytes] = field(default_factory=dict)
+    sequence: int = 0
+    intents: dict[EffectKey, str] = field(default_factory=dict)
+    """The intents that are not yet confirmed, as effect key -> step."""
+    under_way_ms: int = 0
+    once_started: bool = False
+    dead_letters: list[FailedDocument] = field(default_factory=list)
+    steps: list[StepNote] = field(default_factory=list)
+    answer: Answer | None = None
+
+
+class SimulatedExecution:
+    """Runs one test case once; `crash` replaces the crash that the test case defines."""
+
+    def __init__(
+        self,
+        process: RunnableProcess,
+        case: Case,
+        limits: Limits,
+        *,
+        world: Surroundings,
+        crash: Crash | None = None,
+    ) -> None:
+        self._process, self._limits, self._crash = process, limits, crash
+        self._began_ms = self._now_ms = case.at_ms
+        properties = {TRIGGER_PROPERTY: case.trigger} if case.trigger is not None else {}
+        inputs = [
+            Document(DocumentId(str(at)), value, properties=dict(properties))
+            for at, value in enumerate(case.documents)
+        ]
+        # Encode and decode as a cluster does, which sorts fields by name and can affect a file's
+        # column order.
+        self._inputs = payload.decode_documents(payload.encode_documents(inputs))
+        self._initial_signals = tuple(
+            StoredSignal(SignalId(f"s{at}"), Awaited(signal.name, signal.correlation), signal.value)
+            for at, signal in enumerate(case.signals)
+        )
+        self._signals = self._initial_signals
+        self._case = case
+        self._committed = _CommittedState()
+        self._targets, self._approvers, self._keys = world.targets, world.approvers, world.cluster
+        self._local = world.local
+        self._caches = Caches(limits, self._now_s)
+        self._points: dict[Crash, None] = {}
+        self._has_crashed = False
+        self._covered: dict[int, list[Any]] = {}
+        self._waiting: deque[_Work] = deque()
+        self._timers: list[tuple[int, int]] = []
+
+    async def run(self) -> RunResult:
+        """Run attempts until the execution finishes or needs outside intervention.
+
+        Raises `MissingAnswer`, `EndlessExecution`, or `StepError` if the input is rejected on
+        submission.
+        """
+        self._process.door.stamp(self._inputs, now_ms=self._now_ms)
+        await self._keys.fill(self._case.tables, self._case.queues)
+        await self._keys.load_previous_sets(
+            diff_baselines.previous_sets(self._process, self._case.last)
+        )
+        for _ in range(_ATTEMPTS_MAX):
+            try:
+                finish = await self._attempt()
+            except Crashed:
+                ended = self._lose_worker()
+                if ended is None:
+                    continue
+                return self._result(ended)
+            if finish.state is not ExecutionState.WAITING or not self._wait(finish):
+                return self._result(finish)
+        raise EndlessExecution(f"the execution has not finished after {_ATTEMPTS_MAX} attempts")
+
+    def _now_s(self) -> float:
+        return self._now_ms / 1_000
+
+    def _result(self, finish: Finish) -> RunResult:
+        return RunResult(
+            finish.state.value,
+            finish.failure,
+            finish.reason,
+            tuple(document.value for document in finish.documents),
+            tuple(self._targets.effects),
+            tuple(self._committed.dead_letters),
+            self._committed.answer,
+            tuple(self._points),
+            self._has_crashed,
+            self._targets.responses,
+            tuple(self._committed.steps),
+        )
+
+    def _lose_worker(self) -> Finish | None:
+        """Discard the worker's state; return the final result if `failover` forbids resuming."""
+        committed = self._committed
+        self._targets.worker_died()
+        self._caches = Caches(self._limits, self._now_s)
+        self._keys.next_owner()
+        # Like the cluster, wait until no request of the crashed worker can still be in flight.
+        self._now_ms += _SETTLE_MS + committed.under_way_ms
+        failover = self._process.definition.options.failover
+        if failover == "restart" and not committed.once_started:
+            committed.position, self._signals = b"", self._initial_signals
+        if failover != "fail":
+            return None
+        state = ExecutionState.IN_DOUBT if committed.intents else ExecutionState.FAILED
+        failure = Failure(
+            ErrorClass.CRASH, "failover", "the worker crashed and the process has `failover: fail`"
+        )
+        return Finish(state, (), None, (), (), (), failure=failure, reason="failover")
+
+    def _wait(self, finish: Finish) -> bool:
+        """Apply approvals or advance time; return False if only outside input can end the wait."""
+        decided = self._approvers.decide(finish, at_ms=self._now_ms)
+        if decided:
+            self._signals += decided
+            return True
+        if finish.wait_ms or finish.wait_until_ms:
+            self._now_ms = max(self._now_ms + finish.wait_ms, finish.wait_until_ms)
+            return True
+        self._now_ms = max(self._now_ms, self._deadline_ms())
+        return self._deadline_ms() > 0
+
+    def _deadline_ms(self) -> int:
+        timeout_ms = self._process.definition.options.timeout_ms
+        return self._began_ms + timeout_ms if timeout_ms else 0
+
+    async def _attempt(self) -> Finish:
+        facts = ExecutionFacts(EXECUTION_ID, EXECUTION_ID, self._began_ms, _SEED, _SETTLE_MS)
+        interpreter = Interpreter(self._process, facts, self._limits)
+        self._waiting.clear()
+        self._timers.clear()
+        event: Event = self._started()
+        for _ in range(_STEPS_MAX):
+            self._keys.at_ms = self._now_ms
+            for instruction in interpreter.handle(event):
+                match instruction:
+                    case Finish():
+                        self._commit(instruction)
+                        self._targets.committed(self._targets.uncommitted())
+                        return instruction
+                    case StartTimer():
+                        due_ms = self._now_ms + instruction.delay_ms
+                        heapq.heappush(self._timers, (due_ms, instruction.timer))
+                    case ReadParts():
+                        # Mocked responses are held in memory, so no document is ever stored.
+                        invariant(False, "a test case cannot have stored documents")
+                    case Commit():
+                        self._covered[instruction.number] = self._targets.uncommitted()
+                        self._waiting.append(instruction)
+                    case _:
+                        self._waiting.append(instruction)
+            # Yield, because a dry run shares a worker's event loop with other executions.
+            await asyncio.sleep(0)
+            event = await self._next()
+        raise EndlessExecution(f"the execution has not finished after {_STEPS_MAX} instructions")
+
+    def _started(self) -> Started:
+        committed, ends_ms = self._committed, self._deadline_ms()
+        digests = positions.references(committed.position) if committed.position else ()
+        return Started(
+            at_ms=self._now_ms,
+            documents=self._inputs,
+            position=committed.position,
+            blobs={digest: committed.blobs[digest] for digest in digests},
+            sequence=committed.sequence,
+            open_intents=tuple(OpenIntent(key, step) for key, step in committed.intents.items()),
+            deadline_in_ms=max(1, ends_ms - self._now_ms) if ends_ms else 0,
+            signals=self._signals,
+        )
+
+    async def _next(self) -> Event:
+        if not self._waiting:
+            invariant(self._timers, "the interpreter is blocked with no pending work or timer")
+            due_ms, timer = heapq.heappop(self._timers)
+            await self._targets.wait_for(due_ms - self._now_ms)
+            self._now_ms = due_ms
+            return TimerFired(timer, self._now_ms)
+        instruction = self._waiting.popleft()
+        match instruction:
+            case RunStep():
+                self._reach_crash_point("before", instruction)
+                self._reach_crash_point("during", instruction)
+                outcomes = await self._local.run_step(instruction)
+                lines, answers = (
+                    component_calls.logged_lines(instruction),
+                    component_calls.http_answers(instruction),
+                )
+                event: Event = StepRan(instruction.call, self._now_ms, 0, outcomes, lines, answers)
+                self._reach_crash_point("after", instruction)
+                return event
+            case PrepareRequests():
+                requests = await self._local.prepare(instruction)
+                return RequestsPrepared(instruction.call, self._now_ms, 0, requests)
+            case PerformRequest():
+                return await self._perform(instruction)
+            case Commit():
+                self._commit(instruction)
+                self._targets.committed(self._covered.pop(instruction.number))
+                return Committed(instruction.number, self._now_ms)
+            case _:
+                assert_never(instruction)
+
+    def _reach_crash_point(self, point: str, item: RunStep | PerformRequest) -> None:
+        """Record a possible crash point, and crash the first time the requested one is reached."""
+        here = Crash(point, item.step.path)
+        if point != "during" and not item.step.config.in_verify:
+            self._points.setdefault(here)
+        if here == self._crash and not self._has_crashed:
+            self._has_crashed = True
+            if point == "during" and isinstance(item, PerformRequest):
+                self._targets.mark_outcome_unknown(item)
+            raise Crashed
+
+    async def _perform(self, item: PerformRequest) -> Event:
+        self._reach_crash_point("before", item)
+        self._reach_crash_point("during", item)
+        call = CallContext(item.effect_key, item.timeout_ms / 1_000, float("inf"), _allow_send)
+        if self._is_internal(item):
+            client = self._keys.calls if item.step.spec.inside == "cluster" else self._cache
+            result = await component_calls.perform(item, client, call)
+        else:
+            result = await self._targets.perform(item, call)
+        if isinstance(result, Failure):
+            if result.error_class is ErrorClass.TRANSIENT_UNKNOWN:
+                self._targets.mark_outcome_unknown(item)
+            self._reach_crash_point("after", item)
+            return RequestFailed(item.call, self._now_ms, 0, result, sent=True)
+        if item.step.spec.inside != "worker":
+            self._targets.mark_applied(item)
+        self._reach_crash_point("after", item)
+        return RequestPerformed(item.call, self._now_ms, 0, result)
+
+    def _is_internal(self, item: PerformRequest) -> bool:
+        is_internal = item.step.spec.inside in ("cluster", "worker")
+        return is_internal and not self._targets.has_answers(item.step)
+
+    @property
+    def _cache(self) -> Any:
+        return self._caches.for_environment(self._process.environment.name)
+
+    def _commit(self, item: Commit | Finish) -> None:
+        """Apply a `Commit` or `Finish` to the committed state."""
+        committed = self._committed
+        for confirmed in item.confirmations:
+            committed.intents.pop(confirmed.effect_key, None)
+            if confirmed.how == "verified_done":
+                self._targets.mark_verified_done(confirmed.effect_key)
+        self._keys.confirm(item.confirmations)
+        committed.dead_letters.extend(item.dead_letters)
+        committed.answer = committed.answer or item.answer
+        committed.steps.extend(item.steps)
+        if item.checkpoint is not None:
+            committed.sequence, committed.position = (
+                item.checkpoint.sequence,
+                item.checkpoint.position,
+            )
+            committed.blobs.update({blob.digest: blob.content for blob in item.checkpoint.blobs})
+            taken = item.checkpoint.consumed
+            self._signals = tuple(signal for signal in self._signals if signal.id not in taken)
+            self._keys.checkpoint(committed.sequence)
+        if isinstance(item, Finish):
+            return
+        for intent in item.intents:
+            committed.intents[intent.effect_key] = intent.step
+            committed.once_started = committed.once_started or intent.effect is Effect.ONCE
+            committed.under_way_ms = max(committed.under_way_ms, intent.under_way_ms)
+            self._targets.record_intent(intent)
+
+
+def _allow_send() -> None:
+    """Do nothing, because an offline test run is never fenced."""

@@ -1,0 +1,33 @@
+"""Choose lost short-lived nodes to remove from the cluster automatically.
+
+A pod that was scaled down never returns under the same name, and declares this with a label. Every
+other node is expected to return, however long it is away.
+"""
+
+from collections.abc import Iterator
+from typing import Final
+
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.wire.v1 import commands_pb2 as wire
+
+SHORT_LIVED_LABEL: Final = "short-lived"
+"""The label that marks a node as short-lived, if its value is not empty."""
+
+
+def plan_removals(state: ClusterState, *, time_ms: int, kept_ms: int) -> Iterator[wire.ForgetNode]:
+    """Yield a removal for each short-lived worker node lost at least `kept_ms` ago.
+
+    Nodes that still have executions, stragglers or triggers are skipped.
+    """
+    for node in state.nodes.values():
+        if node.is_up or node.voter or not node.labels.get(SHORT_LIVED_LABEL):
+            continue
+        if time_ms - node.lost_at_ms < kept_ms or node.held:
+            continue
+        # A finished execution may still be running there. The state machine would reject the
+        # command in every pass.
+        straggler_nodes = (straggler.node for straggler in state.stragglers.values())
+        trigger_nodes = (trigger.node for trigger in state.triggers.values())
+        if node.id in {*straggler_nodes, *trigger_nodes}:
+            continue
+        yield wire.ForgetNode(node=node.id, actor=wire.Actor(kind="node", name=state.leader))

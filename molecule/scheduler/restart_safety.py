@@ -1,0 +1,67 @@
+"""Report how many voters the cluster can lose, and whether a node is safe to restart.
+
+The module is pure. It does not consider documents that only one node has; `node drain --plan` asks
+the voters about those.
+"""
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.model.naming.ids import NodeId
+
+
+class RestartSafety(NamedTuple):
+    """Whether a restart is safe, with an explanation."""
+
+    safe: bool
+    because: str
+
+
+def failure_tolerance(state: ClusterState, voters: Sequence[str]) -> tuple[int, str]:
+    """Return how many more voters can be lost without losing quorum, with an explanation."""
+    down = [name for name in voters if not _is_up(state, name)]
+    needed = len(voters) // 2 + 1
+    spare = max(0, len(voters) - len(down) - needed)
+    if down:
+        lost = f"{_join_names(down)} {'is' if len(down) == 1 else 'are'} down"
+        return spare, f"{lost}, and {needed} of {len(voters)} voters are needed"
+    if spare:
+        return spare, f"all {len(voters)} voters are up, and {needed} are needed"
+    few = "there is only one voter" if len(voters) == 1 else f"there are only {len(voters)} voters"
+    return spare, f"{few}; three voters are needed to tolerate the loss of one"
+
+
+def check_restart(state: ClusterState, voters: Sequence[str], name: str) -> RestartSafety:
+    """Return whether the node can be restarted now. Accepted work is never lost either way."""
+    node = state.nodes[NodeId(name)]
+    others = [voter for voter in voters if voter != name and _is_up(state, voter)]
+    needed = len(voters) // 2 + 1
+    if name in voters and len(others) < needed:
+        down = [voter for voter in voters if voter != name and voter not in others]
+        why = f"{_join_names(down)} down, " if down else ""
+        return RestartSafety(
+            False,
+            f"{why}only {len(others)} of {len(voters)} voters would be up and {needed} "
+            "are needed, so nothing would be accepted until this node is back",
+        )
+    if not any(other.is_schedulable and other.id != node.id for other in state.nodes.values()):
+        return RestartSafety(
+            False, "no other node can run work now, so all work would wait for this node"
+        )
+    notes = [f"{len(others)} of {len(voters)} voters stay up and {needed} are needed"]
+    if state.leader == name:
+        notes.append("it is the leader, so callers wait briefly while the others elect a new one")
+    if node.held:
+        notes.append(f"drain it first to move its {len(node.held)} executions to other nodes")
+    return RestartSafety(True, "; ".join(notes))
+
+
+def _is_up(state: ClusterState, name: str) -> bool:
+    node = state.nodes.get(NodeId(name))
+    return node is not None and node.is_up
+
+
+def _join_names(names: Sequence[str]) -> str:
+    *first, last = names
+    return f"{', '.join(first)} and {last}" if first else last

@@ -1,0 +1,1 @@
+"""Control-flow steps: branching, loops, calls and error handling."""

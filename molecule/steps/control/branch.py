@@ -1,0 +1,51 @@
+"""The `branch` step: send the same documents down several paths in sequence."""
+
+from molecule.component.config import Config
+from molecule.component.registry import step
+from molecule.component.spec import Example, Field, Spec
+from molecule.model.errors import InvalidConfig
+
+
+@step(
+    "branch",
+    Spec(
+        summary="Send the same documents down each path, one path at a time.",
+        fields={
+            "take": Field.text(
+                "Path whose output continues to the next step. By default, the input "
+                "documents continue.",
+                required=False,
+            ),
+            "into": Field.text(
+                "Document field that receives the output of every path, keyed by path name.",
+                required=False,
+            ),
+        },
+        named_paths="paths",
+        per="block:paths",
+        example=Example(
+            config="""
+                type: branch
+                paths:
+                  books: [{id: booked, type: log, message: "booked ${number}"}]
+                  mail: [{id: told, type: log, message: "told ${buyer}"}]
+            """,
+        ),
+    ),
+)
+class Branch:
+    """Runs its paths in sequence. A failure in one path ends the step."""
+
+    at_once = 1
+
+    def __init__(self, config: Config) -> None:
+        self.take = config.optional_text("take")
+        self.into = config.optional_text("into")
+        if self.take is not None and self.into is not None:
+            raise InvalidConfig("take and into: cannot be used together; remove one of them")
+        self.wanted = len(config.named)
+        if self.take is not None and self.take not in config.named:
+            path_names = ", ".join(config.named)
+            raise InvalidConfig(
+                f"take: there is no path named {self.take}; the paths are {path_names}"
+            )

@@ -1,0 +1,76 @@
+"""The `repeat` step: run the same steps until a condition is true."""
+
+from typing import Final
+
+from molecule.component.config import Config
+from molecule.component.registry import step
+from molecule.component.spec import Example, Field, Spec
+from molecule.model.errors import InvalidConfig
+
+_ITERATIONS_MAX: Final = 100_000
+_DELAY_MS_MIN: Final = 100
+"""Minimum delay between iterations. Each iteration writes a checkpoint to the Raft log."""
+_DOUBLINGS_MAX: Final = 30
+
+
+@step(
+    "repeat",
+    Spec(
+        summary=(
+            "Run `steps` repeatedly on the same documents until their output satisfies `until`."
+        ),
+        fields={
+            "until": Field.expression(
+                "Condition that ends the loop when it is true for every output "
+                "document of an iteration. An iteration without output never "
+                "ends the loop.",
+                of_answer=True,
+            ),
+            "max": Field.integer(
+                "Maximum number of iterations, after which the step fails with "
+                "`repeat_max` (class `limit`).",
+                minimum=1,
+                maximum=_ITERATIONS_MAX,
+            ),
+            "delay": Field.duration("Delay between iterations, at least 100ms.", default="5s"),
+            "cap": Field.duration(
+                "Maximum delay. If set, the delay doubles after each iteration up to this value."
+            ),
+        },
+        paths=("steps",),
+        required_paths=("steps",),
+        per="block:rounds",
+        waits=True,
+        has_timeout=True,
+        errors=("`limit`: `repeat_max`, `repeat_timeout`. Also any error of the nested steps."),
+        example=Example(
+            config="""
+                type: repeat
+                until: status = "done"
+                max: 100
+                delay: 10s
+                timeout: 15m
+                steps: [{id: look, type: map, to: {status: "'done'"}}]
+            """,
+        ),
+        across_failover=(
+            "Resumes in the current iteration; a pending delay ends at its original time."
+        ),
+    ),
+)
+class Repeat:
+    """Holds the settings of a `repeat`. The engine counts iterations and waits between them."""
+
+    def __init__(self, config: Config) -> None:
+        self.until = config.expression("until")
+        self.max = config.integer("max")
+        self._delay_ms = config.duration_ms("delay")
+        self._cap_ms = config.duration_ms("cap") if config.has("cap") else self._delay_ms
+        if self._delay_ms < _DELAY_MS_MIN:
+            raise InvalidConfig(f"delay: must be at least {_DELAY_MS_MIN}ms")
+        if self._cap_ms < self._delay_ms:
+            raise InvalidConfig("cap: must not be less than delay")
+
+    def delay_ms(self, rounds: int) -> int:
+        """Return the delay that follows the given number of completed iterations."""
+        return min(self._delay_ms << min(rounds - 1, _DOUBLINGS_MAX), self._cap_ms)

@@ -1,0 +1,48 @@
+"""The `try` step: run a body and catch its errors."""
+
+from molecule.component.config import Config
+from molecule.component.registry import step
+from molecule.component.spec import Example, Field, Spec
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import InvalidConfig
+
+
+@step(
+    "try",
+    Spec(
+        summary="Run `body`, and send failures to the first `catch` that matches the error.",
+        fields={
+            "each": Field.boolean(
+                "Catch failures per document, so that the other documents continue. If "
+                "false, one failure sends all documents to `catch`, including finished "
+                "ones."
+            )
+        },
+        paths=("body", "finally"),
+        required_paths=("body",),
+        catch_path="catch",
+        per="block",
+        example=Example(
+            config="""
+                type: try
+                body: [{id: check, type: raise, code: NO_STOCK}]
+                catch: [{errors: [NO_STOCK], steps: [{id: told, type: log, message: none left}]}]
+            """,
+        ),
+    ),
+)
+class Try:
+    """Selects the `catch` for an error. The engine runs it, and runs `finally` in either case."""
+
+    def __init__(self, config: Config) -> None:
+        self.each = config.boolean("each")
+        self._catches = config.catches
+        if not self._catches and not config.has_path("finally"):
+            raise InvalidConfig("try needs catch or finally")
+
+    def catch_for(self, error_class: ErrorClass, error_code: str) -> str | None:
+        """Return the path that catches this error, such as `catch.0`, or None if none does."""
+        for index, errors in enumerate(self._catches):
+            if not errors or error_class in errors or error_code in errors:
+                return f"catch.{index}"
+        return None

@@ -1,0 +1,1 @@
+"""The `data.*` steps, which encode, compress, encrypt and sign strings and bytes."""

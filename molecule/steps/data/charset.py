@@ -1,0 +1,68 @@
+"""The `data.charset` step: convert between strings and bytes, or between charsets."""
+
+from molecule.component.config import Config
+from molecule.component.contract import Emit, StepContext
+from molecule.component.registry import step
+from molecule.component.spec import Example, Field, Spec
+from molecule.model.document import Document
+from molecule.model.errors import InvalidConfig
+from molecule.steps.data.content import FROM, emit_result, input_bytes, input_text
+from molecule.steps.data.text_encoding import CHARSETS, decode_text, encode_text
+
+
+@step(
+    "data.charset",
+    Spec(
+        summary="Decode bytes to a string, encode a string to bytes, or convert between charsets.",
+        fields={
+            "read": Field.choice(
+                "Charset of the input bytes; a byte order mark is removed. If omitted, "
+                "the input must be a string.",
+                CHARSETS,
+                required=False,
+            ),
+            "write": Field.choice(
+                "Charset of the output bytes; only `utf-16` gets a byte order mark "
+                "(little endian). If omitted, the output is a string.",
+                CHARSETS,
+                required=False,
+            ),
+            "lacking": Field.choice(
+                "Action for characters that the output charset lacks: fail, or replace "
+                "them with `?`.",
+                ("fail", "replace"),
+                default="fail",
+            ),
+            "from": FROM,
+        },
+        errors=(
+            "`data`: a byte is invalid in the `read` charset, or the `write` charset lacks a "
+            "character."
+        ),
+        example=Example(
+            config="{type: data.charset, write: iso-8859-1}",
+            given=("Gr\u00fc\u00dfe",),
+            gives=((None, b"Gr\xfc\xdfe"),),
+        ),
+    ),
+)
+class DataCharset:
+    """Converts charsets. The output is bytes if `write` is set, and otherwise a string."""
+
+    def __init__(self, config: Config) -> None:
+        self._read = config.optional_text("read")
+        self._write = config.optional_text("write")
+        self._replace = config.text("lacking") == "replace"
+        self._from = config.texts("from")
+        if not self._read and not self._write:
+            raise InvalidConfig("data.charset needs read, write or both")
+
+    def process(self, document: Document, context: StepContext) -> Emit:
+        """Emit the converted string or bytes."""
+        del context
+        if self._read:
+            text = decode_text(input_bytes(document, self._from), self._read)
+        else:
+            text = input_text(document, self._from)
+        result = encode_text(text, self._write, replace=self._replace) if self._write else text
+        return emit_result(document, result)

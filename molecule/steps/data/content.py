@@ -1,0 +1,60 @@
+"""Read the string or bytes that a `data.*` step works on, and emit the step's result."""
+
+from dataclasses import replace
+from typing import Any, Final
+
+from molecule.component.contract import Emit
+from molecule.component.spec import Field
+from molecule.expression.expression import data_error, told
+from molecule.model.document import Document
+
+FROM: Final = Field.texts(
+    "Field that holds the input, or a list of names for a nested field. Default: the whole value.",
+    required=False,
+)
+
+
+def input_text(document: Document, names: tuple[str, ...]) -> str:
+    """Return the string at the path `names`. Raises a `data` error for any other value."""
+    value = _resolve_path(document, names)
+    if isinstance(value, str):
+        return value
+    raise data_error(f"from: must be a string, but is {_describe(value)}", field="from")
+
+
+def input_bytes(document: Document, names: tuple[str, ...]) -> bytes:
+    """Return the bytes at the path `names`, encoding a string as UTF-8.
+
+    Raises a `data` error for any other value.
+    """
+    value = _resolve_path(document, names)
+    if isinstance(value, bytes):
+        return value
+    if isinstance(value, str):
+        try:
+            return value.encode()
+        except UnicodeEncodeError:
+            raise data_error(
+                "from: the string contains an unpaired surrogate", field="from"
+            ) from None
+    raise data_error(f"from: must be a string or bytes, but is {_describe(value)}", field="from")
+
+
+def emit_result(document: Document, result: str | bytes) -> Emit:
+    """Emit `result` as the document's value. The step's `output` may move it elsewhere."""
+    media_type = "text/plain" if isinstance(result, str) else "application/octet-stream"
+    return Emit(None, replace(document, value=result, media_type=media_type))
+
+
+def _resolve_path(document: Document, names: tuple[str, ...]) -> Any:
+    value = document.value
+    for depth, name in enumerate(names):
+        if not isinstance(value, dict) or name not in value:
+            path = " / ".join(names[: depth + 1])
+            raise data_error(f"from: the document has no field {path}", field="from")
+        value = value[name]
+    return value
+
+
+def _describe(value: Any) -> str:
+    return "bytes" if isinstance(value, bytes) else told(value)

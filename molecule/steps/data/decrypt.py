@@ -1,0 +1,112 @@
+"""The `data.decrypt` step: reverse `data.encrypt`, rejecting corrupt or forged input."""
+
+from typing import Any
+
+from cryptography.exceptions import InvalidTag
+from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+
+from molecule.component.config import Config
+from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.registry import operation
+from molecule.component.spec import Example, Field, Spec
+from molecule.model.document import Document
+from molecule.model.effect import Effect, ErrorClass
+from molecule.model.errors import StepError
+from molecule.steps.data.content import FROM, input_bytes
+from molecule.steps.data.keys import (
+    ASSOCIATED,
+    ERRORS,
+    NONCE_BYTES,
+    TAG_BYTES,
+    Keys,
+    decode_binary,
+    encryption_keys,
+    run_offloaded,
+)
+from molecule.steps.data.text_encoding import CHARSETS, decode_text
+
+
+@operation(
+    "data.decrypt",
+    Spec(
+        summary="Decrypt AES-256-GCM content with the key of a connection.",
+        fields={
+            "associated": ASSOCIATED,
+            "written": Field.choice(
+                "Encoding of the encrypted input.", ("bytes", "base64"), default="bytes"
+            ),
+            "charset": Field.choice(
+                "Charset for turning the result into a string. By default, the output is bytes.",
+                CHARSETS,
+                required=False,
+            ),
+            "from": FROM,
+        },
+        effect=None,
+        connection=True,
+        errors=(
+            "`data` (`not_decrypted`): the key or `associated` is wrong, or the content "
+            f"was modified. `data`: the result is not valid in `charset`. {ERRORS}"
+        ),
+        across_failover="The content is decrypted again.",
+        example=Example(
+            config="{type: data.decrypt, connection: vault, associated: customer, from: sealed}",
+            given=({"customer": "C7", "sealed": b"\x01\x02"},),
+            gives=(("decrypt 2 bytes", {"content": b"\x01\x02", "associated": "C7"}),),
+        ),
+    ),
+)
+class DataDecrypt:
+    """Decrypts input that consists of a 12-byte nonce, the ciphertext and a 16-byte tag."""
+
+    effect = Effect.PURE
+    default_output = "replace"
+
+    def __init__(self, config: Config) -> None:
+        self._associated = config.optional_expression("associated")
+        self._is_text = config.text("written") == "base64"
+        self._charset = config.optional_text("charset")
+        self._from = config.texts("from")
+
+    def prepare(self, document: Document, context: StepContext) -> Request:
+        """Build a request with the encrypted content and its associated data."""
+        content = input_bytes(document, self._from)
+        associated = self._associated.text(document, context.names) if self._associated else ""
+        return Request(
+            f"decrypt {len(content)} bytes", {"content": content, "associated": associated}
+        )
+
+    async def perform(self, client: Keys, request: Request, call: CallContext) -> Reply:
+        """Return the decrypted content."""
+        call.before_send()
+        content, associated = request.body["content"], request.body["associated"].encode()
+        if self._is_text:
+            try:
+                content = decode_binary(content.decode("ascii", "replace"), "base64")
+            except ValueError:
+                raise _decryption_error("the input is not valid base64") from None
+        plaintext: Any = await run_offloaded(
+            lambda: _decrypt(client, content, associated), len(content)
+        )
+        if self._charset:
+            plaintext = decode_text(plaintext, self._charset)
+        return Reply((plaintext,), request.target)
+
+
+def _decrypt(client: Keys, content: bytes, associated: bytes) -> bytes:
+    if len(content) < NONCE_BYTES + TAG_BYTES:
+        raise _decryption_error("the input is too short")
+    nonce, ciphertext = content[:NONCE_BYTES], content[NONCE_BYTES:]
+    for key in encryption_keys(client):
+        try:
+            return AESGCM(key).decrypt(nonce, ciphertext, associated)
+        except InvalidTag:
+            continue
+    reason = "the key or `associated` is wrong, or the content was modified"
+    raise _decryption_error(reason)
+
+
+def _decryption_error(reason: str) -> StepError:
+    return StepError(
+        f"cannot decrypt: {reason}", error_class=ErrorClass.DATA, error_code="not_decrypted"
+    )

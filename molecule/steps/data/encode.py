@@ -1,0 +1,73 @@
+"""The `data.encode` step: encode content for contexts that allow only some characters."""
+
+import base64
+import html
+import re
+from collections.abc import Callable
+from typing import Final
+from urllib.parse import quote
+
+from molecule.component.config import Config
+from molecule.component.contract import Emit, StepContext
+from molecule.component.registry import step
+from molecule.component.spec import Example, Field, Spec
+from molecule.expression.expression import data_error
+from molecule.model.document import Document
+from molecule.steps.data.content import FROM, emit_result, input_bytes, input_text
+
+_BYTE_ENCODERS: Final[dict[str, Callable[[bytes], str]]] = {
+    "base64": lambda content: base64.b64encode(content).decode(),
+    "base64url": lambda content: base64.urlsafe_b64encode(content).decode().rstrip("="),
+    "hex": bytes.hex,
+    "url": lambda content: quote(content, safe=""),
+}
+ENCODINGS: Final = (*_BYTE_ENCODERS, "html", "xml")
+INVALID_XML_CHARACTER: Final = re.compile("[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
+"""Matches characters that XML 1.0 forbids even when they are escaped."""
+
+
+@step(
+    "data.encode",
+    Spec(
+        summary=(
+            "Encode a string or bytes as base64, hex or URL encoding, or escape it for HTML or XML."
+        ),
+        fields={
+            "as": Field.choice(
+                "Encoding of the output. `base64url` has no padding, `url` escapes all "
+                "but letters, digits and `-._~`, and `html` and `xml` escape `&`, `<`, "
+                "`>` and quotes.",
+                ENCODINGS,
+            ),
+            "from": FROM,
+        },
+        errors=(
+            "`data`: the input is not a string or bytes, is not a string for `html` or "
+            "`xml`, or contains a character that XML forbids."
+        ),
+        slow=True,
+        example=Example(
+            config="{type: data.encode, as: base64, from: photo, output: {into: photo}}",
+            given=({"photo": "abc"},),
+            gives=((None, "YWJj"),),
+        ),
+    ),
+)
+class DataEncode:
+    """Encodes content as a string. Input strings are converted to bytes as UTF-8."""
+
+    def __init__(self, config: Config) -> None:
+        self._as = config.text("as")
+        self._from = config.texts("from")
+
+    def process(self, document: Document, context: StepContext) -> Emit:
+        """Emit the encoded string."""
+        del context
+        if self._as in _BYTE_ENCODERS:
+            return emit_result(
+                document, _BYTE_ENCODERS[self._as](input_bytes(document, self._from))
+            )
+        text = input_text(document, self._from)
+        if self._as == "xml" and (invalid := INVALID_XML_CHARACTER.search(text)):
+            raise data_error(f"as: XML does not allow the character {invalid[0]!r}", field="as")
+        return emit_result(document, html.escape(text))

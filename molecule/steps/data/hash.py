@@ -1,0 +1,56 @@
+"""The `data.hash` step: compute the digest of a string or bytes."""
+
+import base64
+import hashlib
+from typing import Final
+
+from molecule.component.config import Config
+from molecule.component.contract import Emit, StepContext
+from molecule.component.registry import step
+from molecule.component.spec import Example, Field, Spec
+from molecule.model.document import Document
+from molecule.steps.data.content import FROM, emit_result, input_bytes
+
+_ALGORITHMS: Final = {"sha256": "sha256", "sha512": "sha512", "md5_checksum": "md5"}
+
+
+@step(
+    "data.hash",
+    Spec(
+        summary="Compute the hash of a string or bytes.",
+        fields={
+            "as": Field.choice(
+                "Hash algorithm. `md5_checksum` detects accidental corruption only, not tampering.",
+                tuple(_ALGORITHMS),
+                default="sha256",
+            ),
+            "written": Field.choice("Encoding of the hash.", ("hex", "base64"), default="hex"),
+            "from": FROM,
+        },
+        errors="`data`: the input is not a string or bytes.",
+        example=Example(
+            config="{type: data.hash, from: text, output: {into: sum}}",
+            given=({"text": "abc"},),
+            gives=((None, "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"),),
+        ),
+    ),
+)
+class DataHash:
+    """Hashes content, with strings encoded as UTF-8.
+
+    The hash is unkeyed, so it is not suitable for secrets.
+    """
+
+    def __init__(self, config: Config) -> None:
+        self._algorithm = _ALGORITHMS[config.text("as")]
+        self._hex = config.text("written") == "hex"
+        self._from = config.texts("from")
+
+    def process(self, document: Document, context: StepContext) -> Emit:
+        """Emit the hash as a string."""
+        del context
+        content = input_bytes(document, self._from)
+        digest = hashlib.new(self._algorithm, content, usedforsecurity=False).digest()
+        return emit_result(
+            document, digest.hex() if self._hex else base64.b64encode(digest).decode()
+        )

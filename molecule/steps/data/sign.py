@@ -1,0 +1,62 @@
+"""The `data.sign` step: sign a string or bytes to prove its origin and integrity."""
+
+import hashlib
+import hmac
+
+from molecule.component.config import Config
+from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.registry import operation
+from molecule.component.spec import Example, Spec
+from molecule.model.document import Document
+from molecule.model.effect import Effect
+from molecule.steps.data.content import FROM, input_bytes
+from molecule.steps.data.keys import AS, ERRORS, WRITTEN, Keys, encode_binary, run_offloaded
+
+
+@operation(
+    "data.sign",
+    Spec(
+        summary="Sign a string or bytes with the key of a connection.",
+        fields={"as": AS, "written": WRITTEN, "from": FROM},
+        effect=None,
+        connection=True,
+        errors=f"`data`: the input is not a string or bytes. {ERRORS}",
+        across_failover=(
+            "The content is signed again, with the same result unless the key has changed."
+        ),
+        example=Example(
+            config="{type: data.sign, connection: partner, from: body, output: {into: signature}}",
+            given=({"body": "abc"},),
+            gives=(("sign 3 bytes", {"content": b"abc"}),),
+        ),
+    ),
+)
+class DataSign:
+    """Outputs the signature as a string. Input strings are encoded as UTF-8."""
+
+    effect = Effect.PURE
+    default_output = "replace"
+
+    def __init__(self, config: Config) -> None:
+        self._is_ed25519 = config.text("as") == "ed25519"
+        self._encoding = config.text("written")
+        self._from = config.texts("from")
+
+    def prepare(self, document: Document, context: StepContext) -> Request:
+        """Build a request with the content to sign."""
+        del context
+        content = input_bytes(document, self._from)
+        return Request(f"sign {len(content)} bytes", {"content": content})
+
+    async def perform(self, client: Keys, request: Request, call: CallContext) -> Reply:
+        """Return the encoded signature."""
+        call.before_send()
+        content: bytes = request.body["content"]
+
+        def sign() -> bytes:
+            if self._is_ed25519:
+                return client.signing_key().sign(content)
+            return hmac.digest(client.secrets()[0], content, hashlib.sha256)
+
+        signature = await run_offloaded(sign, len(content))
+        return Reply((encode_binary(signature, self._encoding),), request.target)

@@ -1,0 +1,56 @@
+"""Encode and decode strings in the charsets that partner systems use."""
+
+import codecs
+from typing import Final
+
+from molecule.expression.expression import data_error
+
+CHARSETS: Final = (
+    "utf-8", "utf-16", "utf-16le", "utf-16be", "ascii",
+    "iso-8859-1", "iso-8859-2", "iso-8859-5", "iso-8859-7", "iso-8859-9", "iso-8859-15",
+    "windows-1250", "windows-1251", "windows-1252", "windows-1253", "windows-1254",
+    "ibm037", "ibm273", "ibm437", "ibm500", "ibm850", "ibm1140",
+    "koi8-r", "shift_jis", "euc-jp", "gb18030", "big5", "euc-kr",
+)  # fmt: skip
+"""The supported charsets, by their IANA names."""
+_LITTLE_ENDIAN_BOM: Final = codecs.BOM_UTF16_LE
+_BYTE_ORDER_MARKS: Final = {
+    "utf-8": codecs.BOM_UTF8,
+    "utf-16le": _LITTLE_ENDIAN_BOM,
+    "utf-16be": codecs.BOM_UTF16_BE,
+    "gb18030": "\ufeff".encode("gb18030"),
+}
+"""Byte order marks, which some systems write even if the charset has only one byte order."""
+
+
+def decode_text(content: bytes, charset: str) -> str:
+    """Decode `content` without its byte order mark.
+
+    Raises a `data` error that gives the offset of the first invalid byte.
+    """
+    codec, mark = charset, _BYTE_ORDER_MARKS.get(charset, b"")
+    if charset == "utf-16":
+        is_big = content.startswith(codecs.BOM_UTF16_BE)
+        codec, mark = (
+            ("utf-16be", codecs.BOM_UTF16_BE) if is_big else ("utf-16le", _LITTLE_ENDIAN_BOM)
+        )
+    try:
+        return content.removeprefix(mark).decode(codec)
+    except UnicodeDecodeError as error:
+        offset = error.start + (len(mark) if content.startswith(mark) else 0)
+        raise data_error(f"not valid {charset} at byte {offset}", field="charset") from None
+
+
+def encode_text(text: str, charset: str, *, replace: bool = False) -> bytes:
+    """Encode `text` in `charset`.
+
+    A character that the charset lacks raises a `data` error or, with `replace`, becomes `?`.
+    """
+    errors = "replace" if replace else "strict"
+    try:
+        if charset == "utf-16":
+            return _LITTLE_ENDIAN_BOM + text.encode("utf-16le", errors)
+        return text.encode(charset, errors)
+    except UnicodeEncodeError as error:
+        lacking = text[error.start]
+        raise data_error(f"{charset} cannot represent {lacking!r}", field="charset") from None

@@ -1,0 +1,1 @@
+"""Steps that split, group, join, sort or compare lists of documents."""

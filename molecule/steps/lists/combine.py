@@ -1,0 +1,85 @@
+"""The `combine` step: merge many documents into one."""
+
+from collections.abc import Iterator, Sequence
+from typing import Any, Final
+
+from molecule.component.config import Config
+from molecule.component.contract import Emit, StepContext
+from molecule.component.formats.layouts import read_layout
+from molecule.component.formats.records import CHARSETS, FORMATS, MEDIA_TYPES
+from molecule.component.formats.writing import write
+from molecule.component.registry import step
+from molecule.component.spec import Example, Field, Spec
+from molecule.model.document import Document
+
+_SIZE_MAX: Final = 100_000
+
+
+@step(
+    "combine",
+    Spec(
+        summary="Combine many documents into one, by key or in batches of a fixed size.",
+        fields={
+            "by": Field.expression(
+                "Expression for the grouping key. By default, all documents form one group.",
+                required=False,
+            ),
+            "size": Field.integer(
+                "Maximum number of documents to combine into one; 0 means no limit.",
+                default=0,
+                maximum=_SIZE_MAX,
+            ),
+            "format": Field.choice(
+                "Format in which to serialize the list as bytes. By default, the value "
+                "is the list itself.",
+                tuple(name for name in FORMATS if name not in {"text", "bytes"}),
+                required=False,
+            ),
+            "charset": Field.choice(
+                "Character encoding of the output. Ignored for JSON.", CHARSETS, default="utf-8"
+            ),
+            "layout": Field.layout(),
+        },
+        per="list",
+        example=Example(
+            config="{type: combine, by: order}",
+            given=({"order": 1, "n": 1}, {"order": 2, "n": 2}, {"order": 1, "n": 3}),
+            gives=(
+                (None, [{"order": 1, "n": 1}, {"order": 1, "n": 3}]),
+                (None, [{"order": 2, "n": 2}]),
+            ),
+        ),
+    ),
+)
+class Combine:
+    """Combines documents. The result keeps the id and properties of the first one."""
+
+    def __init__(self, config: Config) -> None:
+        self._by = config.optional_expression("by")
+        self._size = config.integer("size")
+        self._format = config.optional_text("format")
+        self._charset = config.text("charset")
+        self._layout = read_layout(self._format or "", config.anything("layout"))
+
+    def process_list(self, documents: Sequence[Document], context: StepContext) -> list[Emit]:
+        """Emit one document per key and batch, ordered by the first document of each."""
+        groups: dict[str, list[Document]] = {}
+        for index, document in enumerate(documents):
+            key = self._by.text(document, context.names_of(index)) if self._by else ""
+            groups.setdefault(key, []).append(document)
+        batches = [batch for group in groups.values() for batch in self._batches(group)]
+        positions = {document.id: index for index, document in enumerate(documents)}
+        batches.sort(key=lambda batch: positions[batch[0].id])
+        return [Emit(None, self._one(batch)) for batch in batches]
+
+    def _batches(self, group: list[Document]) -> Iterator[list[Document]]:
+        size = self._size or len(group)
+        return (group[start : start + size] for start in range(0, len(group), size))
+
+    def _one(self, batch: list[Document]) -> Document:
+        first = batch[0]
+        value: Any = [document.value for document in batch]
+        if self._format is None:
+            return Document(first.id, value, "application/json", first.properties)
+        content = write(value, self._format, charset=self._charset, layout=self._layout)
+        return Document(first.id, content, MEDIA_TYPES[self._format], first.properties)

@@ -1,0 +1,147 @@
+"""The `split` step: split one document into many."""
+
+import re
+from collections.abc import Iterator
+from dataclasses import replace
+from itertools import islice
+from typing import Any, Final
+
+from molecule.component.config import Config
+from molecule.component.contract import Emit, StepContext
+from molecule.component.formats.layouts import read_layout
+from molecule.component.formats.reading import read_all
+from molecule.component.formats.records import (
+    CHARSETS,
+    COMPRESSIONS,
+    FORMATS,
+    LINES,
+    BadRecord,
+    ReadOptions,
+    UnreadableInput,
+)
+from molecule.component.registry import step
+from molecule.component.spec import Example, Field, Spec
+from molecule.component.streaming_split import part_of
+from molecule.expression.expression import NOTHING, data_error
+from molecule.model.document import Document, Stored
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import InvalidConfig, StepError
+
+_PARTS_DEFAULT: Final = 10_000
+_PARTS_MAX: Final = 100_000
+_RECORD_BYTES_MAX: Final = 16 * 1024 * 1024
+_LINE_END: Final = re.compile(r"\r\n|\r|\n")
+
+
+@step(
+    "split",
+    Spec(
+        summary="Split each document into the items of an array or the records of its content.",
+        fields={
+            "path": Field.expression(
+                "Expression for the items. A single value is one item, and no value "
+                "means no items.",
+                required=False,
+            ),
+            "format": Field.choice(
+                "Format of the records in a string or bytes document. `lines` outputs "
+                "one string per line.",
+                (*FORMATS, LINES),
+                required=False,
+            ),
+            "charset": Field.choice(
+                "Character encoding of a bytes document.", CHARSETS, default="utf-8"
+            ),
+            "compression": Field.choice(
+                "Compression of a bytes document.", COMPRESSIONS, default="none"
+            ),
+            "layout": Field.layout(),
+            "max": Field.integer(
+                "Maximum number of parts per document. Exceeding it is a `limit` error.",
+                default=_PARTS_DEFAULT,
+                minimum=1,
+                maximum=_PARTS_MAX,
+            ),
+        },
+        streams=True,
+        errors=(
+            "`data`: a record is malformed, reported with its line. `limit`: more than "
+            "`max` parts. For stored bytes, a bad record fails on its own and `max` does "
+            "not apply."
+        ),
+        example=Example(
+            config="{type: split, path: lines}",
+            given=({"order": 7, "lines": [{"article": "A"}, {"article": "B"}]},),
+            gives=((None, {"article": "A"}), (None, {"article": "B"})),
+        ),
+    ),
+)
+class Split:
+    """Splits a document into parts. Later steps see the original as `$parent`."""
+
+    def __init__(self, config: Config) -> None:
+        self._path = config.optional_expression("path")
+        self._format = config.optional_text("format")
+        self._charset = config.text("charset")
+        self._compression = config.text("compression")
+        self._layout = read_layout(self._format or "", config.anything("layout"))
+        self._max = config.integer("max")
+        if (self._path is None) == (self._format is None):
+            raise InvalidConfig("split needs exactly one of path and format")
+
+    def process(self, document: Document, context: StepContext) -> list[Emit]:
+        """Emit the parts in order."""
+        values = self._items(document, context) if self._path else self._records(document)
+        parts = list(islice(values, self._max + 1))
+        if len(parts) > self._max:
+            message = f"split: more than {self._max} parts (max)"
+            raise StepError(message, error_class=ErrorClass.LIMIT, field="max")
+        return [Emit(None, part_of(document, index, value)) for index, value in enumerate(parts)]
+
+    def declared(self) -> ReadOptions:
+        """Return the settings for reading stored bytes.
+
+        Raises `StepError` (class `data`) if the step splits by `path`.
+        """
+        if self._format is None:
+            raise data_error("path: stored bytes have no fields; set format instead", field="path")
+        return ReadOptions(
+            self._format,
+            self._charset,
+            self._compression,
+            record_bytes_max=_RECORD_BYTES_MAX,
+            layout=self._layout,
+        )
+
+    def _items(self, document: Document, context: StepContext) -> Iterator[Any]:
+        value = self._path.value(document, context.names) if self._path else NOTHING
+        if value is NOTHING:
+            return iter(())
+        return iter(value if isinstance(value, list) else [value])
+
+    def _records(self, document: Document) -> Iterator[Any]:
+        content, declared = document.value, self.declared()
+        if isinstance(content, Stored):
+            message = "format: stored bytes can only be split directly before a foreach"
+            raise data_error(message, field="format")
+        if isinstance(content, str):
+            content, declared = content.encode(), replace(declared, charset="utf-8", is_text=True)
+        if not isinstance(content, bytes):
+            raise data_error("format: the document must be a string or bytes", field="format")
+        is_lines = self._format == LINES
+        if is_lines:
+            declared = replace(declared, format="text")
+        try:
+            for record in read_all([content], declared):
+                if isinstance(record, BadRecord):
+                    location = record.cell or f"line {record.place}"
+                    raise data_error(f"{location}: {record.reason}", field="format")
+                yield from _split_lines(record.value) if is_lines else [record.value]
+        except UnreadableInput as error:
+            raise data_error(f"format: {error}", field="format") from None
+
+
+def _split_lines(text: str) -> list[str]:
+    """Split on CR and LF only; `str.splitlines` also splits on form feeds and other characters."""
+    lines = _LINE_END.split(text.removeprefix("\ufeff"))
+    return lines if lines[-1] else lines[:-1]

@@ -1,0 +1,133 @@
+"""The `respond` step: send the HTTP response now and continue the execution."""
+
+import re
+from typing import Any, Final
+
+import orjson
+
+from molecule.component.config import Config
+from molecule.component.contract import Emit, StepContext
+from molecule.component.http_answer import Answer
+from molecule.component.registry import step
+from molecule.component.spec import Example, Field, Spec
+from molecule.model.document import Document
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import StepError
+
+BODY_BYTES_MAX: Final = 64 * 1024
+_HEADERS_MAX: Final = 32
+_HEADER_LENGTH_MAX: Final = 512
+_STATUSES: Final = range(200, 600)
+_WITHOUT_BODY: Final = (204, 304)
+_NAME: Final = re.compile(r"[a-z0-9!#$%&'*+.^_`|~-]+")
+_RESERVED_HEADERS: Final = frozenset(
+    {
+        *("connection", "content-length", "date", "keep-alive", "proxy-authenticate", "server"),
+        *("te", "trailer", "transfer-encoding", "upgrade", "idempotency-key"),
+        *("molecule-execution", "molecule-request"),
+    }
+)
+
+
+@step(
+    "respond",
+    Spec(
+        summary="Send the response to an `http.listen` caller now, and continue the execution.",
+        fields={
+            "status": Field.template("HTTP status code, from 200 to 599.", default="200"),
+            "headers": Field.template(
+                "Response headers, as names mapped to strings.", required=False
+            ),
+            "body": Field.template("Response body. Default: the document's value.", required=False),
+        },
+        of_whole=True,
+        errors="`data` (`answer`): the status, a header or the body cannot be sent.",
+        example=Example(
+            config='{type: respond, status: 201, body: {order: "${number}"}}',
+            given=({"number": 7},),
+            gives=((None, {"number": 7}),),
+        ),
+        across_failover=(
+            "The response is committed before it is sent, so the caller gets only one; a "
+            "retry of the step is ignored."
+        ),
+    ),
+)
+class Respond:
+    """Sends an HTTP response and passes documents on unchanged.
+
+    Only the first response of an execution is sent. Without a caller, the step has no effect. A
+    string is sent as `text/plain`, bytes as `application/octet-stream` and anything else as JSON,
+    unless `headers` sets `content-type`.
+    """
+
+    def __init__(self, config: Config) -> None:
+        self._status = config.template("status")
+        self._headers = config.optional_template("headers")
+        self._body = config.optional_template("body")
+
+    def process(self, document: Document, context: StepContext) -> Emit:
+        """Record the response and emit the document unchanged."""
+        names = context.names
+        status = _parse_status(self._status.value(document, names))
+        raw_headers = self._headers.value(document, names) if self._headers is not None else {}
+        headers = _parse_headers(raw_headers)
+        body = self._body.value(document, names) if self._body is not None else document.value
+        media_type, content = _encode_body(body)
+        if status in _WITHOUT_BODY:
+            content = b""
+        elif all(name != "content-type" for name, _ in headers):
+            headers = (*headers, ("content-type", media_type))
+        if len(content) > BODY_BYTES_MAX:
+            raise _response_error(
+                f"the body has {len(content)} bytes, but the limit is {BODY_BYTES_MAX}"
+            )
+        context.answers.append(Answer(status, headers, content))
+        return Emit(None, document)
+
+
+def _parse_status(value: Any) -> int:
+    number = int(value) if isinstance(value, str) and value.isdecimal() else value
+    if isinstance(number, bool) or not isinstance(number, int) or number not in _STATUSES:
+        raise _response_error(f"status must be from 200 to 599, but is {value!r}"[:200])
+    return number
+
+
+def _parse_headers(raw_headers: Any) -> tuple[tuple[str, str], ...]:
+    if not isinstance(raw_headers, dict):
+        raise _response_error("headers must map names to strings")
+    if len(raw_headers) > _HEADERS_MAX:
+        raise _response_error(
+            f"there are {len(raw_headers)} headers, but the limit is {_HEADERS_MAX}"
+        )
+    headers = []
+    for name, value in raw_headers.items():
+        key = str(name).lower()
+        text = value if isinstance(value, str) else orjson.dumps(value, default=str).decode()
+        if not _NAME.fullmatch(key) or len(key) > _HEADER_LENGTH_MAX:
+            raise _response_error(f"{key!r} is not a valid header name"[:200])
+        if key in _RESERVED_HEADERS:
+            raise _response_error(f"the header {key} is set by the gateway")
+        # A line break in a value would allow header injection or response splitting.
+        if not (text.isascii() and text.isprintable()) or len(text) > _HEADER_LENGTH_MAX:
+            raise _response_error(
+                f"the header {key} must be printable ASCII, at most 512 characters"
+            )
+        if value is not None:  # Omit a null header, like a missing field.
+            headers.append((key, text))
+    return tuple(sorted(headers))
+
+
+def _encode_body(value: Any) -> tuple[str, bytes]:
+    if isinstance(value, bytes):
+        return "application/octet-stream", value
+    if isinstance(value, str):
+        return "text/plain; charset=utf-8", value.encode()
+    try:
+        return "application/json", orjson.dumps(value)
+    except TypeError as error:
+        raise _response_error(f"the body cannot be sent as JSON: {error}") from None
+
+
+def _response_error(message: str) -> StepError:
+    return StepError(message, error_class=ErrorClass.DATA, error_code="answer")

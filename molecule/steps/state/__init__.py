@@ -1,0 +1,1 @@
+"""Steps that use key tables, queues, caches and deduplication keys."""

@@ -1,0 +1,91 @@
+"""The `dedup` step: process duplicate documents only once across executions."""
+
+from molecule.component.config import Config
+from molecule.component.contract import CallContext, ClusterKeys, Reply, Request, StepContext
+from molecule.component.registry import operation
+from molecule.component.spec import Example, Field, Spec
+from molecule.model.document import Document
+from molecule.model.effect import Effect
+
+
+@operation(
+    "dedup",
+    Spec(
+        summary="Pass on a document only if no other document has claimed its key.",
+        fields={
+            "key": Field.expression("Expression for the key that identifies duplicates."),
+            "scope": Field.text(
+                "Namespace of the keys, shared by all processes in the environment.",
+                default="default",
+            ),
+            "window": Field.duration(
+                "How long a key stays claimed after its execution completes.", default="1d"
+            ),
+            "duplicate": Field.choice(
+                "Action for a duplicate: `drop` discards it, and `tell` passes it on "
+                "with `{duplicate, execution}` available to `output`.",
+                ("drop", "tell"),
+                default="drop",
+            ),
+            "under_way": Field.choice(
+                "Action when an unfinished execution holds the key: treat the document "
+                "as a duplicate, or fail with a retryable error.",
+                ("duplicate", "fail"),
+                default="duplicate",
+            ),
+        },
+        effect=None,
+        inside="cluster",
+        of_whole=True,
+        errors=(
+            "`transient.definite` (`under_way`): only with `under_way: fail`. `limit`: "
+            "`claims_max`. `data`: the key is not a string."
+        ),
+        across_failover=(
+            "The claim is tied to the effect key, so the next owner or a redrive still holds it."
+        ),
+        example=Example(
+            config="{type: dedup, key: id, window: 1h}",
+            given=({"id": "A1"},),
+            gives=(
+                (
+                    "claim A1",
+                    {"scope": "default", "key": "A1", "window_ms": 3_600_000, "wait": False},
+                ),
+            ),
+        ),
+    ),
+)
+class Dedup:
+    """Claims a key in the cluster.
+
+    The window starts when the execution completes. If it does not complete, the key is released.
+    """
+
+    effect = Effect.IDEMPOTENT
+
+    def __init__(self, config: Config) -> None:
+        self._key = config.expression("key")
+        self._scope = config.text("scope")
+        self._window_ms = config.duration_ms("window")
+        self._passes_duplicates = config.text("duplicate") == "tell"
+        self._wait = config.text("under_way") == "fail"
+        self.default_output = "keep"
+
+    def prepare(self, document: Document, context: StepContext) -> Request:
+        """Build a request that claims the key in its scope."""
+        key = self._key.text(document, context.names)
+        return Request(
+            f"claim {key}",
+            {"scope": self._scope, "key": key, "window_ms": self._window_ms, "wait": self._wait},
+        )
+
+    async def perform(self, client: ClusterKeys, request: Request, call: CallContext) -> Reply:
+        """Claim the key, or report that another execution holds it."""
+        call.before_send()
+        claim = await client.claim(**request.body, effect_key=call.effect_key)
+        is_duplicate = claim.answer == "duplicate"
+        result = {"duplicate": is_duplicate, "execution": claim.value}
+        if is_duplicate and not self._passes_duplicates:
+            return Reply((), f"{request.target}: duplicate of {claim.value}", ends=True)
+        return Reply((result,), request.target)

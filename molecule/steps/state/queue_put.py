@@ -1,0 +1,98 @@
+"""The `queue.put` step: add a document to a cluster queue."""
+
+from molecule.component.config import Config
+from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.queue_clients import Queues
+from molecule.component.registry import operation
+from molecule.component.spec import Example, Field, Spec
+from molecule.expression.expression import data_error
+from molecule.model.document import Document
+from molecule.model.effect import Effect
+from molecule.model.naming import queue_names
+from molecule.steps.state.table_put import canonical_json
+
+
+@operation(
+    "queue.put",
+    Spec(
+        summary="Add each document to a cluster queue, from which one execution will take it.",
+        fields={
+            "queue": Field.template(
+                "Name of the queue in this environment. Queues need no declaration."
+            ),
+            "value": Field.template("Value to enqueue. Default: the document.", required=False),
+            "key": Field.expression(
+                "Expression for an ordering key. An item is delivered only after the "
+                "execution of the previous item with the same key has finished.",
+                required=False,
+            ),
+            "delay": Field.duration("Delay before the item becomes available.", default="0s"),
+        },
+        effect=None,
+        inside="cluster",
+        errors=(
+            "`transient.definite` (`queue_full`): `queue_items_max` or "
+            "`queues_bytes_max`. `limit`: `queue_item_bytes_max`. `data`: the value is "
+            "not valid JSON."
+        ),
+        across_failover="Enqueued once per effect key, however often the step is retried.",
+        example=Example(
+            config="{type: queue.put, queue: parcels, key: customer, delay: 1m}",
+            given=({"id": 7, "customer": "Ada"},),
+            gives=(
+                (
+                    "put into parcels",
+                    {
+                        "queue": "parcels",
+                        "value": '{"customer":"Ada","id":7}',
+                        "key": "Ada",
+                        "delay_ms": 60_000,
+                    },
+                ),
+            ),
+        ),
+    ),
+)
+class QueuePut:
+    """Enqueues an item and leaves the document unchanged.
+
+    A majority of voters commits the item before the step completes.
+    """
+
+    effect = Effect.IDEMPOTENT
+    default_output = "keep"
+
+    def __init__(self, config: Config) -> None:
+        self._queue = config.template("queue")
+        self._value = config.optional_template("value")
+        self._key = config.optional_expression("key")
+        self._delay_ms = config.duration_ms("delay")
+
+    def prepare(self, document: Document, context: StepContext) -> Request:
+        """Build a request that holds the complete item."""
+        names = context.names
+        queue = self._queue.text(document, names)
+        value = self._value.value(document, names) if self._value else document.value
+        return Request(
+            f"put into {queue}",
+            {
+                "queue": validate_queue_name(queue),
+                "value": canonical_json(value, "value"),
+                "key": self._key.text(document, names) if self._key else "",
+                "delay_ms": self._delay_ms,
+            },
+        )
+
+    async def perform(self, client: Queues, request: Request, call: CallContext) -> Reply:
+        """Enqueue the item, unless a previous owner already did."""
+        call.before_send()
+        await client.put_item(**request.body, effect_key=call.effect_key)
+        return Reply((), request.target)
+
+
+def validate_queue_name(queue: str) -> str:
+    """Return `queue` if it is a valid queue name; otherwise raise a `data` error."""
+    if not queue_names.NAME.match(queue):
+        allowed = "use at most 100 letters, digits and . _ -"
+        raise data_error(f"queue: {queue!r} is not a valid queue name; {allowed}", field="queue")
+    return queue

@@ -1,0 +1,80 @@
+"""The `table.get` step: read a row of a replicated key table."""
+
+import orjson
+
+from molecule.component.config import Config
+from molecule.component.contract import (
+    CallContext,
+    ClusterKeys,
+    Reply,
+    Request,
+    StepContext,
+    TableChange,
+)
+from molecule.component.registry import operation
+from molecule.component.spec import Example, Field, Spec
+from molecule.expression.expression import data_error
+from molecule.model.document import Document
+from molecule.model.effect import Effect
+
+
+@operation(
+    "table.get",
+    Spec(
+        summary="Read the value of a row from a replicated key table.",
+        fields={
+            "table": Field.text(
+                "Name of the key table in this environment. Tables need no declaration."
+            ),
+            "key": Field.expression("Expression for the row key."),
+            "by": Field.text(
+                "Name of a unique key to look up by, instead of the row's primary key.",
+                required=False,
+            ),
+            "missing": Field.choice(
+                "Action when the key has no row: fail the document, or output null.",
+                ("fail", "null"),
+                default="fail",
+            ),
+        },
+        effect=None,
+        inside="cluster",
+        errors="`data`: the row does not exist. `limit`: never. `transient.definite`: never.",
+        across_failover="The row is read again, so a retry may see newer writes.",
+        example=Example(
+            config="{type: table.get, table: orders, key: id, output: {into: seen}}",
+            given=({"id": "A1"},),
+            gives=(
+                ("get A1 of orders", {"table": "orders", "key": "A1", "action": "get", "by": ""}),
+            ),
+        ),
+    ),
+)
+class TableGet:
+    """Reads a row. The read sees every write that was acknowledged before it started."""
+
+    effect = Effect.PURE
+    default_output = "replace"
+
+    def __init__(self, config: Config) -> None:
+        self._table = config.text("table")
+        self._key = config.expression("key")
+        self._by = config.optional_text("by") or ""
+        self._missing = config.text("missing")
+
+    def prepare(self, document: Document, context: StepContext) -> Request:
+        """Build a request with the table name and the key."""
+        key = self._key.text(document, context.names)
+        body = {"table": self._table, "key": key, "action": "get", "by": self._by}
+        return Request(f"get {key} of {self._table}", body)
+
+    async def perform(self, client: ClusterKeys, request: Request, call: CallContext) -> Reply:
+        """Return the row's value."""
+        call.before_send()
+        result = await client.table(TableChange(**request.body), effect_key=call.effect_key)
+        if result.answer == "done":
+            return Reply((orjson.loads(result.value),), request.target)
+        if self._missing == "null":
+            return Reply((None,), f"{request.target}: no row")
+        key = request.body["key"]
+        raise data_error(f"key: {key!r} is not in table {self._table}", field="key")

@@ -1,0 +1,163 @@
+"""The `table.put` step: conditionally write a row of a replicated key table."""
+
+import orjson
+
+from molecule.component.config import Config
+from molecule.component.contract import (
+    CallContext,
+    ClusterKeys,
+    Reply,
+    Request,
+    StepContext,
+    TableChange,
+)
+from molecule.component.registry import operation
+from molecule.component.spec import Example, Field, Spec
+from molecule.expression.expression import data_error
+from molecule.expression.names import Names
+from molecule.model.document import Document
+from molecule.model.effect import Effect, ErrorClass
+from molecule.model.encoding import lossless_json
+from molecule.model.errors import InvalidConfig, StepError
+
+
+@operation(
+    "table.put",
+    Spec(
+        summary=("Write a row to a replicated key table, optionally under a condition."),
+        fields={
+            "table": Field.text(
+                "Name of the key table in this environment. Tables need no declaration."
+            ),
+            "key": Field.expression("Expression for the row key."),
+            "value": Field.template("Value of the row. Default: the document.", required=False),
+            "unique": Field.mapping(
+                "Secondary unique keys, as names mapped to expressions. Each "
+                "value may belong to only one row.",
+                required=False,
+            ),
+            "if": Field.choice(
+                "Condition for the write: the row is `absent`, is `present`, has "
+                "the value in `equals`, or is `unchanged` from the value in "
+                "`was`.",
+                ("always", "absent", "present", "equals", "unchanged"),
+                default="always",
+            ),
+            "equals": Field.template(
+                "Value that the row must have. Used with `if: equals`.", required=False
+            ),
+            "was": Field.expression(
+                "Expression for the value that `table.get` returned earlier, or "
+                "null if there was no row. Used with `if: unchanged`.",
+                required=False,
+            ),
+        },
+        effect=None,
+        inside="cluster",
+        errors=(
+            "`data` (`table_conflict`): the row does not satisfy `if`. `data` "
+            "(`table_taken`): a unique key belongs to another row. `limit`: the "
+            "row, table or environment is full. `transient.definite`: never."
+        ),
+        across_failover=(
+            "Written once; a retry gets the original result, even if that was a conflict."
+        ),
+        example=Example(
+            config="{type: table.put, table: orders, key: id, value: {at: '${desk}'}, if: absent}",
+            given=({"id": "A1", "desk": "B"},),
+            gives=(
+                (
+                    "put A1 of orders",
+                    {
+                        "table": "orders",
+                        "key": "A1",
+                        "action": "put",
+                        "value": '{"at":"B"}',
+                        "unique": {},
+                        "condition": "absent",
+                        "expected": "",
+                    },
+                ),
+            ),
+        ),
+    ),
+)
+class TablePut:
+    """Writes a row and leaves the document unchanged.
+
+    A majority of voters commits the write before the step completes.
+    """
+
+    effect = Effect.IDEMPOTENT
+    default_output = "keep"
+
+    def __init__(self, config: Config) -> None:
+        self._table = config.text("table")
+        self._key = config.expression("key")
+        self._value = config.optional_template("value")
+        self._unique = config.expressions("unique")
+        self._if = config.text("if")
+        self._equals = config.optional_template("equals")
+        if (self._if == "equals") != (self._equals is not None):
+            raise InvalidConfig("equals: is required with if: equals, and not allowed otherwise")
+        self._was = config.optional_expression("was")
+        if (self._if == "unchanged") != (self._was is not None):
+            raise InvalidConfig("was: is required with if: unchanged, and not allowed otherwise")
+
+    def prepare(self, document: Document, context: StepContext) -> Request:
+        """Build a request with the key, the value, the unique keys and the condition."""
+        names = context.names
+        key = self._key.text(document, names)
+        value = self._value.value(document, names) if self._value else document.value
+        condition, expected = self._condition(document, names)
+        unique = {name: item.text(document, names) for name, item in self._unique.items.items()}
+        return Request(
+            f"put {key} of {self._table}",
+            {
+                "table": self._table,
+                "key": key,
+                "action": "put",
+                "value": canonical_json(value, "value"),
+                "unique": unique,
+                "condition": condition,
+                "expected": expected,
+            },
+        )
+
+    def _condition(self, document: Document, names: Names) -> tuple[str, str]:
+        """Return the condition in the cluster's terms, and the expected value."""
+        if self._equals is not None:
+            return "equals", canonical_json(self._equals.value(document, names), "equals")
+        if self._was is not None:
+            was = self._was.value(document, names)
+            return ("absent", "") if was is None else ("equals", canonical_json(was, "was"))
+        return "" if self._if == "always" else self._if, ""
+
+    async def perform(self, client: ClusterKeys, request: Request, call: CallContext) -> Reply:
+        """Write the row, or raise `StepError` if the condition does not hold."""
+        return await apply_change(client, request, call)
+
+
+async def apply_change(client: ClusterKeys, request: Request, call: CallContext) -> Reply:
+    """Send a table change to the cluster. Raises a `data` error if its condition fails."""
+    call.before_send()
+    result = await client.table(TableChange(**request.body), effect_key=call.effect_key)
+    if result.answer == "done":
+        return Reply((), request.target)
+    raise StepError(
+        f"{request.target}: {result.value}",
+        error_class=ErrorClass.DATA,
+        error_code=f"table_{result.answer}",
+    )
+
+
+def canonical_json(value: object, field: str) -> str:
+    """Serialize a value as canonical JSON, with sorted keys and 2.0 written as 2.
+
+    Expressions write numbers in this form. Without it, a value read by `table.get` might not equal
+    the stored value.
+    """
+    try:
+        return lossless_json.canonical_json(value)
+    except orjson.JSONEncodeError as error:
+        raise data_error(f"{field}: cannot be stored as JSON: {error}", field=field) from None

@@ -1,0 +1,1 @@
+"""Steps that transform or check documents with expressions, SQL or scripts."""

@@ -1,0 +1,44 @@
+"""The `filter` step: keep the documents for which a condition is true."""
+
+from collections.abc import Sequence
+
+from molecule.component.config import Config
+from molecule.component.contract import Emit, StepContext
+from molecule.component.registry import step
+from molecule.component.spec import Example, Field, Spec
+from molecule.model.document import Document
+
+
+@step(
+    "filter",
+    Spec(
+        summary="Keep only the documents for which `if` is true.",
+        fields={
+            "if": Field.expression(
+                "Condition to evaluate for each document. Must return true or false."
+            )
+        },
+        per="list",
+        keeps=True,
+        example=Example(
+            config="{type: filter, if: qty > 0}",
+            given=({"qty": 2}, {"qty": 0}),
+            gives=((None, {"qty": 2}),),
+        ),
+    ),
+)
+class Filter:
+    """Filters the list and preserves its order."""
+
+    sees_each = True
+
+    def __init__(self, config: Config) -> None:
+        self._condition = config.expression("if")
+
+    def process_list(self, documents: Sequence[Document], context: StepContext) -> list[Emit]:
+        """Emit the documents that satisfy the condition."""
+        return [
+            Emit(None, document)
+            for index, document in enumerate(documents)
+            if self._condition.is_true(document, context.names_of(index))
+        ]

@@ -1,0 +1,65 @@
+"""The `lookup` step: enrich documents from a lookup table in the repository."""
+
+from molecule.component.config import Config
+from molecule.component.contract import Emit, StepContext
+from molecule.component.registry import step
+from molecule.component.spec import Example, Field, Spec
+from molecule.expression.expression import data_error
+from molecule.model.document import Document
+from molecule.model.errors import invariant
+
+
+@step(
+    "lookup",
+    Spec(
+        summary="Look up a table row by key and copy values from it into the document.",
+        fields={
+            "table": Field.table("Lookup table in the repository. Its first column is the key."),
+            "by": Field.expression("Expression for the key to look up."),
+            "set": Field.mapping(
+                "Fields to write, as expressions over the row. All row values are strings."
+            ),
+            "missing": Field.choice(
+                "Action when the key has no row: fail the document, or keep it unchanged.",
+                ("fail", "keep"),
+                default="fail",
+            ),
+        },
+        example=Example(
+            config="{type: lookup, table: airlines, by: carrier, set: {airline: name}}",
+            given=({"carrier": "UA"},),
+            gives=((None, {"carrier": "UA", "airline": "United"}),),
+            tables={"airlines": "carrier,name\nUA,United\n"},
+        ),
+    ),
+)
+class Lookup:
+    """Enriches documents from a table. A missing key fails the document unless `missing: keep`."""
+
+    def __init__(self, config: Config) -> None:
+        self._table = config.text("table")
+        self._by = config.expression("by")
+        self._set = config.expressions("set")
+        self._keep = config.text("missing") == "keep"
+
+    def process(self, document: Document, context: StepContext) -> Emit:
+        """Emit the document with the fields computed from its row."""
+        invariant(
+            self._table in context.tables,
+            "a table that passed validation is missing",
+            table=self._table,
+        )
+        table = context.tables[self._table]
+        key = self._by.text(document, context.names)
+        row = table.rows.get(key)
+        if row is None and self._keep:
+            return Emit(None, document)
+        if row is None:
+            raise data_error(f"by: {key!r} is not in table {self._table}", field="by")
+        fields = document.fields
+        if fields is None:
+            raise data_error(
+                "set: cannot write fields, because the document is not an object", field="set"
+            )
+        new_fields = self._set.of(row, document.properties, context.names)
+        return Emit(None, document.with_value({**fields, **new_fields}))

@@ -1,0 +1,61 @@
+"""The `map` step: transform each document with expressions."""
+
+from molecule.component.config import Config
+from molecule.component.contract import Emit, StepContext
+from molecule.component.registry import step
+from molecule.component.spec import Example, Field, Spec
+from molecule.expression.expression import NOTHING, data_error
+from molecule.model.document import Document
+
+
+@step(
+    "map",
+    Spec(
+        summary="Build a new value for each document from expressions.",
+        fields={
+            "to": Field.mapping(
+                "Field names mapped to expressions or nested objects, or one expression "
+                "for the whole value. A name ending in `[]` is always a list, and a "
+                "field with no result is omitted.",
+                or_expression=True,
+            ),
+            "merge": Field.boolean("Keep the existing fields that `to` does not set."),
+        },
+        example=Example(
+            config="""
+                type: map
+                to: {flight: carrier & number, minutes: $number(delay), "stops[]": via}
+            """,
+            given=({"carrier": "UA", "number": "15", "delay": "42", "via": "ORD"},),
+            gives=((None, {"flight": "UA15", "minutes": 42, "stops": ["ORD"]}),),
+        ),
+    ),
+)
+class Map:
+    """Replaces the value of each document, and keeps its id and properties."""
+
+    def __init__(self, config: Config) -> None:
+        is_single_expression = config.is_one_expression("to")
+        self._whole = config.expression("to") if is_single_expression else None
+        self._fields = None if is_single_expression else config.expressions("to")
+        self._merge = config.boolean("merge")
+
+    def process(self, document: Document, context: StepContext) -> Emit:
+        """Emit the document with its new value."""
+        if self._fields is None:
+            value = self._whole.value(document, context.names) if self._whole else NOTHING
+            if value is NOTHING:
+                raise data_error("to: the expression returned no value", field="to")
+        else:
+            value = self._fields.values(document, context.names)
+        if self._merge:
+            value = _merge_fields(document.fields, value)
+        return Emit(None, document.with_value(value))
+
+
+def _merge_fields(old: dict[str, object] | None, new: object) -> dict[str, object]:
+    if old is None or not isinstance(new, dict):
+        raise data_error(
+            "merge: both the document and the result of `to` must be objects", field="merge"
+        )
+    return {**old, **new}

@@ -1,0 +1,48 @@
+"""The `message` step: build a new value from a template."""
+
+from dataclasses import replace
+
+from molecule.component.config import Config
+from molecule.component.contract import Emit, StepContext
+from molecule.component.registry import step
+from molecule.component.spec import Example, Field, Spec
+from molecule.model.document import Document
+
+
+@step(
+    "message",
+    Spec(
+        summary="Replace each document's value with a rendered template.",
+        fields={
+            "value": Field.template(
+                "Template for the new value, of any JSON shape, with `${...}` placeholders."
+            ),
+            "media_type": Field.text(
+                "Media type of the new value. Default: `text/plain` for a string, "
+                "otherwise `application/json`.",
+                required=False,
+            ),
+        },
+        example=Example(
+            config="""
+                type: message
+                value: {subject: "Order ${number}", lines: "${lines}"}
+            """,
+            given=({"number": 7, "lines": [1, 2]},),
+            gives=((None, {"subject": "Order 7", "lines": [1, 2]}),),
+        ),
+    ),
+)
+class Message:
+    """Renders a template as the document's value, and keeps its id and properties."""
+
+    def __init__(self, config: Config) -> None:
+        self._value = config.template("value")
+        self._media_type = config.optional_text("media_type")
+
+    def process(self, document: Document, context: StepContext) -> Emit:
+        """Emit the document with its new value."""
+        value = self._value.value(document, context.names)
+        default_type = "text/plain" if isinstance(value, str) else "application/json"
+        media_type = self._media_type or default_type
+        return Emit(None, replace(document, value=value, media_type=media_type))

@@ -1,0 +1,101 @@
+"""The `approval` step: wait for a human decision without holding a worker slot."""
+
+from typing import Final
+
+import orjson
+
+from molecule.component.approval_pause import Question
+from molecule.component.config import Config
+from molecule.component.contract import StepContext
+from molecule.component.registry import step
+from molecule.component.spec import Example, Field, Spec
+from molecule.expression.expression import data_error
+from molecule.model.document import Document
+from molecule.model.errors import InvalidConfig
+from molecule.model.naming.signal_names import is_signal_name
+
+_CHOICES: Final = ("approve", "reject")
+_FAIL: Final = "fail"
+
+
+@step(
+    "approval",
+    Spec(
+        summary=("Pause documents until a user decides, and write the decision to a field."),
+        fields={
+            "show": Field.mapping(
+                "Values shown to the approver, as a mapping of names to expressions.",
+                required=False,
+            ),
+            "choices": Field.texts(
+                "Choices offered to the approver. Default: `approve` and `reject`.", required=False
+            ),
+            "on_timeout": Field.text(
+                "Action when `timeout` passes without a decision: `fail` "
+                "(`approval_timeout`, class `limit`), or a choice to apply "
+                "automatically.",
+                default=_FAIL,
+            ),
+            "notify": Field.text(
+                "Notification route that announces the pending approval.",
+                required=False,
+            ),
+            "into": Field.text(
+                "Document field that receives `{choice, by, at, comment}`, "
+                "unless `output` overrides it.",
+                default="decision",
+            ),
+        },
+        waits=True,
+        has_timeout=True,
+        errors="`limit`: `approval_timeout`, `approval_show_bytes_max`.",
+        example=Example(
+            config="{type: approval, show: {amount: total}, timeout: 2d, on_timeout: reject}",
+            given=({"order": 7, "total": 1200},),
+            gives=(
+                (
+                    "waits",
+                    {
+                        "choices": ("approve", "reject"),
+                        "show": '{"amount":1200}',
+                        "on_timeout": "reject",
+                    },
+                ),
+            ),
+        ),
+        across_failover=(
+            "The approval stays pending; each decision is consumed once, in a checkpoint."
+        ),
+    ),
+)
+class Approval:
+    """Defines the approval request. The cluster stores the decision and the engine applies it."""
+
+    def __init__(self, config: Config) -> None:
+        self._show = config.expressions("show")
+        self._choices = config.texts("choices") or _CHOICES
+        on_timeout = config.text("on_timeout")
+        self._on_timeout = "" if on_timeout == _FAIL else on_timeout
+        self._notify = config.optional_text("notify") or ""
+        self.default_into = config.text("into")
+        for choice in self._choices:
+            if not is_signal_name(choice) or choice == _FAIL:
+                raise InvalidConfig(
+                    f"choices: {choice!r} is not a valid choice; use letters, digits "
+                    "and - _ . ('fail' is reserved)"
+                )
+        if len(set(self._choices)) != len(self._choices):
+            raise InvalidConfig("choices: contains a duplicate")
+        if self._on_timeout and self._on_timeout not in self._choices:
+            allowed = ", ".join((_FAIL, *self._choices))
+            raise InvalidConfig(f"on_timeout: {on_timeout!r} is not one of {allowed}")
+
+    def process(self, document: Document, context: StepContext) -> Question:
+        """Return the approval request that the document waits for."""
+        try:
+            text = orjson.dumps(self._show.values(document, context.names)).decode()
+        except orjson.JSONEncodeError as error:
+            raise data_error(f"show: cannot be serialized as JSON: {error}", field="show") from None
+        return Question(
+            choices=self._choices, show=text, on_timeout=self._on_timeout, notify=self._notify
+        )

@@ -1,0 +1,352 @@
+"""A content-addressed store for documents, keyed by the SHA-256 digest of their bytes.
+
+A document is stored before the log refers to it, and is verified when it is read. Concurrent writes
+share one sync. A put or a pin retains a document for an hour (`document_pin_ms`); after that it
+stays for as long as something refers to it.
+
+Invariant: a put that has returned survives any crash, and a read returns exactly the bytes that
+were put.
+"""
+
+import asyncio
+import contextlib
+import hashlib
+import itertools
+import re
+from collections.abc import Callable, Collection, Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final, Self, TypeVar
+
+import structlog
+
+from molecule.config import Limits
+from molecule.model.document import DocumentRef
+from molecule.model.errors import (
+    DiskFailed,
+    InvalidInput,
+    LimitExceeded,
+    MoleculeError,
+    Overloaded,
+    StorageFull,
+    Unavailable,
+)
+from molecule.model.naming.ids import Digest
+from molecule.storage import schema
+from molecule.storage.directory_lock import DirectoryLock
+from molecule.storage.document_disk import DocumentDisk, Put
+
+log = structlog.get_logger(__name__)
+
+_T = TypeVar("_T")
+_DIGEST: Final = re.compile(r"[0-9a-f]{64}")
+_BATCH_SIZE: Final = 500
+_HELD_MS_MAX: Final = 86_400_000
+"""The longest hold, so that a caller that hangs (on a lost network share, for example) cannot fill
+the disk.
+"""
+_PREFIXES: Final = tuple(f"{number:02x}" for number in range(256))
+
+
+@dataclass(frozen=True, slots=True)
+class _PendingWrite:
+    """One caller's contribution to the next group commit."""
+
+    puts: tuple[Put, ...]
+    touches: tuple[str, ...]
+    done: "asyncio.Future[frozenset[str]]"
+
+
+class DocumentStore:
+    """A directory of documents, used by one process. Create it with `open`; end with `close`.
+
+    The store has its own monotonic clock, which advances only while the store is open. A jump of
+    the wall clock therefore cannot end a pin early.
+    """
+
+    def __init__(
+        self, disk: DocumentDisk, lock: DirectoryLock, limits: Limits, clock_ms: Callable[[], int]
+    ) -> None:
+        self._disk = disk
+        self._lock = lock
+        self._limits = limits
+        self._clock_ms = clock_ms
+        self._started_ms = clock_ms()
+        self._base_ms = disk.newest_touch_ms()
+        self._writer = ThreadPoolExecutor(1, thread_name_prefix="documents-write")
+        self._pool = ThreadPoolExecutor(limits.document_reads_max, thread_name_prefix="documents")
+        self._pending: list[_PendingWrite] = []
+        self._committing: Future[frozenset[str]] | None = None
+        self._temporary_numbers = itertools.count()
+        self._idle = asyncio.Event()
+        self._idle.set()
+        self._broken: MoleculeError | None = None
+        self._failed = asyncio.Event()
+        self.damaged_total = 0
+        self._holds: list[tuple[int, Collection[str]]] = []
+        """The start time and the digests of each active hold."""
+
+    @classmethod
+    async def open(cls, folder: Path, *, limits: Limits, clock_ms: Callable[[], int]) -> Self:
+        """Open or create the store in `folder`. `clock_ms` must be monotonic.
+
+        Raises `DamagedData` if the directory is locked or not writable, or if its database is
+        corrupt, missing or from a newer version.
+        """
+        return await asyncio.to_thread(cls._open, folder, limits, clock_ms)
+
+    @classmethod
+    def _open(cls, folder: Path, limits: Limits, clock_ms: Callable[[], int]) -> Self:
+        with schema.storage_errors(folder):
+            folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+        lock = DirectoryLock.take(folder)
+        try:
+            return cls(DocumentDisk(folder), lock, limits, clock_ms)
+        except BaseException:
+            lock.release()
+            raise
+
+    async def close(self) -> None:
+        """Finish pending writes, reject new ones, and release the directory."""
+        self._broken = Unavailable("the document store was closed")
+        await self._idle.wait()
+        await asyncio.to_thread(self._pool.shutdown)
+        await asyncio.to_thread(self._writer.shutdown)
+        self._disk.close()
+        self._lock.release()
+
+    async def failed(self) -> MoleculeError:
+        """Wait until the store can no longer accept writes, and return the reason."""
+        while self._broken is None:
+            await self._failed.wait()
+        return self._broken
+
+    # ---- writing
+
+    async def put(self, payload: bytes) -> DocumentRef:
+        """Durably store `payload` and pin it for at least an hour."""
+        self._check_size(payload)
+        digest = await self._run_in(self._pool, _digest, payload)
+        await self._store(digest, payload)
+        return DocumentRef(Digest(digest), len(payload))
+
+    async def put_with_digest(self, digest: str, payload: bytes) -> DocumentRef:
+        """Store `payload` like `put`. Raises `InvalidInput` if it does not match `digest`."""
+        self._check_size(payload)
+        actual = await self._run_in(self._pool, _digest, payload)
+        if actual != digest:
+            raise InvalidInput(
+                f"digest mismatch: the content has digest {actual}, but {digest} was expected"
+            )
+        await self._store(digest, payload)
+        return DocumentRef(Digest(digest), len(payload))
+
+    async def pin(self, digests: Collection[str]) -> frozenset[str]:
+        """Durably pin the given documents for an hour, and return the digests that exist."""
+        return await self._commit((), self._validate_digests(digests))
+
+    @contextlib.contextmanager
+    def hold(self, digests: Collection[str]) -> Iterator[None]:
+        """Protect `digests` from garbage collection during the block, for at most a day.
+
+        The caller may add digests to the collection meanwhile.
+        """
+        holding = (self._now_ms(), digests)
+        self._holds.append(holding)
+        try:
+            yield
+        finally:
+            self._holds = [other for other in self._holds if other is not holding]
+
+    async def collect(self, is_referenced: Callable[[str], bool]) -> int:
+        """Delete documents that are not referenced, held or pinned. Return their number.
+
+        `is_referenced` is called on the event loop, in batches, just before each deletion.
+        """
+        now_ms = self._now_ms()
+        before_ms = now_ms - self._limits.document_pin_ms
+        after, removed = "", 0
+        while old := await self._run_in(
+            self._writer, self._disk.untouched_since, before_ms, after, _BATCH_SIZE
+        ):
+            after = old[-1]
+            unused = [
+                digest for digest in old if not is_referenced(digest) and not self._is_held(digest)
+            ]
+            if unused:
+                removed += await self._run_in(self._writer, self._disk.remove, unused, before_ms)
+        for prefix in _PREFIXES:
+            await self._run_in(self._writer, self._disk.remove_orphans, prefix)
+        await self._run_in(self._writer, self._disk.save_clock, now_ms)
+        while await self._run_in(self._writer, self._disk.shrink):
+            pass
+        return removed
+
+    # ---- reading
+
+    async def get(self, digest: str) -> bytes | None:
+        """Return a document's verified bytes, or None if it is absent or corrupt.
+
+        A corrupt document is quarantined and counted in `damaged_total`.
+        """
+        (name,) = self._validate_digests([digest])
+        payload, is_intact = await self._run_in(self._pool, self._read, name)
+        if payload is None or is_intact:
+            return payload
+        # If the disk is too full to quarantine it, it stays until the next read. Other voters have
+        # intact copies.
+        with contextlib.suppress(StorageFull):
+            if await self._run_in(self._writer, self._quarantine, name):
+                self.damaged_total += 1
+                log.error("document_damaged", digest=name)
+        return None
+
+    async def has(self, digests: Collection[str]) -> frozenset[str]:
+        """Return those of `digests` that exist now. Use `pin` to ensure that they stay."""
+        return await self._run_in(self._writer, self._disk.present, self._validate_digests(digests))
+
+    async def missing(self, digests: Collection[str]) -> tuple[str, ...]:
+        """Return those of `digests` that do not exist, in the given order.
+
+        Any number of digests is allowed, because a voter checks all that its state refers to.
+        Writes continue between batches.
+        """
+        remaining = iter(digests)
+        lacking: list[str] = []
+        while batch := tuple(itertools.islice(remaining, _BATCH_SIZE)):
+            existing = await self.has(batch)
+            lacking.extend(digest for digest in batch if digest not in existing)
+        return tuple(lacking)
+
+    # ---- group commit
+
+    async def _store(self, digest: str, payload: bytes) -> None:
+        if self._broken is not None:
+            raise self._broken
+        if len(payload) <= self._limits.document_small_bytes_max:
+            await self._commit((Put(digest, len(payload), payload, None),), ())
+            return
+        # The document often exists already, and touching it is cheaper than writing its file. A
+        # corrupt copy is overwritten.
+        is_intact = False
+        with contextlib.suppress(DiskFailed):
+            _, is_intact = await self._run_in(self._pool, self._read, digest)
+        if is_intact and digest in await self._commit((), (digest,)):
+            return
+        name = f"{digest}.{next(self._temporary_numbers)}"
+        writing = self._pool.submit(self._disk.write_temporary, name, payload)
+        try:
+            file = await asyncio.wrap_future(writing)
+        except asyncio.CancelledError:
+            # The thread may still be writing, so delete the file when it finishes.
+            writing.add_done_callback(_unlink_result)
+            raise
+        try:
+            await self._commit((Put(digest, len(payload), None, file),), ())
+        except MoleculeError:
+            await self._run_in(self._pool, _unlink, file)
+            raise
+
+    async def _commit(self, puts: tuple[Put, ...], touches: tuple[str, ...]) -> frozenset[str]:
+        if self._broken is not None:
+            raise self._broken
+        if len(self._pending) >= self._limits.document_puts_queued_max:
+            raise Overloaded(
+                "too many document writes are queued; the limit is document_puts_queued_max"
+            )
+        done: asyncio.Future[frozenset[str]] = asyncio.get_running_loop().create_future()
+        self._pending.append(_PendingWrite(puts, touches, done))
+        self._idle.clear()
+        self._start_commit()
+        existing = await done
+        return frozenset(digest for digest in touches if digest in existing)
+
+    def _start_commit(self) -> None:
+        """Start a transaction with all queued writes, unless one is already running.
+
+        A running transaction starts the next one when it ends.
+        """
+        if self._committing is not None or not self._pending:
+            return
+        writes, self._pending = self._pending, []
+        puts = [put for write in writes for put in write.puts]
+        touches = {digest for write in writes for digest in write.touches}
+        loop = asyncio.get_running_loop()
+        self._committing = self._writer.submit(self._disk.commit, puts, touches, self._now_ms())
+        # Use a callback instead of awaiting, so that a cancelled caller cannot leave the others
+        # without a result.
+        self._committing.add_done_callback(
+            lambda ended: loop.call_soon_threadsafe(self._end_commit, writes, ended)
+        )
+
+    def _end_commit(self, writes: list[_PendingWrite], ended: "Future[frozenset[str]]") -> None:
+        self._committing = None
+        error = ended.exception()
+        if isinstance(error, MoleculeError) and not isinstance(error, StorageFull):
+            # The state of the disk is unknown after a failed sync, so reject all further writes.
+            self._broken = error
+            self._failed.set()
+            writes, self._pending = [*writes, *self._pending], []
+        for write in writes:
+            if write.done.cancelled():
+                continue
+            if error is not None:
+                write.done.set_exception(error)
+            else:
+                write.done.set_result(ended.result())
+        self._start_commit()
+        if self._committing is None:
+            self._idle.set()
+
+    # ---- helpers
+
+    def _is_held(self, digest: str) -> bool:
+        since_ms = self._now_ms() - _HELD_MS_MAX
+        return any(began_ms > since_ms and digest in held for began_ms, held in self._holds)
+
+    def _read(self, digest: str) -> tuple[bytes | None, bool]:
+        payload = self._disk.read(digest)
+        return payload, payload is not None and _digest(payload) == digest
+
+    def _quarantine(self, digest: str) -> bool:
+        return self._disk.quarantine(digest, keep_max=self._limits.documents_damaged_max)
+
+    def _now_ms(self) -> int:
+        return self._base_ms + max(0, self._clock_ms() - self._started_ms)
+
+    def _check_size(self, payload: bytes) -> None:
+        allowed = self._limits.document_bytes_max
+        if len(payload) > allowed:
+            raise LimitExceeded(limit="document_bytes_max", allowed=allowed, asked=len(payload))
+
+    def _validate_digests(self, digests: Collection[str]) -> tuple[str, ...]:
+        allowed = self._limits.document_digests_per_call_max
+        if len(digests) > allowed:
+            raise LimitExceeded(
+                limit="document_digests_per_call_max", allowed=allowed, asked=len(digests)
+            )
+        for digest in digests:
+            # Validate strictly, because a digest becomes a file name.
+            if _DIGEST.fullmatch(digest) is None:
+                raise InvalidInput(f"{digest!r} is not a SHA-256 digest in lowercase hexadecimal")
+        return tuple(digests)
+
+    async def _run_in(
+        self, pool: ThreadPoolExecutor, work: Callable[..., _T], *values: object
+    ) -> _T:
+        return await asyncio.get_running_loop().run_in_executor(pool, work, *values)
+
+
+def _unlink(path: Path) -> None:
+    with contextlib.suppress(OSError):
+        path.unlink(missing_ok=True)
+
+
+def _unlink_result(writing: "Future[Path]") -> None:
+    if not writing.cancelled() and writing.exception() is None:
+        _unlink(writing.result())
+
+
+def _digest(payload: bytes) -> str:
+    return hashlib.sha256(payload).hexdigest()

@@ -1,0 +1,81 @@
+"""Merge the batches of one flush into the SQL statements of a single transaction.
+
+`merge_batches` is pure and may run in any thread.
+
+Invariant: writing the same batches twice gives the same result, because a flush whose result was
+lost is repeated.
+"""
+
+from collections.abc import Sequence
+from typing import Any, Final, NamedTuple
+
+from molecule.storage.row_checksums import checksum, with_track
+from molecule.storage.rows import Batch, HistoryRow, Mark
+
+
+class Statement(NamedTuple):
+    """An SQL statement and the parameter tuples to execute it with, in order."""
+
+    sql: str
+    values: list[tuple[Any, ...]]
+
+
+_PUT_ROW: Final = "INSERT OR REPLACE INTO snapshot VALUES (?, ?, ?, ?)"
+_DROP_ROW: Final = "DELETE FROM snapshot WHERE table_name = ? AND key = ?"
+_PUT_TIMELINE: Final = "INSERT OR REPLACE INTO timeline VALUES (?, ?, ?, ?, ?, ?, ?)"
+_PUT_HISTORY: Final = "INSERT OR REPLACE INTO history VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)"
+_PUT_TRACK: Final = "INSERT OR REPLACE INTO history_track VALUES (?, ?, ?, ?, ?)"
+_PUT_PAYLOAD: Final = "INSERT OR REPLACE INTO payloads VALUES (?, ?, ?, ?, ?, ?)"
+_DROP_PAYLOAD: Final = "DELETE FROM payloads WHERE execution = ? AND slot = ?"
+_PUT_DEAD_LETTER: Final = (
+    "INSERT OR REPLACE INTO dead_letters VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
+)
+_DROP_DEAD_LETTER: Final = "DELETE FROM dead_letters WHERE log_index = ? AND position = ?"
+_MARK: Final = "UPDATE meta SET value = ? WHERE name = ?"
+
+
+def merge_batches(batches: Sequence[Batch], mark: Mark) -> list[Statement]:
+    """Return the statements that write the latest value of each key, and then the mark."""
+    rows = {(row[0], row[1]): row for batch in batches for row in batch.rows}
+    payloads = {(row[0], row[1]): row for batch in batches for row in batch.payloads}
+    history = {row[0]: row for batch in batches for row in batch.history}
+    statements = [
+        Statement(_PUT_ROW, [_with_checksum(row) for row in rows.values() if row[2] is not None]),
+        Statement(_DROP_ROW, [key for key, row in rows.items() if row[2] is None]),
+        Statement(
+            _PUT_TIMELINE, [_with_checksum(row) for batch in batches for row in batch.timeline]
+        ),
+        Statement(_PUT_HISTORY, [_history_values(row) for row in history.values()]),
+        Statement(
+            _PUT_TRACK,
+            [
+                (row[0], position, name, value, row[5])
+                for row in history.values()
+                for position, (name, value) in enumerate(row[7])
+            ],
+        ),
+        Statement(
+            _PUT_PAYLOAD, [_with_checksum(row) for row in payloads.values() if _has_body(row)]
+        ),
+        Statement(_DROP_PAYLOAD, [key for key, row in payloads.items() if not _has_body(row)]),
+        Statement(
+            _PUT_DEAD_LETTER,
+            [_with_checksum(row) for batch in batches for row in batch.dead_letters],
+        ),
+        Statement(_DROP_DEAD_LETTER, [key for batch in batches for key in batch.letters_gone]),
+        Statement(_MARK, [(mark.index, "index"), (mark.term, "term"), (mark.hash, "hash")]),
+    ]
+    return [statement for statement in statements if statement.values]
+
+
+def _with_checksum(row: tuple[Any, ...]) -> tuple[Any, ...]:
+    return (*row, checksum(row))
+
+
+def _history_values(row: HistoryRow) -> tuple[Any, ...]:
+    values = (*row[:7], row.body)
+    return (*values, checksum(with_track(values, row.track)))
+
+
+def _has_body(row: tuple[Any, ...]) -> bool:
+    return row[2] is not None or row[3] is not None

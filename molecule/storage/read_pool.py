@@ -1,0 +1,46 @@
+"""The read-only database connections of a state store.
+
+Some queries scan whole tables, which can take minutes.
+
+Invariant: a lookup by key, such as the leader makes to start an execution, never waits for a scan.
+"""
+
+import itertools
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any, Final
+
+import aiosqlite
+
+from molecule.storage import schema
+
+COUNT: Final = 4
+"""The number of read connections: half for lookups by key and half for scans."""
+
+Rows = list[tuple[Any, ...]]
+
+
+class ReadPool:
+    """The read connections of one state store. Use it on the store's event loop."""
+
+    def __init__(self, path: Path, connections: Sequence[aiosqlite.Connection]) -> None:
+        half = len(connections) // 2
+        self._path = path
+        self._lookup_connections = itertools.cycle(connections[:half])
+        self._scan_connections = itertools.cycle(connections[half:])
+
+    async def lookup(self, sql: str, values: Sequence[Any]) -> Rows:
+        """Run a query that is served by an index lookup."""
+        return await self._fetch_all(next(self._lookup_connections), sql, values)
+
+    async def scan(self, sql: str, values: Sequence[Any]) -> Rows:
+        """Run a query that may scan many rows."""
+        return await self._fetch_all(next(self._scan_connections), sql, values)
+
+    async def _fetch_all(
+        self, reader: aiosqlite.Connection, sql: str, values: Sequence[Any]
+    ) -> Rows:
+        with schema.storage_errors(self._path):
+            # This takes one round trip to the connection's thread; execute, fetch and close would
+            # take three.
+            return [tuple(row) for row in await reader.execute_fetchall(sql, values)]

@@ -1,0 +1,192 @@
+"""Build the SQL that deletes expired rows in batches and measures each retention class.
+
+The state store executes the statements. A sweep cursor in the `meta` table records how far each
+class has been deleted, and is written in the same transaction as the batch.
+
+Invariant: a sweep uses a retention cutoff only if all log entries before it are on disk. Otherwise,
+rows written later could fall before the cursor and never be deleted.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, Final, NamedTuple
+
+from molecule.model.effect import TAKES_BACK
+from molecule.model.runtime.retention_classes import RetentionClass
+from molecule.storage.flush_statements import Statement
+from molecule.storage.row_checksums import checksum
+
+
+class SweepUnit(NamedTuple):
+    """A subset of a retention class that one database index can scan, with its own cursor."""
+
+    retention_class: RetentionClass
+    state: str = ""
+    """The final state of the executions to sweep. Empty means all states."""
+    environment: str = ""
+    process: str = ""
+    """If set, sweep only this process. Executions with dead letters are kept, because the dead
+    letters need them.
+    """
+
+    @property
+    def name(self) -> str:
+        """The key of this unit's cursor in the `meta` table."""
+        own = f"{self.environment}/{self.process}" if self.process else ""
+        return f"swept/{self.retention_class}/{self.state}{own}"
+
+
+UNITS: Final = (
+    SweepUnit(RetentionClass.HISTORY),
+    SweepUnit(RetentionClass.COMPLETED_DOCUMENTS, "COMPLETED"),
+    SweepUnit(RetentionClass.FAILED_DOCUMENTS, "FAILED"),
+    SweepUnit(RetentionClass.FAILED_DOCUMENTS, "CANCELLED"),
+    SweepUnit(RetentionClass.TIMELINES),
+)
+"""History comes first, because deleting it also deletes the rest of an execution."""
+
+_BY_END: Final = (
+    "SELECT execution, ended_at_ms FROM history WHERE ended_at_ms < ? "
+    "AND (ended_at_ms, execution) > (?, ?) ORDER BY ended_at_ms, execution LIMIT ?"
+)
+_BY_STATE: Final = (
+    "SELECT execution, ended_at_ms FROM history WHERE state = ? AND ended_at_ms < ? "
+    "AND (ended_at_ms, execution) > (?, ?) ORDER BY ended_at_ms, execution LIMIT ?"
+)
+# Also select other environments and executions that are kept, so that the cursor moves past them.
+# Otherwise every sweep would read them again.
+_BY_PROCESS: Final = (
+    "SELECT execution, ended_at_ms, environment = ? "
+    "AND CASE WHEN json_valid(CAST(body AS TEXT)) "
+    "THEN coalesce(json_extract(CAST(body AS TEXT), '$.dead_letters'), 0) = 0 ELSE 0 END, "
+    "EXISTS (SELECT 1 FROM timeline AS t WHERE t.execution = history.execution "
+    "AND (t.event = 'taken_back' OR instr(t.body, ?))) "
+    "FROM history WHERE process = ? AND ended_at_ms < ? "
+    "AND (ended_at_ms, execution) > (?, ?) ORDER BY ended_at_ms, execution LIMIT ?"
+)
+_TIMELINE: Final = "DELETE FROM timeline WHERE execution = ?"
+_PAYLOADS: Final = "DELETE FROM payloads WHERE execution = ?"
+_DELETES: Final[dict[RetentionClass, tuple[str, ...]]] = {
+    RetentionClass.HISTORY: (
+        _TIMELINE,
+        _PAYLOADS,
+        "DELETE FROM history_track WHERE execution = ?",
+        "DELETE FROM history WHERE execution = ?",
+    ),
+    RetentionClass.COMPLETED_DOCUMENTS: (_PAYLOADS,),
+    RetentionClass.FAILED_DOCUMENTS: (_PAYLOADS,),
+    RetentionClass.TIMELINES: (_TIMELINE,),
+}
+SELECT_CURSOR: Final = "SELECT value FROM meta WHERE name = ?"
+_PUT_CURSOR: Final = "INSERT OR REPLACE INTO meta VALUES (?, ?)"
+
+
+def parse_cursor(stored: str) -> tuple[str, int | None]:
+    """Split a stored cursor into the cursor and its checksum, which is None in the old format."""
+    cursor, _, checksum_hex = stored.rpartition("/")
+    # An execution ID contains no slash, so the old format has one slash and the new one has two.
+    return (cursor, int(checksum_hex, 16)) if "/" in cursor else (stored, None)
+
+
+def _format_cursor(unit: SweepUnit, at_ms: int, execution: str) -> str:
+    text = f"{at_ms}/{execution}"
+    return f"{text}/{checksum((unit.name, text)):08x}"
+
+
+def units_with_cutoffs(
+    cutoffs: Mapping[RetentionClass, int], processes: Mapping[tuple[str, str], int]
+) -> Iterator[tuple[SweepUnit, int]]:
+    """Yield each sweep unit with its cutoff. `processes` holds the per-process cutoffs."""
+    yield from ((unit, cutoffs[unit.retention_class]) for unit in UNITS)
+    for (environment, process), before_ms in processes.items():
+        yield SweepUnit(RetentionClass.HISTORY, "", environment, process), before_ms
+
+
+def select_expired(
+    unit: SweepUnit, *, before_ms: int, place: str, limit: int
+) -> tuple[str, list[Any]]:
+    """Return SQL and values that select a unit's next expired executions, oldest first.
+
+    For a single process, the query returns two more columns: whether to sweep the execution, and
+    whether to keep its timeline and history. Those are kept if they record compensations, which
+    later retries must know about.
+    """
+    at_ms, _, execution = place.partition("/")
+    values = [before_ms, int(at_ms or -1), execution, limit]
+    if unit.process:
+        return _BY_PROCESS, [unit.environment, TAKES_BACK.encode(), unit.process, *values]
+    return (_BY_STATE, [unit.state, *values]) if unit.state else (_BY_END, values)
+
+
+def delete_statements(unit: SweepUnit, selected: Sequence[tuple[Any, ...]]) -> list[Statement]:
+    """Return the statements that delete the selected executions and then advance the cursor."""
+    names = [(row[0],) for row in selected if all(row[2:3])]
+    fully_deleted = [(row[0],) for row in selected if all(row[2:3]) and not any(row[3:])]
+    last, at_ms = selected[-1][:2]
+    return [
+        *(
+            Statement(sql, names if sql is _PAYLOADS else fully_deleted)
+            for sql in _DELETES[unit.retention_class]
+        ),
+        Statement(_PUT_CURSOR, [(unit.name, _format_cursor(unit, at_ms, last))]),
+    ]
+
+
+class Usage(NamedTuple):
+    """The storage used by one class in the state store, counting documents at full size."""
+
+    name: str
+    """A retention class, `live_documents` or `dead_letters`."""
+    rows: int
+    size_bytes: int
+
+
+USAGE: Final = """
+SELECT CASE WHEN h.state = 'COMPLETED' THEN 'completed_documents'
+            WHEN h.state IS NULL THEN 'live_documents' ELSE 'failed_documents' END AS class,
+       count(*), sum(p.size_bytes)
+FROM payloads AS p LEFT JOIN history AS h ON h.execution = p.execution GROUP BY class
+UNION ALL SELECT 'timelines', count(*), coalesce(sum(length(body)), 0) + 64 * count(*) FROM timeline
+UNION ALL SELECT 'history', count(*), coalesce(sum(length(body)), 0) + 128 * count(*) FROM history
+UNION ALL SELECT 'dead_letters', count(*), coalesce(sum(size_bytes), 0) + 128 * count(*)
+          FROM dead_letters
+"""
+
+_OLDEST_BY_END: Final = (
+    "SELECT max(ended_at_ms) FROM (SELECT ended_at_ms FROM history WHERE ended_at_ms >= ? "
+    "AND ended_at_ms < ? ORDER BY ended_at_ms LIMIT ?)"
+)
+_OLDEST_BY_STATES: Final = (
+    "SELECT max(ended_at_ms) FROM (SELECT ended_at_ms FROM history WHERE state IN (?, ?) "
+    "AND ended_at_ms >= ? AND ended_at_ms < ? ORDER BY ended_at_ms LIMIT ?)"
+)
+_OLDEST_BY_PROCESS: Final = (
+    "SELECT max(ended_at_ms) FROM (SELECT ended_at_ms FROM history WHERE process = ? "
+    "AND ended_at_ms >= ? AND ended_at_ms < ? ORDER BY ended_at_ms LIMIT ?)"
+)
+_STATES: Final = {
+    RetentionClass.COMPLETED_DOCUMENTS: ("COMPLETED", "COMPLETED"),
+    RetentionClass.FAILED_DOCUMENTS: ("FAILED", "CANCELLED"),
+}
+
+
+def oldest(
+    name: RetentionClass, *, from_ms: int, before_ms: int, count: int, process: str = ""
+) -> tuple[str, list[Any]]:
+    """Return SQL and values for the latest end time of the `count` oldest executions.
+
+    Only executions of the class, or of `process` if given, that finished in the time range count.
+    """
+    values = [from_ms, before_ms, count]
+    if process:
+        return _OLDEST_BY_PROCESS, [process, *values]
+    states = _STATES.get(name)
+    return (_OLDEST_BY_STATES, [*states, *values]) if states else (_OLDEST_BY_END, values)
+
+
+def ended_count(name: RetentionClass, *, from_ms: int, before_ms: int) -> tuple[str, list[Any]]:
+    """Return SQL and values that count the executions of a class finished in a time range."""
+    sql = "SELECT count(*) FROM history WHERE ended_at_ms >= ? AND ended_at_ms < ?"
+    states = _STATES.get(name)
+    if states is None:
+        return sql, [from_ms, before_ms]
+    return sql + " AND state IN (?, ?)", [from_ms, before_ms, *states]

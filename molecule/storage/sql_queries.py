@@ -1,0 +1,218 @@
+"""Build parameterized SQL queries for history, timelines, payloads and dead letters.
+
+All functions are pure. A cursor holds the sort key of the last row returned, so pagination neither
+skips nor repeats rows while new ones arrive.
+"""
+
+import base64
+import binascii
+from collections.abc import Iterable
+from typing import Any, Final
+
+import orjson
+
+from molecule.model.errors import InvalidInput
+from molecule.model.naming import part_ids
+from molecule.storage.rows import DeadLetterQuery, DeadLetterRow, HistoryQuery, HistoryRow
+
+_INTEGER_MAX: Final = 2**63 - 1
+"""The largest integer that SQLite can store."""
+
+_HISTORY: Final = """
+SELECT h.execution, h.process, h.environment, h.state, h.submitted_at_ms, h.ended_at_ms,
+       h.log_index, h.body,
+       (SELECT json_group_array(json_array(name, value)) FROM
+         (SELECT name, value FROM history_track WHERE execution = h.execution ORDER BY place)),
+       h.sum
+FROM history AS h
+"""
+_DEAD_LETTERS: Final = """
+SELECT log_index, position, at_ms, process, environment, execution, document, step,
+       error_class, error_code, error, inline, digest, size_bytes, sum
+FROM dead_letters
+"""
+_UNRESOLVED_DEAD_LETTERS: Final = """
+SELECT process, error_class, COUNT(*), MIN(at_ms) FROM dead_letters
+WHERE log_index || '.' || position NOT IN (SELECT value FROM json_each(?))
+GROUP BY process, error_class
+"""
+
+DEAD_LETTER_ONE: Final = _DEAD_LETTERS + "WHERE log_index = ? AND position = ?"
+HISTORY_ONE: Final = _HISTORY + "WHERE h.execution = ?"
+_SELECT_PAYLOADS: Final = "SELECT p.execution, p.slot, p.inline, p.digest, p.size_bytes, p.sum"
+PAYLOAD: Final = _SELECT_PAYLOADS + " FROM payloads AS p WHERE p.execution = ? AND p.slot = ?"
+TIMELINE: Final = (
+    "SELECT execution, log_index, position, at_ms, event, body, sum FROM timeline "
+    "WHERE execution = ? AND (log_index, position) > (?, ?) ORDER BY log_index, position LIMIT ?"
+)
+
+
+def payloads(count: int) -> str:
+    """Return the SQL that selects `count` payloads by execution and slot.
+
+    The query uses a join in this order, because SQLite scans the whole table for the equivalent IN
+    clause.
+    """
+    names = ", ".join(["(?, ?)"] * count)
+    return (
+        f"WITH named (execution, slot) AS (VALUES {names}) {_SELECT_PAYLOADS} "
+        "FROM named CROSS JOIN payloads AS p USING (execution, slot)"
+    )
+
+
+def history(query: HistoryQuery, cursor: str, limit: int) -> tuple[str, list[Any]]:
+    """Return SQL and values for up to `limit` + 1 finished executions, newest first."""
+    conditions: list[str] = []
+    values: list[Any] = []
+
+    def add(condition: str, *bound: object) -> None:
+        conditions.append(condition)
+        values.extend(bound)
+
+    if query.process is not None:
+        add("h.process = ?", query.process)
+    if query.state is not None:
+        add("h.state = ?", query.state)
+    if query.environment is not None:
+        add("h.environment = ?", query.environment)
+    if query.track is not None:
+        add(
+            "h.execution IN (SELECT execution FROM history_track WHERE name = ? AND value = ?)",
+            *query.track,
+        )
+    if query.ended_from_ms is not None:
+        add("h.ended_at_ms >= ?", query.ended_from_ms)
+    if query.ended_to_ms is not None:
+        add("h.ended_at_ms < ?", query.ended_to_ms)
+    if query.part_of is None:
+        add("instr(h.execution, ?) = 0", part_ids.SEPARATOR)
+    else:
+        add("h.execution BETWEEN ? AND ?", *part_ids.part_id_range(query.part_of))
+    if cursor:
+        add("(h.ended_at_ms, h.execution) < (?, ?)", *_decode_cursor(cursor, (int, str)))
+    values.append(limit + 1)
+    return (
+        _HISTORY + _where(conditions) + " ORDER BY h.ended_at_ms DESC, h.execution DESC LIMIT ?",
+        values,
+    )
+
+
+def matches_history_query(row: HistoryRow, query: HistoryQuery, cursor: str) -> bool:
+    """Return whether a staged row matches the same conditions as the `history` query."""
+    wanted = (
+        (query.process, row.process),
+        (query.state, row.state),
+        (query.environment, row.environment),
+    )
+    if any(expected not in (None, actual) for expected, actual in wanted):
+        return False
+    if query.track is not None and query.track not in row.track:
+        return False
+    if part_ids.parent_of(row.execution) != query.part_of:
+        return False
+    if query.ended_from_ms is not None and row.ended_at_ms < query.ended_from_ms:
+        return False
+    if query.ended_to_ms is not None and row.ended_at_ms >= query.ended_to_ms:
+        return False
+    return not cursor or history_sort_key(row) < tuple(_decode_cursor(cursor, (int, str)))
+
+
+def history_sort_key(row: HistoryRow) -> tuple[int, str]:
+    """Return the sort key of a history row."""
+    return row.ended_at_ms, row.execution
+
+
+def dead_letters(query: DeadLetterQuery, cursor: str, limit: int) -> tuple[str, list[Any]]:
+    """Return SQL and values for up to `limit` + 1 dead letters, newest first."""
+    wanted = {
+        "process = ?": query.process,
+        "environment = ?": query.environment,
+        "execution = ?": query.execution,
+        "error_class = ?": query.error_class,
+        "error_code = ?": query.error_code,
+        "at_ms >= ?": query.from_ms,
+        "at_ms < ?": query.to_ms,
+    }
+    conditions = [condition for condition, value in wanted.items() if value is not None]
+    values: list[Any] = [value for value in wanted.values() if value is not None]
+    if cursor:
+        conditions.append("(log_index, position) < (?, ?)")
+        values.extend(_decode_cursor(cursor, (int, int)))
+    values.append(limit + 1)
+    return (
+        _DEAD_LETTERS + _where(conditions) + " ORDER BY log_index DESC, position DESC LIMIT ?",
+        values,
+    )
+
+
+def unresolved_dead_letters(resolved: Iterable[str]) -> tuple[str, list[Any]]:
+    """Return SQL and values that summarize dead letters by process and error class.
+
+    Each row has the count and the earliest time. Dead letters listed in `resolved` are excluded.
+    """
+    return _UNRESOLVED_DEAD_LETTERS, [orjson.dumps(list(resolved)).decode()]
+
+
+def matches_dead_letter_query(row: DeadLetterRow, query: DeadLetterQuery, cursor: str) -> bool:
+    """Return whether a staged row matches the same conditions as the `dead_letters` query."""
+    wanted = (
+        (query.process, row.process),
+        (query.environment, row.environment),
+        (query.execution, row.execution),
+        (query.error_class, row.error_class),
+        (query.error_code, row.error_code),
+    )
+    if any(expected not in (None, actual) for expected, actual in wanted):
+        return False
+    if query.from_ms is not None and row.at_ms < query.from_ms:
+        return False
+    if query.to_ms is not None and row.at_ms >= query.to_ms:
+        return False
+    return not cursor or dead_letter_key(row) < tuple(_decode_cursor(cursor, (int, int)))
+
+
+def dead_letter_key(row: DeadLetterRow) -> tuple[int, int]:
+    """Return the key of a dead letter, which is also its sort key."""
+    return row.log_index, row.position
+
+
+def history_row(columns: tuple[Any, ...]) -> HistoryRow:
+    """Convert a result row of a history query to a `HistoryRow`."""
+    track = tuple((name, value) for name, value in orjson.loads(columns[8]))
+    execution, process, environment, state, submitted, ended, log_index, body = columns[:8]
+    return HistoryRow(
+        execution, process, environment, state, submitted, ended, log_index, track, body
+    )
+
+
+def history_cursor(row: HistoryRow) -> str:
+    """Return the cursor of the history page that follows `row`."""
+    return _encode_cursor(*history_sort_key(row))
+
+
+def dead_letter_cursor(row: DeadLetterRow) -> str:
+    """Return the cursor of the dead letter page that follows `row`."""
+    return _encode_cursor(*dead_letter_key(row))
+
+
+def _where(conditions: list[str]) -> str:
+    return "WHERE " + " AND ".join(conditions) if conditions else ""
+
+
+def _encode_cursor(*sort_key: int | str) -> str:
+    return base64.urlsafe_b64encode(orjson.dumps(sort_key)).decode().rstrip("=")
+
+
+def _decode_cursor(cursor: str, kinds: tuple[type, type]) -> list[int | str]:
+    try:
+        padded = cursor + "=" * (-len(cursor) % 4)
+        sort_key = orjson.loads(base64.b64decode(padded, altchars=b"-_", validate=True))
+    except (binascii.Error, ValueError) as error:
+        raise InvalidInput(
+            "invalid page cursor: use the cursor returned with the previous page"
+        ) from error
+    if not isinstance(sort_key, list) or [type(part) for part in sort_key] != list(kinds):
+        raise InvalidInput("invalid page cursor: use the cursor returned with the previous page")
+    if any(isinstance(part, int) and abs(part) > _INTEGER_MAX for part in sort_key):
+        raise InvalidInput("invalid page cursor: use the cursor returned with the previous page")
+    return sort_key

@@ -1,0 +1,125 @@
+"""An in-memory buffer that makes staged rows readable before they are flushed to disk.
+
+Invariant: a row leaves the buffer only after its transaction has committed. A reader that checks
+the buffer first and the disk second therefore misses nothing.
+"""
+
+from collections import deque
+from collections.abc import Sequence
+
+from molecule.model.errors import invariant
+from molecule.storage.rows import (
+    EMPTY_MARK,
+    Batch,
+    DeadLetterRow,
+    HistoryRow,
+    Mark,
+    PayloadRow,
+    TimelineRow,
+)
+
+
+class WriteBuffer:
+    """The staged, unflushed batches. Only the state store modifies it, on its event loop."""
+
+    def __init__(self, mark: Mark = EMPTY_MARK) -> None:
+        self._batches: deque[Batch] = deque()
+        self._last = mark
+        self._payloads: dict[tuple[str, str], PayloadRow] = {}
+        self._timeline: dict[str, deque[TimelineRow]] = {}
+        self._history: dict[str, HistoryRow] = {}
+        self._dead_letters: dict[tuple[int, int], DeadLetterRow] = {}
+        self.deleted_dead_letters: set[tuple[int, int]] = set()
+        """The keys of dead letters that the next flush deletes. Reads already treat them as
+        deleted.
+        """
+        self.row_count = 0
+        self.size_bytes = 0
+
+    def stage(self, batch: Batch) -> None:
+        """Add a batch. Its mark must not be lower than the previous one."""
+        if batch.mark is not None:
+            invariant(
+                batch.mark.index >= self._last.index,
+                "a state store mark is lower than the previous one",
+                staged=batch.mark.index,
+                last=self._last.index,
+            )
+            self._last = batch.mark
+        invariant(
+            not batch.rows or batch.mark is not None,
+            "snapshot rows were staged without a mark",
+        )
+        self._batches.append(batch)
+        self.row_count += batch.row_count
+        self.size_bytes += batch.size_bytes
+        for row in batch.payloads:
+            self._payloads[row.execution, row.slot] = row
+        for event in batch.timeline:
+            self._timeline.setdefault(event.execution, deque()).append(event)
+        for ended in batch.history:
+            self._history[ended.execution] = ended
+        for dead_letter in batch.dead_letters:
+            self._dead_letters[dead_letter.log_index, dead_letter.position] = dead_letter
+        self.deleted_dead_letters.update(batch.letters_gone)
+
+    def ready(self) -> tuple[Batch, ...]:
+        """Return the batches up to the last one with a mark, oldest first; empty if none has."""
+        batches = tuple(self._batches)
+        for count in range(len(batches), 0, -1):
+            if batches[count - 1].mark is not None:
+                return batches[:count]
+        return ()
+
+    def drop_flushed(self, written: Sequence[Batch]) -> None:
+        """Drop the batches that `ready` returned, after their transaction has committed."""
+        for batch in written:
+            invariant(self._batches.popleft() is batch, "batches were flushed out of order")
+            self.row_count -= batch.row_count
+            self.size_bytes -= batch.size_bytes
+            self._forget(batch)
+
+    def _forget(self, batch: Batch) -> None:
+        for row in batch.payloads:
+            if self._payloads.get((row.execution, row.slot)) is row:
+                del self._payloads[row.execution, row.slot]
+        for event in batch.timeline:
+            events = self._timeline[event.execution]
+            events.popleft()
+            if not events:
+                del self._timeline[event.execution]
+        for ended in batch.history:
+            if self._history.get(ended.execution) is ended:
+                del self._history[ended.execution]
+        for dead_letter in batch.dead_letters:
+            if self._dead_letters.get((dead_letter.log_index, dead_letter.position)) is dead_letter:
+                del self._dead_letters[dead_letter.log_index, dead_letter.position]
+        self.deleted_dead_letters.difference_update(batch.letters_gone)
+
+    def payload(self, execution: str, slot: str) -> PayloadRow | None:
+        """Return the latest staged row for this slot. A row with no body marks a deletion."""
+        return self._payloads.get((execution, slot))
+
+    def timeline(self, execution: str) -> tuple[TimelineRow, ...]:
+        """Return the staged timeline events of an execution, oldest first."""
+        return tuple(self._timeline.get(execution, ()))
+
+    def history_rows(self) -> tuple[HistoryRow, ...]:
+        """Return all staged history rows, in no particular order."""
+        return tuple(self._history.values())
+
+    def history(self, execution: str) -> HistoryRow | None:
+        """Return the staged history row of an execution, or None."""
+        return self._history.get(execution)
+
+    def dead_letters(self) -> tuple[DeadLetterRow, ...]:
+        """Return all staged dead letters that are not being deleted, in log order."""
+        return tuple(
+            dead_letter
+            for key, dead_letter in self._dead_letters.items()
+            if key not in self.deleted_dead_letters
+        )
+
+    def dead_letter(self, log_index: int, position: int) -> DeadLetterRow | None:
+        """Return the staged dead letter with this key, or None."""
+        return self._dead_letters.get((log_index, position))

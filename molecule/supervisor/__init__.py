@@ -1,0 +1,1 @@
+"""The supervisor of a node's processes, and the fork servers that start them quickly."""

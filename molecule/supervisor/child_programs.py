@@ -1,0 +1,74 @@
+"""The commands and the restart backoff of the supervisor's child processes.
+
+Like the rest of the supervisor, this module uses only the standard library.
+
+Invariant: if the machine cannot start another process, running processes are unaffected, and the
+start is retried until it succeeds.
+"""
+
+import asyncio
+import contextlib
+import os
+import sys
+from dataclasses import dataclass
+from typing import Final
+
+_BACKOFF_FIRST_S: Final = 0.1
+_BACKOFF_MAX_S: Final = 5.0
+_HEALTHY_AFTER_S: Final = 5.0
+
+
+@dataclass(frozen=True, slots=True)
+class Programs:
+    """The command line of each kind of child process."""
+
+    node: tuple[str, ...] = (sys.executable, "-m", "molecule.node")
+    worker: tuple[str, ...] = (sys.executable, "-m", "molecule.worker")
+    gateway: tuple[str, ...] = (sys.executable, "-m", "molecule.gateway")
+    report: tuple[str, ...] = (sys.executable, "-m", "molecule.node.death_report")
+    server: tuple[str, ...] = (sys.executable, "-m", "molecule.forkserver")
+    """The fork server, which forks the other children if their commands use `python -m`."""
+
+    def for_node(self, node: str, data: str) -> "Programs":
+        """Return the commands with the node ID and data directory appended, for display in `ps`."""
+        arguments = (node, data)
+        return Programs(
+            self.node + arguments,
+            self.worker + arguments,
+            self.gateway + arguments,
+            self.report + arguments,
+            self.server + arguments,
+        )
+
+
+def is_healthy(lived_s: float) -> bool:
+    """Return whether a child that ran this long counts as having started successfully."""
+    return lived_s > _HEALTHY_AFTER_S
+
+
+class Backoff:
+    """The delay before restarting a child, which doubles while the child keeps exiting early."""
+
+    def __init__(self) -> None:
+        self._pause_s = _BACKOFF_FIRST_S
+
+    def next_delay(self, lived_s: float) -> float:
+        """Return the delay in seconds after a run that lasted `lived_s` seconds."""
+        longer_s = min(self._pause_s * 2, _BACKOFF_MAX_S)
+        self._pause_s = _BACKOFF_FIRST_S if is_healthy(lived_s) else longer_s
+        return self._pause_s
+
+
+def use_pidfd_child_watcher() -> None:
+    """Make asyncio watch children through pidfds. Call this before starting the first child.
+
+    Python 3.12 and later do this by default, but 3.11 starts one thread per child. At the process
+    limit, that thread cannot start either, and the child would run untracked.
+    """
+    if sys.version_info < (3, 12):
+        # Kernels before 5.3 and some Python builds do not support pidfds.
+        with contextlib.suppress(OSError, AttributeError):
+            os.close(os.pidfd_open(os.getpid()))
+            watcher = asyncio.PidfdChildWatcher()
+            watcher.attach_loop(asyncio.get_running_loop())
+            asyncio.set_child_watcher(watcher)

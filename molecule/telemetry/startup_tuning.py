@@ -1,0 +1,27 @@
+"""Reduce the memory use and startup time of a node's processes. Import this module first.
+
+A node has at least three long-lived processes, so a few megabytes in each add up.
+"""
+
+import gc
+import os
+import sys
+
+# structlog imports `rich` for console output whenever it is installed, but nodes log JSON.
+sys.modules["rich"] = None  # type: ignore[assignment]  # Makes the import fail.
+
+# Molecule uses no pydantic plugins, and searching for them reads every installed distribution.
+os.environ.setdefault("PYDANTIC_DISABLE_PLUGINS", "__all__")
+
+# Until `freeze_heap` runs, only long-lived module objects are created, and one collection would add
+# about 5% to the startup time. No process reaches this threshold before then.
+gc.set_threshold(1_000_000, 20, 100)
+
+
+def freeze_heap(*, objects: int) -> None:
+    """Exclude all existing objects from garbage collection and set the threshold to `objects`.
+
+    A high threshold is safe because requests and executions leave no reference cycles.
+    """
+    gc.freeze()
+    gc.set_threshold(objects, 20, 100)

@@ -1,0 +1,277 @@
+"""The `amqp` trigger: start an execution for each message in a queue.
+
+A message is acknowledged after it is committed. The broker limits the number of unacknowledged
+messages, so consumption stops while the cluster has no capacity.
+"""
+
+import asyncio
+from collections.abc import AsyncIterator, Coroutine, Sequence
+from contextlib import asynccontextmanager
+from typing import TYPE_CHECKING, Any, Final
+from uuid import uuid4
+
+from molecule.component.config import Config
+from molecule.component.registry import trigger
+from molecule.component.spec import Example, Field, Spec
+from molecule.component.triggering import TriggerContext
+from molecule.connectors.amqp.connector import Amqp, classify_error, translate_library_cancellation
+from molecule.expression.names import Names
+from molecule.model.document import Document
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import StepError
+from molecule.triggers import messages
+from molecule.triggers.messages import Intake, Message, shown
+
+if TYPE_CHECKING:
+    from aio_pika.abc import AbstractChannel, AbstractIncomingMessage, AbstractQueue
+
+_PREFETCH_MAX: Final = 1_000
+_POLL_S: Final = 5
+"""Interval between queries for the length of the queue."""
+_PREDECESSOR_S: Final = 3.0
+"""How long to wait for the previous consumer to disconnect. Its unacknowledged messages would
+otherwise be redelivered after newer ones. A consumer that stays longer was either lost without the
+broker noticing, or is another reader of the queue.
+"""
+_PREDECESSOR_POLL_S: Final = 0.1
+_SHUTDOWN_GRACE_S: Final = 2.0
+"""How long a stopping trigger waits for its last submission to be confirmed."""
+_QUEUE_ARGUMENTS: Final[dict[str, Any]] = {
+    "quorum": {"x-queue-type": "quorum"},
+    "classic": {"x-queue-type": "classic"},
+}
+_PROPERTIES: Final = (
+    "content_type",
+    "type",
+    "correlation_id",
+    "reply_to",
+    "app_id",
+    "timestamp",
+)
+
+
+@trigger(
+    "amqp",
+    Spec(
+        summary="Start an execution for each message in an AMQP queue.",
+        fields={
+            "queue": Field.text("Name of the queue."),
+            **messages.FIELDS,
+            "prefetch": Field.integer(
+                "Maximum number of messages that are delivered but not yet committed.",
+                default=100,
+                minimum=1,
+                maximum=_PREFETCH_MAX,
+            ),
+            "declare": Field.choice(
+                "Type of durable queue to create if the queue is missing. `never` "
+                "requires it to exist.",
+                ("never", *_QUEUE_ARGUMENTS),
+                default="never",
+            ),
+        },
+        connection=True,
+        reads_outside=True,
+        errors=(
+            f"{messages.ERRORS} The trigger is `failing` while the queue or the broker is "
+            "unavailable."
+        ),
+        across_failover=(
+            f"{messages.ACROSS_FAILOVER} A redelivered message without a message id or "
+            "`dedup` runs again. A lost node's messages are redelivered after newer "
+            "ones; set `x-single-active-consumer` on the queue if order matters."
+        ),
+        example=Example(config="{type: amqp, connection: broker, queue: orders}"),
+    ),
+)
+class AmqpMessages:
+    """Consumes an AMQP queue on one node."""
+
+    def __init__(self, config: Config) -> None:
+        self._queue = config.text("queue")
+        self._prefetch = config.integer("prefetch")
+        self._queue_arguments = _QUEUE_ARGUMENTS.get(config.text("declare"))
+        self._intake = Intake(config, "amqp")
+
+    def admit(self, document: Document, names: Names) -> str:
+        """Return the value of `dedup` for the document."""
+        return self._intake.admit(document, names)
+
+    async def run(self, context: TriggerContext) -> None:
+        """Receive, submit and acknowledge messages until cancelled."""
+        try:
+            with translate_library_cancellation():
+                async with self._consuming(context.client) as consumer:
+                    while True:
+                        await self._process_batch(context, consumer)
+        except Exception as error:  # noqa: BLE001 - sorted there
+            raise classify_error(error) from None
+
+    async def _process_batch(self, context: TriggerContext, consumer: "_Consumer") -> None:
+        deliveries = await consumer.next()
+        if deliveries:
+            async with asyncio.TaskGroup() as group:
+                taking = group.create_task(
+                    _capture_exception(self._submit_and_acknowledge(context, consumer, deliveries))
+                )
+                try:
+                    fault = await asyncio.shield(taking)
+                finally:
+                    # On shutdown, such as for a new version, let the batch finish. Accepted
+                    # messages would otherwise be redelivered, and those without an id would run
+                    # again.
+                    await asyncio.wait([taking], timeout=_SHUTDOWN_GRACE_S)
+            if fault is not None:
+                raise fault
+        context.tell_lag(await consumer.backlog())
+        await context.wait(0)
+
+    async def _submit_and_acknowledge(
+        self,
+        context: TriggerContext,
+        consumer: "_Consumer",
+        deliveries: Sequence["AbstractIncomingMessage"],
+    ) -> None:
+        taken = [
+            to_message(delivery, queue=self._queue, line=consumer.name) for delivery in deliveries
+        ]
+        await self._intake.take(context, taken)
+        await consumer.acknowledge(deliveries)
+
+    @asynccontextmanager
+    async def _consuming(self, client: Amqp) -> AsyncIterator["_Consumer"]:
+        connection = await client.connect(f"takes from {self._queue}")
+        async with connection:
+            channel = connection.channel(publisher_confirms=False)
+            await channel.initialize()
+            await channel.set_qos(prefetch_count=self._prefetch)
+            queue = await channel.declare_queue(
+                self._queue,
+                durable=self._queue_arguments is not None,
+                passive=self._queue_arguments is None,
+                arguments=self._queue_arguments,
+            )
+            await _wait_until_sole_consumer(queue)
+            consumer = _Consumer(queue, self._prefetch)
+            await consumer.start(channel)
+            yield consumer
+
+
+async def _capture_exception(work: Coroutine[Any, Any, None]) -> BaseException | None:
+    """Run `work` and return its exception, so that the task group does not wrap it.
+
+    Cancellation propagates normally.
+    """
+    try:
+        await work
+    except asyncio.CancelledError:
+        raise
+    except BaseException as fault:  # noqa: BLE001 - whoever asked raises it
+        return fault
+    return None
+
+
+async def _wait_until_sole_consumer(queue: "AbstractQueue") -> None:
+    """Wait until the queue has no other consumer, or until a timeout."""
+    loop = asyncio.get_running_loop()
+    until_s = loop.time() + _PREDECESSOR_S
+    while (await _queue_status(queue)).consumer_count and loop.time() < until_s:  # noqa: ASYNC110
+        await asyncio.sleep(_PREDECESSOR_POLL_S)  # Brokers do not announce changes, so poll.
+
+
+async def _queue_status(queue: "AbstractQueue") -> Any:
+    """Return the queue's current message and consumer counts from the broker."""
+    declared = await queue.channel.declare_queue(queue.name, passive=True)
+    return declared.declaration_result
+
+
+def to_message(delivery: "AbstractIncomingMessage", *, queue: str, line: str) -> Message:
+    """Convert an AMQP delivery to a `Message`. `consumer_id` identifies the receiving consumer."""
+    properties = {name: getattr(delivery, name) for name in _PROPERTIES}
+    facts = {
+        "queue": queue,
+        "exchange": delivery.exchange,
+        "routing_key": delivery.routing_key,
+        "redelivered": bool(delivery.redelivered),
+        "headers": delivery.headers,
+        **{name: value for name, value in properties.items() if value is not None},
+    }
+    # Without a message id, two identical messages must be treated as distinct.
+    name = delivery.message_id or f"{line}.{delivery.delivery_tag}"
+    # The send time is known only if the publisher set it.
+    came_at_ms = int(delivery.timestamp.timestamp() * 1000) if delivery.timestamp is not None else 0
+    return Message(name, delivery.body, shown(facts), came_at_ms=came_at_ms, has_place=False)
+
+
+class _Consumer:
+    """A consumer that buffers delivered messages in queue order until they are taken."""
+
+    def __init__(self, queue: "AbstractQueue", count_max: int) -> None:
+        self.name = str(uuid4())
+        """A unique id for this consumer. Delivery tags are unique only within one consumer."""
+        self._queue = queue
+        self._count_max = count_max
+        self._arrived: asyncio.Queue[Any] = asyncio.Queue()
+        self._last = 0
+        """The tag of the last delivery taken. Tags start at 1."""
+        self._polled_s = 0.0
+        self._queue_length = 0
+
+    async def start(self, channel: "AbstractChannel") -> None:
+        """Start consuming. If the channel or the consumer closes, `next` raises an error."""
+        channel.close_callbacks.add(self._on_close)
+        inner = await channel.get_underlay_channel()
+        inner.on_consumer_cancel_callbacks.add(self._on_cancel)
+        await self._queue.consume(self._on_message)
+
+    async def _on_message(self, message: "AbstractIncomingMessage") -> None:
+        self._arrived.put_nowait(message)
+
+    def _on_close(self, _channel: Any, error: BaseException | None) -> None:
+        has_error = isinstance(error, Exception)
+        self._arrived.put_nowait(
+            error if has_error else _unreachable_error("the connection to the broker was closed")
+        )
+
+    def _on_cancel(self, _frame: Any) -> None:
+        self._arrived.put_nowait(
+            _unreachable_error(f"the queue {self._queue.name} was deleted or has moved")
+        )
+
+    async def next(self) -> Sequence["AbstractIncomingMessage"]:
+        """Return the buffered messages, or none after a timeout. Raises if the consumer closed."""
+        deliveries: list[AbstractIncomingMessage] = []
+        try:
+            async with asyncio.timeout(_POLL_S):
+                deliveries.append(self._check_delivery(await self._arrived.get()))
+        except TimeoutError:
+            return deliveries
+        while not self._arrived.empty() and len(deliveries) < self._count_max:
+            deliveries.append(self._check_delivery(self._arrived.get_nowait()))
+        return deliveries
+
+    def _check_delivery(self, arrived: Any) -> "AbstractIncomingMessage":
+        if isinstance(arrived, BaseException):
+            raise arrived
+        message: AbstractIncomingMessage = arrived
+        if message.delivery_tag != self._last + 1:
+            # One acknowledgement covers all earlier tags, so no delivery may be skipped.
+            raise _unreachable_error("the broker delivered messages out of order")
+        self._last += 1
+        return message
+
+    async def acknowledge(self, taken: Sequence["AbstractIncomingMessage"]) -> None:
+        """Acknowledge the batch that `next` last returned, and all earlier messages."""
+        await taken[-1].ack(multiple=True)
+
+    async def backlog(self) -> int:
+        """Return the last known length of the queue plus the number of buffered messages."""
+        now_s = asyncio.get_running_loop().time()
+        if now_s - self._polled_s >= _POLL_S:
+            self._polled_s = now_s
+            self._queue_length = (await _queue_status(self._queue)).message_count or 0
+        return self._queue_length + self._arrived.qsize()
+
+
+def _unreachable_error(message: str) -> StepError:
+    return StepError(message, error_class=ErrorClass.TRANSIENT_DEFINITE, error_code="unreachable")

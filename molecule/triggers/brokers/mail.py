@@ -1,0 +1,129 @@
+"""The `mail` trigger: start an execution for each email that arrives in an IMAP folder.
+
+An email is marked as read, or moved, after its execution is committed. It is identified by folder,
+UIDVALIDITY and UID, so seeing it again in between yields the same execution.
+"""
+
+from collections.abc import Sequence
+from typing import Final
+
+from molecule.component.config import Config
+from molecule.component.formats.records import UnreadableInput
+from molecule.component.registry import trigger
+from molecule.component.spec import Example, Field, Spec
+from molecule.component.triggering import TriggerContext
+from molecule.connectors.mail import mime
+from molecule.connectors.mail.connector import Mail
+from molecule.connectors.mail.imap import FetchedMail, Mailbox
+from molecule.connectors.support.target_errors import refused
+from molecule.expression.names import Names
+from molecule.model.document import Document
+from molecule.model.errors import InvalidConfig
+from molecule.triggers import messages
+from molecule.triggers.messages import Intake, Message
+
+_BATCH_BYTES: Final = 16 * 1024 * 1024
+_EACH_BYTES_MAX: Final = 64 * 1024 * 1024
+_BATCH_SIZE: Final = 50
+
+
+class _MailIntake(Intake):
+    """An `Intake` that parses each message as an email."""
+
+    def __init__(self, config: Config) -> None:
+        self._trigger = "mail"
+        self._dedup = config.optional_expression("dedup")
+
+    def _read(self, message: Message) -> list[Document] | str:
+        if message.facts["is_cut"]:
+            return (
+                f"the email is larger than {_EACH_BYTES_MAX} bytes; it is still on the mail server"
+            )
+        try:
+            return [self._document(message, 0, mime.parse(message.content))]
+        except UnreadableInput as error:
+            return str(error)
+
+
+@trigger(
+    "mail",
+    Spec(
+        summary="Start an execution for each email that arrives in an IMAP folder.",
+        fields={
+            "folder": Field.text("Name of the folder on the mail server.", default="INBOX"),
+            "move_to": Field.text(
+                "Folder to move accepted emails to. If omitted, only unread emails are "
+                "taken, and they are marked as read.",
+                required=False,
+            ),
+            "every": Field.duration("Polling interval.", default="30s"),
+            "dedup": messages.FIELDS["dedup"],
+        },
+        connection=True,
+        reads_outside=True,
+        errors=(
+            f"{messages.ERRORS} The trigger is `failing` while the server or the folder "
+            "is unavailable."
+        ),
+        across_failover=messages.ACROSS_FAILOVER,
+        example=Example(config="{type: mail, connection: post, move_to: Done}"),
+    ),
+)
+class MailTrigger:
+    """Polls an IMAP folder on one node."""
+
+    def __init__(self, config: Config) -> None:
+        self._folder = config.text("folder")
+        self._move_to = config.optional_text("move_to") or ""
+        self._every_s = config.duration_ms("every") / 1000
+        self._intake = _MailIntake(config)
+        if self._every_s <= 0:
+            raise InvalidConfig("every: must be greater than 0")
+        if self._move_to == self._folder:
+            raise InvalidConfig(
+                "move_to: must differ from folder, or each email would be taken again"
+            )
+
+    def admit(self, document: Document, names: Names) -> str:
+        """Return the value of `dedup` for the document."""
+        return self._intake.admit(document, names)
+
+    async def run(self, context: TriggerContext) -> None:
+        """Poll, submit and mark or move emails until cancelled, reconnecting for each poll."""
+        client: Mail = context.client
+        while True:
+            async with client.mailbox() as mailbox:
+                id_prefix = f"{self._folder}/{await mailbox.select(self._folder)}"
+                taken: Sequence[int] = ()
+                while uids := await mailbox.search("ALL" if self._move_to else "UNSEEN"):
+                    if not set(taken).isdisjoint(uids):
+                        # Fail instead of taking the same emails forever in a tight loop.
+                        problem = (
+                            f"{self._folder}: the server did not mark or move the emails that "
+                            "were taken"
+                        )
+                        raise refused(
+                            f"{problem}; check that the account may modify them", "not_allowed"
+                        )
+                    context.tell_lag(len(uids))
+                    taken = await self._take(context, mailbox, id_prefix, uids[:_BATCH_SIZE])
+                    if not taken:
+                        break
+                else:
+                    context.tell_lag(0)
+            await context.wait(self._every_s)
+
+    async def _take(
+        self, context: TriggerContext, mailbox: Mailbox, id_prefix: str, uids: Sequence[int]
+    ) -> Sequence[int]:
+        """Submit the emails and return the UIDs handled, or none if the server returned none."""
+        mails = await mailbox.fetch(uids, each_bytes_max=_EACH_BYTES_MAX, bytes_max=_BATCH_BYTES)
+        await self._intake.take(context, [self._message(id_prefix, mail) for mail in mails])
+        taken = [mail.uid for mail in mails]
+        if taken:
+            await mailbox.mark_processed(taken, move_to=self._move_to)
+        return taken
+
+    def _message(self, id_prefix: str, mail: FetchedMail) -> Message:
+        facts = {"folder": self._folder, "size_bytes": mail.size_bytes, "is_cut": mail.is_truncated}
+        return Message(f"{id_prefix}/{mail.uid}", mail.content, facts)

@@ -1,0 +1,204 @@
+"""The `nats` trigger: start an execution for each message in a JetStream stream.
+
+A durable consumer tracks the acknowledgements. Messages that a predecessor received but did not
+acknowledge are read directly from the stream before any new ones, because the server would
+redeliver them late and out of order.
+
+Invariant: a message is acknowledged only after it is an execution or a dead letter.
+"""
+
+import base64
+import contextlib
+from collections.abc import Mapping, Sequence
+from datetime import datetime
+from typing import TYPE_CHECKING, Final
+
+from molecule.component.config import Config
+from molecule.component.registry import trigger
+from molecule.component.spec import Example, Field, Spec
+from molecule.component.triggering import TriggerContext
+from molecule.connectors.nats.connector import Nats, original_headers
+from molecule.connectors.support.target_errors import refused
+from molecule.expression.names import Names
+from molecule.model.document import Document
+from molecule.triggers.messages import ACROSS_FAILOVER, ERRORS, FIELDS, Intake, Message
+from molecule.triggers.streams import FROM, GROUP, group_of
+
+if TYPE_CHECKING:
+    from nats.aio.client import Client
+    from nats.aio.msg import Msg
+    from nats.js import JetStreamContext
+    from nats.js.api import ConsumerInfo, RawStreamMsg
+
+_BATCH_SIZE: Final = 100
+_WAIT_S: Final = 2.0
+_RESPONSE_TIMEOUT_S: Final = 10.0
+_ACK_WAIT_S: Final = 30.0
+"""Time after which the server redelivers an unacknowledged message."""
+
+
+@trigger(
+    "nats",
+    Spec(
+        summary="Start an execution for each message in a NATS JetStream stream.",
+        fields={
+            "subject": Field.text("Subject to consume, with `*` and `>` as wildcards."),
+            "stream": Field.text(
+                "Name of the stream. Default: the stream that captures `subject`.", required=False
+            ),
+            "group": GROUP,
+            "from": FROM,
+            "partitioned": Field.choice(
+                "Ordering of executions: `subject` runs those with the same subject one at a time.",
+                ("none", "subject"),
+                default="none",
+            ),
+            **FIELDS,
+        },
+        connection=True,
+        reads_outside=True,
+        errors=ERRORS,
+        across_failover=ACROSS_FAILOVER,
+        example=Example(config="type: nats\nconnection: orders\nsubject: flights.late.*"),
+    ),
+)
+class NatsStream:
+    """Consumes a JetStream stream on one node."""
+
+    def __init__(self, config: Config) -> None:
+        self._subject = config.text("subject")
+        self._stream = config.optional_text("stream")
+        self._group = config.optional_text("group")
+        self._starts_at_end = config.text("from") == "end"
+        self._is_partitioned = config.text("partitioned") == "subject"
+        self._intake = Intake(config, "nats")
+
+    def admit(self, document: Document, names: Names) -> str:
+        """Return the value of `dedup` for the document."""
+        return self._intake.admit(document, names)
+
+    async def run(self, context: TriggerContext) -> None:
+        """Fetch, submit and acknowledge messages until cancelled."""
+        client: Nats = context.client
+        async with client.consumer_client() as connection:
+            streams = connection.jetstream(timeout=_RESPONSE_TIMEOUT_S)
+            stream = self._stream or await streams.find_stream_name_by_subject(self._subject)
+            # Include the creation time, because sequence numbers restart in a recreated stream.
+            created = (await streams.stream_info(stream)).created
+            id_prefix = f"{stream}/{created:%Y%m%dT%H%M%S.%f}"
+            group = group_of(context, self._group)
+            consumer = await self._ensure_consumer(streams, stream, group)
+            delivered = await self._submit_unacknowledged(context, streams, consumer, id_prefix)
+            subscription = await streams.pull_subscribe_bind(group, stream)
+            try:
+                while True:
+                    batch = await self._fetch(connection, subscription)
+                    delivered += len(batch)
+                    if batch and batch[-1].metadata.sequence.consumer != delivered:
+                        # A frozen or partitioned predecessor still had a fetch open on the server,
+                        # and received the messages before these.
+                        consumer = await streams.consumer_info(stream, group)
+                        await self._submit_unacknowledged(context, streams, consumer, id_prefix)
+                        delivered = batch[-1].metadata.sequence.consumer
+                    await self._intake.take(
+                        context, [self._message(message, id_prefix) for message in batch]
+                    )
+                    for message in batch:
+                        await message.ack()
+                    # Query the server, because a hung server looks the same as an idle stream.
+                    context.tell_lag((await streams.consumer_info(stream, group)).num_pending or 0)
+                    await context.wait(0)
+            finally:
+                with contextlib.suppress(Exception):  # The connection may already be broken.
+                    await subscription.unsubscribe()
+
+    async def _ensure_consumer(
+        self, streams: "JetStreamContext", stream: str, group: str
+    ) -> "ConsumerInfo":
+        """Return the group's durable consumer, creating it if necessary."""
+        from nats.js.api import AckPolicy, ConsumerConfig, DeliverPolicy
+        from nats.js.errors import NotFoundError
+
+        try:
+            consumer: ConsumerInfo = await streams.consumer_info(stream, group)
+        except NotFoundError:
+            policy = DeliverPolicy.NEW if self._starts_at_end else DeliverPolicy.ALL
+            return await streams.add_consumer(
+                stream,
+                ConsumerConfig(
+                    durable_name=group,
+                    filter_subject=self._subject,
+                    deliver_policy=policy,
+                    ack_policy=AckPolicy.EXPLICIT,
+                    ack_wait=_ACK_WAIT_S,
+                ),
+            )
+        if consumer.config.filter_subject not in (self._subject, None, ""):
+            message = (
+                f"the group {group} already consumes {consumer.config.filter_subject}; choose a "
+                "different `group`"
+            )
+            raise refused(message, "rejected")
+        return consumer
+
+    async def _submit_unacknowledged(
+        self,
+        context: TriggerContext,
+        streams: "JetStreamContext",
+        consumer: "ConsumerInfo",
+        id_prefix: str,
+    ) -> int:
+        """Submit the delivered but unacknowledged messages in stream order.
+
+        Returns the consumer's total number of deliveries.
+        """
+        from nats.js.errors import NotFoundError
+
+        if consumer.ack_floor is None or consumer.delivered is None:
+            return 0
+        number, last = consumer.ack_floor.stream_seq + 1, consumer.delivered.stream_seq
+        while consumer.num_ack_pending and number <= last:
+            try:
+                raw = await streams.get_msg(
+                    consumer.stream_name, number, subject=self._subject, next=True
+                )
+            except NotFoundError:
+                break
+            if raw.seq is None or raw.seq > last:
+                break
+            await self._intake.take(context, [self._read_message(raw, id_prefix)])
+            number = raw.seq + 1
+        return consumer.delivered.consumer_seq
+
+    async def _fetch(
+        self, connection: "Client", subscription: "JetStreamContext.PullSubscription"
+    ) -> Sequence["Msg"]:
+        try:
+            return await subscription.fetch(_BATCH_SIZE, timeout=_WAIT_S)
+        except TimeoutError:
+            if not connection.is_connected:
+                raise
+            return ()
+
+    def _message(self, raw: "Msg", id_prefix: str) -> Message:
+        number = raw.metadata.sequence.stream
+        headers, at = original_headers(raw), raw.metadata.timestamp
+        return self._build_message(f"{id_prefix}/{number}", raw.subject, raw.data, headers, at)
+
+    def _read_message(self, raw: "RawStreamMsg", id_prefix: str) -> Message:
+        """Convert a message read directly from the stream, with the same result as `_message`."""
+        lines = base64.b64decode(raw.hdrs or b"").decode("utf-8", "replace").split("\r\n")
+        pairs = (line.partition(":") for line in lines[1:] if line)
+        headers = {name: value.strip() for name, _, value in pairs}
+        name, at = f"{id_prefix}/{raw.seq}", raw.time
+        return self._build_message(name, str(raw.subject), raw.data or b"", headers, at)
+
+    def _build_message(
+        self, id_: str, subject: str, content: bytes, headers: Mapping[str, str], at: object
+    ) -> Message:
+        """Build a `Message`. `at` is the time when the stream stored it."""
+        facts = {"subject": subject, "headers": dict(headers)}
+        at_ms = int(at.timestamp() * 1000) if isinstance(at, datetime) else 0
+        return Message(
+            id_, content, facts, subject if self._is_partitioned else "", came_at_ms=at_ms
+        )

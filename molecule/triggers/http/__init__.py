@@ -1,0 +1,1 @@
+"""The HTTP listener trigger, with its caller authentication and rate limit."""

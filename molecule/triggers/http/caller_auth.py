@@ -1,0 +1,118 @@
+"""Authenticate the callers of an HTTP listener by HMAC signature or by password."""
+
+import base64
+import hmac
+from collections.abc import Sequence
+from typing import Final, Protocol
+
+from molecule.component.config import Config
+from molecule.component.hmac_signatures import ENCODINGS, HASHES, Signature
+from molecule.component.listener_protocols import RawRequest
+from molecule.component.spec import Field
+from molecule.model.errors import InvalidConfig, Unauthenticated
+
+FIELDS: Final = {
+    "connection": Field.text(
+        "For `auth: hmac` and `auth: basic`: the `data` connection that holds the key or password.",
+        required=False,
+    ),
+    "user": Field.text("For `auth: basic`: the user name.", required=False),
+    "signature": Field.text(
+        "For `auth: hmac`: the header that holds the signature, such as `x-hub-signature-256`.",
+        required=False,
+    ),
+    "prefix": Field.text(
+        "Prefix of the signature in its header, such as `sha256=`.", required=False
+    ),
+    "algorithm": Field.choice("Hash algorithm of the HMAC signature.", HASHES, default=HASHES[0]),
+    "written": Field.choice("Encoding of the HMAC signature.", ENCODINGS, default=ENCODINGS[0]),
+    "timestamp": Field.text(
+        "Header that holds the signing time, as Unix seconds, Unix milliseconds or "
+        "`2026-01-31T12:00:00Z`.",
+        required=False,
+    ),
+    "tolerance": Field.duration(
+        "Maximum difference between `timestamp` and the current time before a request is rejected.",
+        default="5m",
+    ),
+    "signed": Field.text(
+        "Template of the signed content, using `{body}`, `{NAME}` for a header, "
+        "`{:method}` and `{:path}` (with query). Default: the body, preceded by the "
+        "`timestamp` header and a dot if that is set.",
+        required=False,
+    ),
+}
+"""The authentication fields of `http.listen`."""
+_FIELDS_WITH_DEFAULTS: Final = frozenset({"algorithm", "written", "tolerance"})
+_FIELDS_BY_AUTH: Final = {
+    "hmac": frozenset({"connection", "signature", "prefix", "timestamp", "signed"}),
+    "basic": frozenset({"connection", "user"}),
+}
+
+
+class Authenticator(Protocol):
+    """A method by which a listener authenticates its callers."""
+
+    def check(self, request: RawRequest, keys: Sequence[bytes], *, now_ms: int) -> None:
+        """Raise `Unauthenticated` unless the request has valid credentials."""
+        ...
+
+
+def build_authenticator(config: Config) -> Authenticator | None:
+    """Return the authenticator that `auth` selects, or None if `auth` needs no key.
+
+    Raises `InvalidConfig` for missing or inapplicable fields.
+    """
+    auth = config.text("auth")
+    applicable = _FIELDS_BY_AUTH.get(auth, frozenset())
+    for name in FIELDS:
+        if name not in applicable | _FIELDS_WITH_DEFAULTS and config.has(name):
+            raise InvalidConfig(f"{name} has no effect with auth: {auth}; remove it")
+    if applicable and not config.has("connection"):
+        hint = "name a connection of the data connector that holds the key"
+        raise InvalidConfig(f"connection is missing: {hint}")
+    if auth == "hmac":
+        return HmacAuthenticator(config)
+    return BasicAuthenticator(config) if auth == "basic" else None
+
+
+class HmacAuthenticator:
+    """Verifies an HMAC over the request body and any headers that `signed` names."""
+
+    def __init__(self, config: Config) -> None:
+        self._tolerance_ms = config.duration_ms("tolerance")
+        self._signature = Signature(
+            config.optional_text("signature") or "",
+            prefix=config.optional_text("prefix") or "",
+            algorithm=config.text("algorithm"),
+            written=config.text("written"),
+            timestamp=config.optional_text("timestamp") or "",
+            signed=config.optional_text("signed") or "",
+        )
+
+    def check(self, request: RawRequest, keys: Sequence[bytes], *, now_ms: int) -> None:
+        """Require a recent signature that was made with one of the keys."""
+        self._signature.check(request, keys, now_ms=now_ms, tolerance_ms=self._tolerance_ms)
+
+
+class BasicAuthenticator:
+    """Verifies the user name and password of HTTP Basic authentication."""
+
+    def __init__(self, config: Config) -> None:
+        self._user = (config.optional_text("user") or "").encode()
+        if not self._user or b":" in self._user:
+            raise InvalidConfig("user: auth: basic needs a user name without a colon")
+
+    def check(self, request: RawRequest, keys: Sequence[bytes], *, now_ms: int) -> None:
+        """Require the right user name and password, without revealing which one was wrong."""
+        del now_ms
+        scheme, _, encoded = request.headers.get("authorization", "").partition(" ")
+        try:
+            credentials = base64.b64decode(encoded.strip(), validate=True)
+        except ValueError:
+            credentials = b""
+        matches = [hmac.compare_digest(credentials, self._user + b":" + key) for key in keys]
+        if scheme.lower() != "basic" or not any(matches):
+            raise Unauthenticated(
+                "send the user name and password of this listener with Basic authentication"
+            )

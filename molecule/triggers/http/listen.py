@@ -1,0 +1,125 @@
+"""The `http.listen` trigger: start an execution for each HTTPS request, on any node."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from molecule.component.config import Config
+from molecule.component.json_schema import Schema
+from molecule.component.listener_protocols import ListenerSettings, RawRequest
+from molecule.component.registry import trigger
+from molecule.component.spec import Example, Field, Spec
+from molecule.component.triggering import TriggerContext
+from molecule.config import Limits
+from molecule.expression.names import Names
+from molecule.model.document import Document
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.naming import http_path
+from molecule.triggers.http import caller_auth, rate_limit
+
+METHODS: Final = ("POST", "GET", "PUT", "PATCH", "DELETE")
+_AUTH: Final = ("token", "none", "mtls", "oidc", "hmac", "basic")
+_AUTH_SUPPORTED: Final = ("token", "none", "hmac", "basic")
+_BODY_BYTES_MAX: Final = Limits().submission_body_bytes_max
+_WAIT_MS_MAX: Final = Limits().wait_ms_max
+
+
+@trigger(
+    "http.listen",
+    Spec(
+        summary="Start an execution for each HTTP request to a path under `/in/ENVIRONMENT`.",
+        fields={
+            "method": Field.choice("HTTP method to accept.", METHODS, default="POST"),
+            "path": Field.text("Request path, which may have parameters: `/orders/{order}`."),
+            "reply": Field.choice(
+                "When to respond: `result` waits for the execution's result, and "
+                "`accepted` returns its id immediately.",
+                ("result", "accepted"),
+                default="result",
+            ),
+            "auth": Field.choice(
+                "Caller authentication: `token` (API token), `none`, `hmac` (signed with "
+                "the key of `connection`) or `basic` (`user` and password). `mtls` and "
+                "`oidc` are not supported yet.",
+                _AUTH,
+                default="token",
+            ),
+            **caller_auth.FIELDS,
+            "dedup": Field.expression(
+                "Expression for the idempotency key of a request. Default: the "
+                "`Idempotency-Key` header.",
+                required=False,
+            ),
+            "schema": Field.schema("JSON Schema that the request body must match."),
+            "max_body": Field.integer(
+                "Maximum size of the request body in bytes.",
+                default=1024 * 1024,
+                minimum=1,
+                maximum=_BODY_BYTES_MAX,
+            ),
+            "timeout": Field.duration(
+                "How long the caller waits for the result before receiving a 504.", default="30s"
+            ),
+            "rate": rate_limit.FIELD,
+        },
+        may_name="data",
+        example=Example(config="{type: http.listen, path: '/orders/{order}', reply: accepted}"),
+        across_failover=(
+            "Every node listens, so the trigger does not move; waiting callers still get "
+            "their response."
+        ),
+    ),
+)
+class HttpListen:
+    """Describes the requests that the gateway of every node accepts for this process."""
+
+    def __init__(self, config: Config) -> None:
+        """Validate the configuration. Raises `InvalidConfig` for unsupported settings."""
+        path, auth = config.text("path"), config.text("auth")
+        path_error = http_path.validation_error(path)
+        if path_error:
+            raise InvalidConfig(f"path: {path_error}")
+        if auth not in _AUTH_SUPPORTED:
+            supported = ", ".join(_AUTH_SUPPORTED)
+            raise InvalidConfig(f"auth: {auth} is not supported yet; use one of {supported}")
+        rate = rate_limit.parse_rate(config.anything("rate") if config.has("rate") else None)
+        timeout_ms = config.duration_ms("timeout")
+        if not 0 < timeout_ms <= _WAIT_MS_MAX:
+            raise InvalidConfig(f"timeout: must be from 1ms to {_WAIT_MS_MAX // 1000}s")
+        self._authenticator = caller_auth.build_authenticator(config)
+        self._dedup = config.optional_expression("dedup")
+        self._schema: Schema | None = config.anything("schema")
+        self.listening = ListenerSettings(
+            method=config.text("method"),
+            path=path,
+            reply=config.text("reply"),
+            auth=auth,
+            timeout_ms=timeout_ms,
+            body_bytes_max=config.integer("max_body"),
+            checked=self._dedup is not None or self._schema is not None,
+            rate_per_ms=rate.per_ms,
+            rate_limit=rate.limit,
+            rate_each=rate.each,
+        )
+
+    def check_caller(self, request: RawRequest, keys: Sequence[bytes], *, now_ms: int) -> None:
+        """Raise `Unauthenticated` unless the caller has the key that `auth` requires."""
+        if self._authenticator is not None:
+            self._authenticator.check(request, keys, now_ms=now_ms)
+
+    def admit(self, document: Document, names: Names) -> str:
+        """Validate the body and return the value of `dedup`, or "" if it is not set.
+
+        Raises `StepError` (class `data`) if the request is rejected.
+        """
+        faults = self._schema.validation_errors(document.value) if self._schema else []
+        if faults:
+            raise StepError(
+                f"the body does not match the schema: {'; '.join(faults)}",
+                error_class=ErrorClass.DATA,
+                error_code="schema",
+            )
+        return self._dedup.text(document, names) if self._dedup is not None else ""
+
+    async def run(self, context: TriggerContext) -> None:
+        """Do nothing, because the gateways do the listening."""

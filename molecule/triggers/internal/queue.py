@@ -1,0 +1,52 @@
+"""The `queue` trigger: start an execution for each item in a cluster queue."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from molecule.component.config import Config
+from molecule.component.queue_clients import QueuedItem
+from molecule.component.registry import trigger
+from molecule.component.spec import Example, Field, Spec
+from molecule.component.triggering import TriggerContext
+from molecule.model import instants
+from molecule.model.errors import InvalidConfig
+from molecule.model.naming import queue_names
+from molecule.triggers.internal.queue_consumer import EVERY, ItemTrigger
+
+
+@trigger(
+    "queue",
+    Spec(
+        summary="Start an execution for each item in a cluster queue.",
+        fields={"queue": Field.text("Name of the queue in this environment."), "every": EVERY},
+        runs_always=True,
+        errors=(
+            "An item that the process cannot accept, such as one without a value for "
+            "`concurrency.by` or `track`, moves to the queue `NAME.failed`."
+        ),
+        across_failover="The next node continues with the queued items; none starts twice.",
+        example=Example(config="type: queue\nqueue: parcels"),
+    ),
+)
+class Queue(ItemTrigger):
+    """Consumes a cluster queue. The value of each item becomes a document."""
+
+    def __init__(self, config: Config) -> None:
+        super().__init__(config.duration_ms("every"))
+        self._queue = config.text("queue")
+        if not queue_names.NAME.match(self._queue):
+            raise InvalidConfig("queue: must have at most 100 letters, digits and . _ -")
+
+    def queue(self, context: TriggerContext) -> str:
+        """Return the configured queue name."""
+        del context
+        return self._queue
+
+    def facts(self, item: QueuedItem) -> Mapping[str, Any]:
+        """Return the item's queue, ordering key and enqueue time."""
+        return {
+            "name": "queue",
+            "queue": self._queue,
+            "key": item.key,
+            "put": instants.shown(item.put_at_ms),
+        }

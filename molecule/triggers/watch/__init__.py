@@ -1,0 +1,1 @@
+"""The `*.watch` triggers, which poll folders, buckets and database tables."""

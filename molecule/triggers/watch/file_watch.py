@@ -1,0 +1,47 @@
+"""The `file.watch` trigger: start executions for new files in a local folder."""
+
+from molecule.component.registry import trigger
+from molecule.component.spec import Example, Spec
+from molecule.connectors.file.connector import File
+from molecule.triggers.watch.file_trigger import FIELDS, FileTrigger
+from molecule.triggers.watch.folder_scanner import WatchedFolder
+from molecule.triggers.watch.local_folder import LocalFolder
+
+
+@trigger(
+    "file.watch",
+    Spec(
+        summary="Watch a folder for new files, and start one execution per record or per file.",
+        fields=FIELDS,
+        connection=True,
+        reads_outside=True,
+        errors=(
+            "A bad record becomes a dead letter with its line number, and an unreadable "
+            "file goes to `failed`. The trigger is `failing` while the folder is missing."
+        ),
+        across_failover=(
+            "The next node resumes after the last committed record; nothing is submitted "
+            "twice. Within `dedup_window`, a file with identical content does not run "
+            "again, and goes to `failed` if any of it failed before."
+        ),
+        example=Example(
+            config="""
+                type: file.watch
+                connection: inbox
+                pattern: flights-*.csv.gz
+                format: csv
+                compression: gzip
+                per: document
+                after: {completed: {move: done/}, failed: {move: failed/}}
+            """,
+        ),
+    ),
+)
+class FileWatch(FileTrigger):
+    """Watches a folder on this node's file system."""
+
+    name = "file.watch"
+
+    def folder(self, client: File) -> WatchedFolder:
+        """Return the connection's root folder."""
+        return LocalFolder(client.root)

@@ -1,0 +1,338 @@
+"""Find stable files in a watched folder of any kind, read them and move them afterwards.
+
+Before a file is moved, a hidden marker file records the intent. The marker is removed after the
+file's group is settled. A successor can therefore recognise a move that its predecessor made, and
+settle the group.
+"""
+
+import asyncio
+import contextlib
+import hashlib
+import json
+import os
+import tempfile
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from types import TracebackType
+from typing import BinaryIO, Final, Protocol, Self
+
+from molecule.connectors.support.lenient_utf8 import escape_invalid_bytes
+from molecule.model.errors import NotFound, StorageFull
+
+_CHUNK_BYTES: Final = 256 * 1024
+_MARKERS_FOLDER: Final = ".molecule"
+_DIGEST_PREFIX_LENGTH: Final = 8
+_PARTIAL_SUFFIX: Final = ".part"
+
+
+class FileChanged(Exception):
+    """The file was modified, replaced or removed after it was listed."""
+
+
+class FileTooLarge(Exception):
+    """The file is too large to copy. The message names the limit."""
+
+
+@dataclass(frozen=True, slots=True)
+class FileVersion:
+    """The metadata that distinguishes two versions of a file."""
+
+    size: int
+    modified_ns: int
+    mark: str = ""
+    """An additional identifier from the storage, such as an inode or ETag."""
+    arrived_ns: int = field(default=0, compare=False)
+    """When the file arrived in the folder, if the storage records that apart from `modified_ns`."""
+
+    @property
+    def came_at_ms(self) -> int:
+        """The arrival time of the file in Unix milliseconds."""
+        return (self.arrived_ns or self.modified_ns) // 1_000_000
+
+
+class WatchedFolder(Protocol):
+    """A folder on this machine, on a server or in an object store.
+
+    Names are relative to the folder and use `/` as the separator. Methods raise `OSError` for a
+    problem with one file, and `MoleculeError` if the folder is unreachable. In that case the
+    trigger fails, reports why and restarts after a pause.
+    """
+
+    async def files(self, folder: str = "") -> Mapping[str, FileVersion]:
+        """Return the files directly in `folder` by name. Raises `NotFound` if it is missing."""
+        ...
+
+    async def stat(self, name: str) -> FileVersion | None:
+        """Return the current version of a file, or None if it does not exist."""
+        ...
+
+    async def open(self, name: str) -> BinaryIO:
+        """Open the file, or a local copy, for repeated reading from the start.
+
+        Raises `TooLarge` if a copy would exceed the size limit.
+        """
+        ...
+
+    async def write(self, name: str, content: bytes) -> None:
+        """Write a small file atomically. Its name may end in `.part` until it is complete."""
+        ...
+
+    async def move(self, name: str, to: str, version: FileVersion) -> None:
+        """Move a file, creating the target folder and replacing any file of that name.
+
+        Raises `Changed` if the file no longer matches `version`.
+        """
+        ...
+
+    async def delete(self, name: str) -> None:
+        """Delete a file if it exists."""
+        ...
+
+
+@dataclass(frozen=True, slots=True)
+class StableFile:
+    """A file that has stopped changing."""
+
+    name: str
+    version: FileVersion
+    digest: str = ""
+    """The SHA-256 of the content in hex; empty until the file was read."""
+
+    @property
+    def display_name(self) -> str:
+        """The file name, with bytes that are not valid UTF-8 escaped."""
+        return escape_invalid_bytes(self.name)
+
+
+@dataclass(slots=True)
+class OpenFile:
+    """A file that is open for reading. Its methods block, and are for one thread at a time."""
+
+    file: BinaryIO
+    found: StableFile
+    state: tuple[int, int]
+
+    @classmethod
+    def from_file(cls, file: BinaryIO, source: StableFile) -> "OpenFile":
+        """Wrap an open file, reading it once to compute its digest."""
+        state = _size_and_mtime(file)
+        return cls(file, replace(source, digest=_digest(file)), state)
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        at: TracebackType | None,
+    ) -> None:
+        self.file.close()
+
+    def chunks(self) -> Iterator[bytes]:
+        """Yield the whole content from the start."""
+        self.file.seek(0)
+        return iter(lambda: self.file.read(_CHUNK_BYTES), b"")
+
+    def check_unchanged(self) -> None:
+        """Raise `Changed` if the file was modified after it was opened. A copy never changes."""
+        if _size_and_mtime(self.file) != self.state:
+            raise FileChanged
+
+    def has_same_content(self) -> bool:
+        """Return whether the content is unchanged, as when only the timestamp was updated."""
+        return _digest(self.file) == self.found.digest
+
+
+@dataclass(slots=True)
+class FolderScanner:
+    """Tracks how long each file in a folder has been unchanged, and caches its digest."""
+
+    folder: WatchedFolder
+    stable_ms: int
+    seen: dict[str, tuple[FileVersion, int]] = field(default_factory=dict)
+    digests: dict[str, StableFile] = field(default_factory=dict)
+    failed_before: set[str] = field(default_factory=set)
+    """Digests of files that arrived a second time and had failed executions the first time."""
+
+    async def stable_files(
+        self, matches: Callable[[str], bool], *, now_ms: int, by_age: bool
+    ) -> list[StableFile]:
+        """Return the matching files that have been unchanged for `stable_ms`, in order.
+
+        Raises `NotFound` if the folder is missing, so that a mistyped path does not look like an
+        empty folder.
+        """
+        present = {
+            name: version
+            for name, version in (await self.folder.files()).items()
+            if matches(name) and not name.startswith(".")
+        }
+        self.seen = {
+            name: self.seen[name] if self._is_unchanged(name, version) else (version, now_ms)
+            for name, version in present.items()
+        }
+        self.digests = {name: self.digests[name] for name in present if name in self.digests}
+        stable = [
+            self._with_cached_digest(StableFile(name, version))
+            for name, (version, at_ms) in self.seen.items()
+            if now_ms - at_ms >= self.stable_ms
+        ]
+        return sorted(
+            stable, key=lambda file: (file.version.modified_ns if by_age else 0, file.name)
+        )
+
+    async def open(self, file: StableFile) -> OpenFile | None:
+        """Open a file, or return None if it is missing, changed or unreadable.
+
+        A later poll tries such a file again. Raises `TooLarge` if the file cannot be copied.
+        """
+        try:
+            opened = await self.folder.open(file.name)
+            content = await asyncio.to_thread(OpenFile.from_file, opened, file)
+        except OSError:
+            return None
+        if await self.folder.stat(file.name) != file.version:
+            opened.close()
+            return None
+        self.digests[file.name] = content.found
+        return content
+
+    def identify_unread(self, file: StableFile) -> StableFile:
+        """Identify a file that will not be read by a digest of its name and metadata."""
+        # The digest names a stored group, so this text must not change between releases.
+        identity = (
+            f"{file.display_name}\nLook(size={file.version.size!r}, modified_ns={file.version.modified_ns!r}, "
+            f"mark={file.version.mark!r}, came_ns={file.version.arrived_ns!r})"
+        )
+        identified = replace(file, digest=hashlib.sha256(identity.encode()).hexdigest())
+        self.digests[file.name] = identified
+        return identified
+
+    def forget(self, name: str) -> None:
+        """Stop tracking a file that was moved."""
+        self.seen.pop(name, None)
+        self.digests.pop(name, None)
+
+    def _is_unchanged(self, name: str, version: FileVersion) -> bool:
+        return name in self.seen and self.seen[name][0] == version
+
+    def _with_cached_digest(self, file: StableFile) -> StableFile:
+        cached = self.digests.get(file.name)
+        return cached if cached is not None and cached.version == file.version else file
+
+
+async def copy_to_temp_file(chunks: AsyncIterator[bytes]) -> BinaryIO:
+    """Copy remote content to an anonymous temporary file, which is deleted when it is closed.
+
+    Raises `StorageFull` if the disk is full. Errors from `chunks` propagate.
+    """
+    copy = await asyncio.to_thread(tempfile.TemporaryFile)
+    try:
+        async for chunk in chunks:
+            await asyncio.to_thread(_add, copy, chunk)
+        copy.seek(0)
+    except BaseException:
+        # Closing flushes the buffer, which may fail again.
+        with contextlib.suppress(OSError):
+            copy.close()
+        raise
+    return copy
+
+
+def _add(copy: BinaryIO, chunk: bytes) -> None:
+    try:
+        copy.write(chunk)
+        copy.flush()
+    except OSError as error:
+        directory = tempfile.gettempdir()
+        raise StorageFull(f"cannot copy a watched file to {directory}: {error.strerror}") from None
+
+
+def markers_folder(environment: str, process: str) -> str:
+    """Return the folder of a process's move markers. Several processes may watch one folder."""
+    return f"{_MARKERS_FOLDER}/{environment}.{process}"
+
+
+async def write_move_marker(
+    folder: WatchedFolder, markers: str, file: StableFile, into: str
+) -> None:
+    """Durably record that a file is about to be moved."""
+    marker = json.dumps({"name": file.name, "folder": into})
+    await folder.write(f"{markers}/{file.digest}", marker.encode())
+
+
+async def move(folder: WatchedFolder, file: StableFile, into: str) -> bool:
+    """Move a file without overwriting a different one; do nothing if it is gone or changed.
+
+    Returns False if the file is still there and only its metadata changed. It must then be scanned
+    again first.
+    """
+    into = into.rstrip("/")
+    to = f"{into}/{file.name}"
+    if await folder.stat(to) is not None and await _digest_at(folder, to) != file.digest:
+        to = f"{into}/{file.digest[:_DIGEST_PREFIX_LENGTH]}-{file.name}"
+    try:
+        await folder.move(file.name, to, file.version)
+    except FileChanged:
+        return await _digest_at(folder, file.name) != file.digest
+    return True
+
+
+async def finish_moves(folder: WatchedFolder, markers: str) -> list[str]:
+    """Return the digests of files that a predecessor moved without settling their groups.
+
+    Their markers stay until the groups are settled. If a file was not moved, only its marker is
+    removed, and a later scan handles the file again.
+    """
+    try:
+        digests = sorted(await folder.files(markers))
+    except NotFound:
+        return []
+    done: list[str] = []
+    for digest in digests:
+        if digest.endswith(_PARTIAL_SUFFIX) or await _is_unmoved(folder, markers, digest):
+            await remove_move_marker(folder, markers, digest)
+        else:
+            done.append(digest)
+    return done
+
+
+async def remove_move_marker(folder: WatchedFolder, markers: str, digest: str) -> None:
+    """Remove a move marker after its group was settled."""
+    await folder.delete(f"{markers}/{digest}")
+
+
+async def _is_unmoved(folder: WatchedFolder, markers: str, digest: str) -> bool:
+    with await folder.open(f"{markers}/{digest}") as note:
+        marker = await asyncio.to_thread(note.read)
+    try:
+        name = str(json.loads(marker)["name"]).rpartition("/")[2]
+    except (ValueError, LookupError, TypeError):
+        # A server that lost power may keep the marker's name but not its content, so check every
+        # file. Settling too early could run a file twice, and never settling would hide all later
+        # files with the same content.
+        return any([await _digest_at(folder, name) == digest for name in await folder.files()])
+    return await _digest_at(folder, name) == digest
+
+
+async def _digest_at(folder: WatchedFolder, name: str) -> str:
+    """Return a file's digest, or "" if the file is missing or too large to read."""
+    try:
+        with await folder.open(name) as file:
+            return await asyncio.to_thread(_digest, file)
+    except (OSError, FileTooLarge):
+        return ""
+
+
+def _digest(file: BinaryIO) -> str:
+    file.seek(0)
+    digest = hashlib.sha256()
+    while chunk := file.read(_CHUNK_BYTES):
+        digest.update(chunk)
+    return digest.hexdigest()
+
+
+def _size_and_mtime(file: BinaryIO) -> tuple[int, int]:
+    status = os.fstat(file.fileno())
+    return status.st_size, status.st_mtime_ns

@@ -1,0 +1,61 @@
+"""The `object.watch` trigger: start executions for new objects under a prefix."""
+
+from molecule.component.registry import trigger
+from molecule.component.spec import Example, Field, Spec
+from molecule.connectors.object.connector import ObjectClient
+from molecule.triggers.watch.file_trigger import FIELDS, FileTrigger
+from molecule.triggers.watch.folder_scanner import WatchedFolder
+from molecule.triggers.watch.object_folder import ObjectFolder
+
+
+@trigger(
+    "object.watch",
+    Spec(
+        summary=(
+            "Watch a bucket for new objects, and start one execution per record or per object."
+        ),
+        fields={
+            **FIELDS,
+            "stable_for": Field.duration(
+                "How long an object must stay unchanged before it is read. Objects "
+                "appear atomically, so no delay is needed.",
+                default="0s",
+            ),
+            "every": Field.duration(
+                "Polling interval. Each poll is a request to the object store.", default="10s"
+            ),
+        },
+        connection=True,
+        reads_outside=True,
+        errors=(
+            "A bad record becomes a dead letter with its line number. An object that is "
+            "unreadable or larger than `copy_bytes_max` goes to `failed`. The trigger is "
+            "`failing` while the store is unreachable."
+        ),
+        across_failover=(
+            "The next node resumes after the last committed record; nothing is submitted "
+            "twice. Within `dedup_window`, an object with identical content does not run "
+            "again, and goes to `failed` if any of it failed before. The next node "
+            "completes an interrupted move (copy, then delete)."
+        ),
+        example=Example(
+            config="""
+                type: object.watch
+                connection: lake
+                pattern: flights-*.csv.gz
+                format: csv
+                compression: gzip
+                per: document
+                after: {completed: {move: done/}, failed: {move: failed/}}
+            """,
+        ),
+    ),
+)
+class ObjectWatch(FileTrigger):
+    """Watches the objects directly under the connection's prefix."""
+
+    name = "object.watch"
+
+    def folder(self, client: ObjectClient) -> WatchedFolder:
+        """Return the connection's prefix as a watched folder."""
+        return ObjectFolder(client)

@@ -1,0 +1,334 @@
+"""Find the new rows of a watched table, in the order in which they are submitted.
+
+There are two strategies:
+
+* Watermark: a column increases with each write. Rows stay in the table, and the position after the
+  last submitted row is stored.
+* Change table: a database trigger inserts a row for each change. The row is deleted or marked after
+  it is submitted.
+
+Invariant: only the database compares values, using the types of its columns.
+"""
+
+import asyncio
+import hashlib
+from collections import deque
+from collections.abc import AsyncIterator, Sequence
+from contextlib import asynccontextmanager
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Final, Protocol
+
+from molecule.component.contract import CallContext
+from molecule.connectors.sql.connector import Sql
+from molecule.connectors.sql.rows import read_rows, table_clause
+from molecule.model.effect import ErrorClass
+from molecule.model.encoding.payload import encode_value
+from molecule.model.errors import StepError
+from molecule.model.naming.ids import EffectKey
+
+if TYPE_CHECKING:
+    from sqlalchemy import ColumnElement, TableClause
+    from sqlalchemy.ext.asyncio import AsyncConnection
+
+_RESPONSE_TIMEOUT_S: Final = 60
+_COUNTED_MAX: Final = 10_000
+"""Limit for counting the backlog. It is enough to show that the backlog is large."""
+_SAMPLES: Final = 50
+"""Number of position samples stored per margin."""
+
+
+@dataclass(frozen=True, slots=True)
+class Row:
+    """A row: its columns as a document value, its key, and bytes that identify its version."""
+
+    value: dict[str, Any]
+    key: Any
+    name: bytes
+
+
+class RowSource(Protocol):
+    """A strategy for finding new rows. Each run of a trigger creates its own instance."""
+
+    async def start(self, position: Any) -> bool:
+        """Resume after a stored position, or start from scratch if it is None.
+
+        Returns True if the initial position must be committed.
+        """
+        ...
+
+    async def poll(self, now_ms: int) -> tuple[Sequence[Row], int]:
+        """Return the next rows and the total size of the backlog."""
+        ...
+
+    def position_after(self, taken: Sequence[Row]) -> Any:
+        """Return the position from which a successor resumes, to commit with these rows."""
+        ...
+
+    async def acknowledge(self, taken: Sequence[Row]) -> None:
+        """Acknowledge rows that have been committed as executions or dead letters."""
+        ...
+
+
+class WatermarkSource:
+    """Reads rows in (watermark, key) order, after a safety margin.
+
+    A transaction with a lower watermark may commit later. Rows are therefore read only up to the
+    newest one that was seen `margin_ms` ago, so a lower value that commits within the margin is
+    still read in order.
+    """
+
+    def __init__(
+        self,
+        client: Sql,
+        table: str,
+        watermark: str,
+        key: str,
+        *,
+        margin_ms: int,
+        from_end: bool,
+        rows_max: int,
+    ) -> None:
+        self._client = client
+        self._table = table
+        self._order = (watermark, key)
+        self._safe_position = SafePositionTracker(margin_ms)
+        self._from_end = from_end
+        self._rows_max = rows_max
+        self._after: list[Any] | None = None
+
+    async def start(self, position: Any) -> bool:
+        """Resume from the stored position if there is one; otherwise start as `from` specifies."""
+        if position is not None:
+            self._after = position["after"]
+            return False
+        if self._from_end:
+            async with _open_view(self._client, self._table, self._order) as view:
+                self._after = await self._last(view)
+        return True
+
+    async def poll(self, now_ms: int) -> tuple[Sequence[Row], int]:
+        """Return the next rows and the backlog, read in one transaction."""
+        async with _open_view(self._client, self._table, self._order) as view:
+            last = await self._last(view)
+            if last is not None:
+                self._safe_position.observe(last, now_ms)
+            until = self._safe_position.until(now_ms)
+            new = self._new_row_conditions(view)
+            waiting = await view.count(new) if last is not None else 0
+            if until is None or not waiting:
+                return (), waiting
+            due = [*new, *view.up_to(self._order, until)]
+            values = await view.rows(due, self._order, self._rows_max)
+        return [self._row(value) for value in values], waiting
+
+    def position_after(self, taken: Sequence[Row]) -> Any:
+        """Return the position after the last of the rows."""
+        return {"after": self._last_position(taken)}
+
+    async def acknowledge(self, taken: Sequence[Row]) -> None:
+        """Advance the position. The database needs no update, because the cluster stores it."""
+        self._after = self._last_position(taken)
+
+    def _last_position(self, taken: Sequence[Row]) -> list[Any] | None:
+        return [taken[-1].value[name] for name in self._order] if taken else self._after
+
+    def _new_row_conditions(self, view: "_TableView") -> "list[ColumnElement[bool]]":
+        if self._after is None:
+            return [view.table.c[self._order[0]].is_not(None)]
+        return view.after(self._order, self._after)
+
+    async def _last(self, view: "_TableView") -> list[Any] | None:
+        """Return the position of the newest row."""
+        values = await view.rows(self._new_row_conditions(view), self._order, 1, backwards=True)
+        return [values[0][name] for name in self._order] if values else None
+
+    def _row(self, value: dict[str, Any]) -> Row:
+        position = [value[name] for name in self._order]
+        return Row(value, position[1], encode_value(position))
+
+
+class ChangeTableSource:
+    """Reads a change table in sequence order, and deletes or marks the submitted rows.
+
+    Two changes to the same row are numbered in commit order, because the second waits for the lock
+    of the first. A row that commits late is found late, but is never skipped.
+    """
+
+    def __init__(
+        self, client: Sql, table: str, key: str, mark: str | None, *, rows_max: int, per_batch: bool
+    ) -> None:
+        self._client = client
+        self._table = table
+        self._key = key
+        self._mark = mark
+        self._rows_max = rows_max
+        self._per_batch = per_batch
+        self._batch_keys: Sequence[Any] = ()
+        self._taken: set[str] = set()
+        """Fingerprints of rows that are already executions but may still be in the table."""
+
+    async def start(self, position: Any) -> bool:
+        """Restore the last batch, so that it is read again as a whole and is the same execution."""
+        self._batch_keys = position["begun"] if position else ()
+        self._taken = set(position.get("taken", ())) if position else set()
+        async with _open_view(self._client, self._table, (self._key,)) as view:
+            await self._client.dialect.check_no_id_reuse(view.connection, self._table, self._key)
+        return False
+
+    async def poll(self, now_ms: int) -> tuple[Sequence[Row], int]:
+        """Return the oldest unprocessed rows and the backlog."""
+        needed = (self._key, self._mark) if self._mark else (self._key,)
+        async with _open_view(self._client, self._table, needed) as view:
+            open_ = [view.table.c[self._mark].is_(None)] if self._mark else []
+            values: list[dict[str, Any]] = []
+            if self._batch_keys:
+                batch_conditions = [*open_, view.one_of(self._key, self._batch_keys)]
+                values = await view.rows(batch_conditions, (self._key,), len(self._batch_keys))
+                self._batch_keys = ()
+            values = values or await view.rows(open_, (self._key,), self._rows_max)
+            waiting = await view.count(open_) if values else 0
+        rows = [self._row(value) for value in values]
+        unacknowledged = [row for row in rows if _fingerprint(row) in self._taken]
+        if unacknowledged:
+            # The database became unavailable before these rows were acknowledged, possibly days
+            # ago.
+            await self.acknowledge(unacknowledged)
+            self._taken.difference_update(map(_fingerprint, unacknowledged))
+            return await self.poll(now_ms)
+        return rows, waiting
+
+    def position_after(self, taken: Sequence[Row]) -> Any:
+        """Return the position that marks these rows as submitted once it is committed."""
+        batch_keys = [row.key for row in taken] if self._per_batch else []
+        return {"begun": batch_keys, "taken": [_fingerprint(row) for row in taken]}
+
+    async def acknowledge(self, taken: Sequence[Row]) -> None:
+        """Delete or mark the rows."""
+        from sqlalchemy import func
+
+        client, keys = self._client, [row.key for row in taken]
+        async with client.write_transaction(_call()) as connection:
+            declared = await client.columns(connection, self._table, (self._key,))
+            table = table_clause(self._table, declared)
+            values = [client.dialect.value(self._key, key, declared[self._key]) for key in keys]
+            these = table.c[self._key].in_(values)
+            if self._mark is None:
+                await connection.execute(table.delete().where(these))
+            else:
+                now = {self._mark: func.current_timestamp()}
+                await connection.execute(table.update().where(these).values(now))
+
+    def _row(self, value: dict[str, Any]) -> Row:
+        # Include the content, because the table may be truncated and its numbering restarted.
+        return Row(value, value[self._key], encode_value(value))
+
+
+def _fingerprint(row: Row) -> str:
+    """Return a hash of `Row.name`. It is short, because each log entry stores one per row."""
+    return hashlib.sha256(row.name).hexdigest()[:16]
+
+
+class SafePositionTracker:
+    """Tracks the newest position that is old enough that no row can still commit before it."""
+
+    def __init__(self, margin_ms: int) -> None:
+        self._margin_ms = margin_ms
+        self._seen: deque[tuple[int, list[Any]]] = deque()
+        self._until: list[Any] | None = None
+
+    def observe(self, position: list[Any], now_ms: int) -> None:
+        """Record the position of the newest row at `now_ms`."""
+        if not self._seen or now_ms - self._seen[-1][0] >= self._margin_ms / _SAMPLES:
+            self._seen.append((now_ms, position))
+
+    def until(self, now_ms: int) -> list[Any] | None:
+        """Return the position up to which rows may be read, or None if there is none yet."""
+        while self._seen and now_ms - self._seen[0][0] >= self._margin_ms:
+            _, self._until = self._seen.popleft()
+        return self._until
+
+
+@dataclass(frozen=True, slots=True)
+class _TableView:
+    """A view of the table within one read transaction."""
+
+    client: Sql
+    connection: "AsyncConnection"
+    table: "TableClause"
+    declared: dict[str, str]
+
+    def after(self, order: tuple[str, str], position: Sequence[Any]) -> "list[ColumnElement[bool]]":
+        """Return conditions for the rows after `position`, in a form that can use an index.
+
+        A position without a key comes from a rewind, and includes all rows with its watermark
+        value.
+        """
+        first, second = (self.table.c[name] for name in order)
+        if position[1] is None:
+            return [first >= self._value(order[0], position[0])]
+        at, key = (self._value(name, value) for name, value in zip(order, position, strict=True))
+        return [first >= at, (first > at) | (second > key)]
+
+    def up_to(self, order: tuple[str, str], position: Sequence[Any]) -> "list[ColumnElement[bool]]":
+        """Return conditions for the rows up to and including `position`."""
+        first, second = (self.table.c[name] for name in order)
+        at, key = (self._value(name, value) for name, value in zip(order, position, strict=True))
+        return [first <= at, (first < at) | (second <= key)]
+
+    def one_of(self, name: str, values: Sequence[Any]) -> "ColumnElement[bool]":
+        """Return a condition for the rows whose column has one of `values`."""
+        return self.table.c[name].in_([self._value(name, value) for value in values])
+
+    async def rows(
+        self,
+        where: "Sequence[ColumnElement[bool]]",
+        order: Sequence[str],
+        at_most: int,
+        *,
+        backwards: bool = False,
+    ) -> list[dict[str, Any]]:
+        """Return the first matching rows in the given order."""
+        by = [self.table.c[name] for name in order]
+        result = await self.connection.execute(
+            self.table.select()
+            .where(*where)
+            .order_by(*(column.desc() for column in by) if backwards else by)
+            .limit(at_most)
+        )
+        return await read_rows(result, rows_max=at_most) or []
+
+    async def count(self, where: "Sequence[ColumnElement[bool]]") -> int:
+        """Count the matching rows, up to a limit."""
+        from sqlalchemy import func, literal_column, select
+
+        constant: ColumnElement[int] = literal_column("1")
+        matching = select(constant.label("one")).select_from(self.table).where(*where)
+        counted = select(func.count()).select_from(matching.limit(_COUNTED_MAX).subquery())
+        return int((await self.connection.execute(counted)).scalar_one())
+
+    def _value(self, name: str, value: Any) -> Any:
+        return self.client.dialect.value(name, value, self.declared[name])
+
+
+@asynccontextmanager
+async def _open_view(client: Sql, name: str, needed: Sequence[str]) -> AsyncIterator[_TableView]:
+    """Open a read transaction on the table.
+
+    The columns are read each time, because one may be added while the trigger runs.
+    """
+    async with client.read_only(_call()) as connection:
+        declared = dict(await client.dialect.read_columns(connection, name))
+        missing = [column for column in needed if column not in declared]
+        if missing:
+            message = (
+                f"{name} has no column {missing[0]}"
+                if declared
+                else f"the table {name} does not exist"
+            )
+            raise StepError(message, error_class=ErrorClass.PERMANENT, error_code="statement")
+        yield _TableView(client, connection, table_clause(name, declared), declared)
+
+
+def _call() -> CallContext:
+    until = asyncio.get_running_loop().time() + _RESPONSE_TIMEOUT_S
+    return CallContext(EffectKey("watch"), _RESPONSE_TIMEOUT_S, until, lambda: None)

@@ -1,0 +1,281 @@
+"""The `sql.watch` trigger: start executions for new and changed rows of a table.
+
+Rows are read, submitted and only then acknowledged. The position is committed together with the
+submissions, and rows of a change table are deleted afterwards. A row that any node reads again
+therefore maps to the same execution.
+"""
+
+from collections.abc import Sequence
+from typing import Any, Final
+
+from molecule.component.config import Config
+from molecule.component.registry import trigger
+from molecule.component.spec import Example, Field, Spec
+from molecule.component.triggering import (
+    TRIGGER_PROPERTY,
+    BadRecord,
+    GroupRecord,
+    SubmissionRefused,
+    TriggerContext,
+    TriggerSubmission,
+)
+from molecule.connectors.sql.connector import Sql
+from molecule.connectors.sql.dialects.base import check_identifier
+from molecule.model.document import Document
+from molecule.model.encoding.payload import decode_value, encode_value
+from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.naming.ids import DocumentId
+from molecule.triggers.messages import (
+    KEPT_TOGETHER,
+    NEVER,
+    PART_BYTES,
+    Turns,
+    key_of,
+    letters,
+    submit_each,
+)
+from molecule.triggers.watch.row_sources import ChangeTableSource, Row, RowSource, WatermarkSource
+
+_MARGIN_MS: Final = 5_000
+_ROWS_MAX: Final = 1_000
+
+
+@trigger(
+    "sql.watch",
+    Spec(
+        summary=(
+            "Start executions for new and changed rows of a table, or for the rows of a "
+            "change table."
+        ),
+        fields={
+            "table": Field.text("Table or view to watch."),
+            "key": Field.text(
+                "Column that uniquely identifies a row. For a change table, the sequence "
+                "number that defines the order."
+            ),
+            "watermark": Field.text(
+                "Column that increases with each write, such as a modification time. If "
+                "omitted, the table is a change table, whose rows are deleted once taken.",
+                required=False,
+            ),
+            "margin": Field.duration(
+                "With `watermark`: delay before a row is taken, so that rows with lower "
+                "values can still commit. Default: 5s."
+            ),
+            "from": Field.choice(
+                "With `watermark`: whether the first run includes existing rows "
+                "(`beginning`, the default) or skips them (`end`).",
+                ("beginning", "end"),
+                required=False,
+            ),
+            "mark": Field.text(
+                "For a change table: a nullable column that is set to the time a row was "
+                "taken, instead of deleting the row.",
+                required=False,
+            ),
+            "per": Field.choice(
+                "Whether to start one execution per `row`, or one per `batch` of rows "
+                "found by a poll.",
+                ("row", "batch"),
+                default="row",
+            ),
+            "rows_max": Field.integer(
+                "Maximum number of rows per poll.", default=100, minimum=1, maximum=_ROWS_MAX
+            ),
+            "every": Field.duration("Polling interval.", default="1s"),
+        },
+        connection=True,
+        reads_outside=True,
+        errors=(
+            "A row that the process cannot accept is stored in full as a dead letter. "
+            "The trigger is `failing`, and keeps retrying, while the database is "
+            "unavailable."
+        ),
+        across_failover=(
+            "The next node resumes after the committed position. Rows that were "
+            "submitted but not yet deleted are deleted then, and do not run again."
+        ),
+        example=Example(
+            config="""
+                type: sql.watch
+                connection: warehouse
+                table: customer_changes
+                key: number
+            """,
+        ),
+    ),
+)
+class SqlWatch:
+    """Polls a database table on one node."""
+
+    def __init__(self, config: Config) -> None:
+        self._table = check_identifier(config.text("table"), "table")
+        self._key = check_identifier(config.text("key"), "key")
+        self._watermark = _column(config, "watermark")
+        self._mark = _column(config, "mark")
+        self._margin_ms = config.duration_ms("margin") if config.has("margin") else _MARGIN_MS
+        self._from_end = config.optional_text("from") == "end"
+        self._per_batch = config.text("per") == "batch"
+        self._rows_max = config.integer("rows_max")
+        self._every_s = config.duration_ms("every") / 1000
+        if self._every_s <= 0:
+            raise InvalidConfig("every: must be greater than 0")
+        if self._watermark and self._mark:
+            raise InvalidConfig(
+                "mark: applies only to change tables, so it cannot be used with watermark"
+            )
+        for name in ("margin", "from"):
+            if config.has(name) and not self._watermark:
+                raise InvalidConfig(
+                    f"{name}: requires watermark; it does not apply to a change table"
+                )
+
+    async def run(self, context: TriggerContext) -> None:
+        """Poll, submit and acknowledge rows until cancelled."""
+        rows = self._row_source(context.client)
+        store = _ProgressStore(context, " ".join((self._table, self._watermark or "", self._key)))
+        if await rows.start(await store.read()):
+            await store.commit(rows.position_after(()))
+        while True:
+            batch, waiting = await rows.poll(context.now_ms())
+            if batch:
+                await self._submit(context, store, rows.position_after(batch), batch)
+                await rows.acknowledge(batch)
+            context.tell_lag(max(0, waiting - len(batch)))
+            await context.wait(0 if len(batch) == self._rows_max else self._every_s)
+
+    def _row_source(self, client: Sql) -> RowSource:
+        if self._watermark is None:
+            return ChangeTableSource(
+                *(client, self._table, self._key, self._mark),
+                rows_max=self._rows_max,
+                per_batch=self._per_batch,
+            )
+        return WatermarkSource(
+            *(client, self._table, self._watermark, self._key),
+            margin_ms=self._margin_ms,
+            from_end=self._from_end,
+            rows_max=self._rows_max,
+        )
+
+    async def _submit(
+        self, context: TriggerContext, store: "_ProgressStore", position: Any, batch: Sequence[Row]
+    ) -> None:
+        """Commit each row as an execution or a dead letter, together with the new position."""
+        dead_letters: list[BadRecord] = []
+        pending: list[tuple[Sequence[Row], TriggerSubmission]] = []
+        turns = Turns()
+        for rows in [batch] if self._per_batch else [[row] for row in batch]:
+            await turns.give()
+            try:
+                pending.append((rows, self._submission(context, rows, store.rewinds)))
+            except StepError as error:
+                dead_letters += self._dead_letters(rows, error.message)
+        submissions = [submission for _, submission in pending]
+        try:
+            await store.commit(position, submissions, dead_letters)
+        except SubmissionRefused as error:
+            if error.reason_code not in NEVER:
+                raise
+            for at, reason in (await submit_each(context, submissions)).items():
+                dead_letters += self._dead_letters(pending[at][0], reason)
+            await store.commit(position, (), dead_letters)
+
+    def _submission(
+        self, context: TriggerContext, rows: Sequence[Row], rewinds: int
+    ) -> TriggerSubmission:
+        documents = [
+            Document(DocumentId(str(at)), row.value, properties=self._facts(row))
+            for at, row in enumerate(rows)
+        ]
+        stamp = context.door.stamp(documents, now_ms=context.now_ms())
+        parts = [self._table.encode(), *(row.name for row in rows)]
+        if rewinds:
+            # After a rewind, use new keys; under the old ones the rows would count as submitted.
+            parts.append(b"again %d" % rewinds)
+        name = b"\0".join(parts)
+        key = key_of(context, "row", name)
+        return TriggerSubmission(tuple(documents), key, stamp, content=key, names_event=True)
+
+    def _facts(self, row: Row) -> dict[str, Any]:
+        facts = {"name": "sql.watch", "table": self._table, "key": row.key}
+        return {TRIGGER_PROPERTY: facts}
+
+    def _dead_letters(self, rows: Sequence[Row], reason: str) -> list[BadRecord]:
+        dead_letters: list[BadRecord] = []
+        for row in rows:
+            location, facts = f"{self._table} {row.key}", self._facts(row)[TRIGGER_PROPERTY]
+            content = encode_value(row.value)
+            if len(content) > PART_BYTES:
+                dead_letters += letters(location, reason, content, facts)
+            else:
+                dead_letters.append(
+                    BadRecord(DocumentId("0"), location, reason, row.value, facts=facts)
+                )
+        return dead_letters
+
+
+class _ProgressStore:
+    """The trigger's progress in the cluster: its position in the table and its dead letters."""
+
+    def __init__(self, context: TriggerContext, watched: str) -> None:
+        self._context = context
+        self._group = f"{context.environment}/{context.process}/rows"
+        self._watched = watched
+        self._through = 0
+        self._rejected = 0
+        self._position: Any = None
+        self.rewinds = 0
+        """The number of times that an operator has rewound the trigger."""
+
+    async def read(self) -> Any:
+        """Return the last committed position, or None if there is none for this table."""
+        progress = await self._context.group(self._group)
+        self._through, self._rejected = progress.through, progress.rejected
+        self.rewinds = progress.round
+        stored = decode_value(progress.name.encode()) if progress.name else {}
+        self._position = stored["place"] if stored.get("watched") == self._watched else None
+        return self._position
+
+    async def commit(
+        self,
+        position: Any,
+        submissions: Sequence[TriggerSubmission] = (),
+        dead_letters: Sequence[BadRecord] = (),
+    ) -> None:
+        """Commit the position together with the submissions.
+
+        Dead letters that do not fit into the same log entry are committed first.
+        """
+        while len(dead_letters) > KEPT_TOGETHER:
+            await self._write(self._position, (), dead_letters[:KEPT_TOGETHER])
+            dead_letters = dead_letters[KEPT_TOGETHER:]
+        await self._write(position, submissions, dead_letters)
+        self._position = position
+
+    async def _write(
+        self,
+        position: Any,
+        submissions: Sequence[TriggerSubmission],
+        dead_letters: Sequence[BadRecord],
+    ) -> None:
+        # `through` must increase, or the cluster treats the dead letters as already written. Use
+        # the clock, because an abandoned command may still commit in the meantime.
+        self._through = max(self._through + 1, self._context.now_ms())
+        rejected = self._rejected + len(dead_letters)
+        name = encode_value({"watched": self._watched, "place": position}).decode()
+        record = GroupRecord(
+            self._group,
+            name,
+            self._through,
+            closed=False,
+            rejected=rejected,
+            bad_records=(*dead_letters,),
+        )
+        await self._context.submit(submissions, record)
+        self._rejected = rejected
+
+
+def _column(config: Config, name: str) -> str | None:
+    column = config.optional_text(name)
+    return check_identifier(column, name) if column is not None else None

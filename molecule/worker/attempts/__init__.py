@@ -1,0 +1,1 @@
+"""Running one attempt of an execution and sending its requests."""

@@ -1,0 +1,88 @@
+"""Build the initial state of an attempt from the node's order to run it."""
+
+import hashlib
+from collections.abc import Callable
+
+from molecule.definition.resources.build_results import RunnableProcess
+from molecule.engine.checkpoints import positions
+from molecule.engine.protocol.events import OpenIntent, Started
+from molecule.engine.state.run_state import ExecutionFacts
+from molecule.model.errors import MoleculeError
+from molecule.model.naming import part_ids
+from molecule.model.naming.ids import Digest, EffectKey, ExecutionId
+from molecule.wire.v1 import commands_pb2 as c
+from molecule.wire.v1 import worker_pb2 as w
+from molecule.worker.node_client import assignment_client
+from molecule.worker.node_client.assignment_client import AssignmentClient
+from molecule.worker.runtime.record_reader import RecordReader
+
+
+def execution_facts(order: w.RunExecution, *, settle_ms: int) -> ExecutionFacts:
+    """Return the facts shared by all attempts; `settle_ms` is the cluster's lease plus margin."""
+    origin = order.origin or order.execution
+    parent = part_ids.parent_of(order.execution)
+    return ExecutionFacts(
+        ExecutionId(order.execution),
+        ExecutionId(origin),
+        order.submitted_at_ms,
+        int.from_bytes(hashlib.sha256(origin.encode()).digest()[:6]),
+        settle_ms,
+        order.begins_at if parent is None else "",
+        part_of=parent,
+        part_step=order.begins_at,
+        spreads=parent is None,
+        assume=order.assume,
+    )
+
+
+async def started_event(
+    order: w.RunExecution,
+    process: RunnableProcess,
+    node: AssignmentClient,
+    record_reader: RecordReader,
+    now_ms: Callable[[], int],
+) -> Started:
+    """Return the `Started` event: input, last checkpoint, open intents and signals.
+
+    Payloads that the order only refers to are fetched. Raises `MoleculeError` if one is missing or
+    corrupt.
+    """
+    input_content = order.input or await _content(
+        node, order.input_ref, order.HasField("input_ref")
+    )
+    position = order.position or await _content(
+        node, order.position_ref, order.HasField("position_ref")
+    )
+    blobs: dict[Digest, bytes] = {}
+    for digest in positions.references(position) if position else ():
+        content = await node.fetch(c.DocumentRef(digest=digest))
+        if hashlib.sha256(content).hexdigest() != digest:
+            raise MoleculeError(
+                f"the document {digest} is corrupt: its content does not match its digest"
+            )
+        blobs[digest] = content
+    return Started(
+        at_ms=now_ms(),
+        documents=assignment_client.decode(input_content),
+        position=position,
+        blobs=blobs,
+        parts=await record_reader.reread(process, position, blobs),
+        sequence=order.sequence,
+        open_intents=tuple(
+            OpenIntent(EffectKey(entry.intent.effect_key), entry.intent.step, entry.resolution)
+            for entry in order.open_intents
+            if entry.intent.effect == "once"
+        ),
+        deadline_in_ms=order.deadline_in_ms,
+        is_cancelled=order.cancelled,
+        may_repeat=order.may_repeat,
+        signals=tuple([await node.signal(entry) for entry in order.signals]),
+    )
+
+
+async def _content(node: AssignmentClient, reference: c.Payload, is_set: bool) -> bytes:  # noqa: FBT001
+    if not is_set:
+        return b""
+    if reference.WhichOneof("body") == "inline":
+        return reference.inline
+    return await node.fetch(reference.stored)

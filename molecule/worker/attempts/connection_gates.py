@@ -1,0 +1,189 @@
+"""Ask the node whether a connection gate admits a request, and report the request's outcome.
+
+This covers circuit breakers, rate limits and operator overrides; the node and the cluster decide.
+Connections without any of these never get here.
+
+Invariant: a request is sent only while its permit is valid. The outcome of a request that was
+admitted individually, such as a circuit breaker probe, is reported before anything acts on it.
+"""
+
+import asyncio
+from collections.abc import Awaitable, Callable, Container
+from dataclasses import dataclass
+from typing import Final
+
+from molecule.config import Limits
+from molecule.engine.protocol.events import (
+    RequestDelayed,
+    RequestFailed,
+    RequestHeld,
+    RequestPerformed,
+)
+from molecule.engine.protocol.instructions import PerformRequest
+from molecule.model.effect import Effect, ErrorClass
+from molecule.model.runtime.execution_states import WaitReason
+from molecule.model.settings.gate_policy import GatePolicy
+from molecule.wire.v1 import worker_pb2 as w
+from molecule.worker.node_client import kernel_lease
+from molecule.worker.node_client.assignment_client import FENCED_CODES, NodeCalls
+
+_PAUSE_S: Final = 0.1
+_TRANSIENT: Final = (ErrorClass.TRANSIENT_DEFINITE, ErrorClass.TRANSIENT_UNKNOWN)
+
+
+class PermitExpired(BaseException):
+    """The permit expired before the request was sent, and nothing was sent.
+
+    This is not an `Exception`, so that no component mistakes it for a failure of the target system.
+    """
+
+
+@dataclass(frozen=True, slots=True)
+class Permit:
+    """The time until which a request may be sent; 0 means no limit."""
+
+    until_boottime_us: int = 0
+
+    def intersect(self, other: "Permit") -> "Permit":
+        """Return a permit that is valid only while both permits are."""
+        bounds = [bound for bound in (self.until_boottime_us, other.until_boottime_us) if bound]
+        return Permit(min(bounds, default=0))
+
+    def check(self) -> None:
+        """Raise `PermitExpired` if the permit has expired; call immediately before sending."""
+        if self.until_boottime_us and kernel_lease.boottime_us() > self.until_boottime_us:
+            raise PermitExpired
+
+
+UNLIMITED_PERMIT: Final = Permit()
+
+
+class IntentExpired(BaseException):
+    """The intent expired before the request was sent, and nothing was sent.
+
+    This is not an `Exception`, for the same reason as `PermitExpired`.
+    """
+
+
+class SendGuard:
+    """The check that runs immediately before a request is sent.
+
+    It always checks the lease and the fencing token, and on the first send also the permit and the
+    intent. After a redirect the request has already been sent within its permit and may have had
+    its effect. `intent_until_us` is the intent's expiry, or 0 if the request needs no intent.
+    """
+
+    def __init__(
+        self, check: Callable[[], None], permit: Permit, *, intent_until_us: int = 0
+    ) -> None:
+        self._check = check
+        self._permit = permit
+        self._intent_until_us = intent_until_us
+        self.sent = False
+
+    def __call__(self) -> None:
+        """Run the checks; raises the error of `check`, `PermitExpired` or `IntentExpired`."""
+        self._check()
+        if not self.sent:
+            self._permit.check()
+            if 0 < self._intent_until_us < kernel_lease.boottime_us():
+                raise IntentExpired
+        self.sent = True
+
+
+Answered = RequestPerformed | RequestFailed
+NotSent = RequestHeld | RequestDelayed
+Send = Callable[[Permit], Awaitable[Answered | NotSent]]
+
+
+class GateClient:
+    """Passes the requests of one attempt through their connection gates."""
+
+    def __init__(
+        self,
+        calls: NodeCalls,
+        order: w.RunExecution,
+        limits: Limits,
+        overrides: Container[str] = frozenset(),
+    ) -> None:
+        self._calls = calls
+        self._overrides = overrides
+        self._order = order
+        self._limits = limits
+
+    def is_gated(self, gate: GatePolicy) -> bool:
+        """Return True if the connection has a circuit breaker, rate limit or operator override."""
+        has_override = f"{self._order.environment}/{gate.connection}" in self._overrides
+        return gate.has_breaker or gate.has_rate or has_override
+
+    async def send_through(
+        self, item: PerformRequest, gate: GatePolicy, send: Send, *, now_ms: Callable[[], int]
+    ) -> Answered | NotSent:
+        """Send the request if the gate admits it, and return its outcome or `RequestHeld`."""
+        reason = WaitReason.RATE if gate.has_rate else WaitReason.BREAKER
+        loop = asyncio.get_running_loop()
+        until_s = loop.time() + self._limits.gate_wait_ms_max / 1_000
+        while loop.time() < until_s:
+            try:
+                async with asyncio.timeout_at(until_s):
+                    answer = await self._ask(gate.connection)
+            except TimeoutError:
+                break
+            if answer.held:
+                reason = WaitReason(answer.held)
+                break
+            try:
+                event = await send(Permit(answer.until_boottime_us))
+            except PermitExpired:
+                continue
+            if isinstance(event, NotSent):
+                # Nothing was learned about the target, so the admission pass is kept for the next
+                # try.
+                return event
+            return await self._record_outcome(item, gate, answer, event)
+        return RequestHeld(item.call, now_ms(), reason, gate.connection)
+
+    async def _ask(self, connection: str) -> w.GateAnswer:
+        order = self._order
+        request = w.GateAsk(
+            environment=order.environment,
+            connection=connection,
+            execution=order.execution,
+            token=order.token,
+        )
+        while True:
+            answer = await self._calls.call(w.FromWorker(gate_ask=request))
+            if answer.done:
+                return answer.gate
+            await asyncio.sleep(_PAUSE_S)
+
+    async def _record_outcome(
+        self, item: PerformRequest, gate: GatePolicy, answer: w.GateAnswer, event: Answered
+    ) -> Answered | RequestHeld:
+        """Report an outcome that matters to the gate; a failed probe does not use up a try."""
+        has_failed = isinstance(event, RequestFailed) and event.failure.error_class in _TRANSIENT
+        if not answer.passed and not (gate.has_breaker and has_failed):
+            return event
+        report = w.GateTold(
+            environment=self._order.environment,
+            connection=gate.connection,
+            execution=self._order.execution,
+            token=self._order.token,
+            call=item.call,
+            failed=has_failed,
+        )
+        await self._report(report)
+        is_trial = gate.has_breaker and answer.passed
+        if isinstance(event, RequestFailed) and has_failed and is_trial:
+            is_certain = event.failure.error_class is ErrorClass.TRANSIENT_DEFINITE
+            if is_certain or not event.sent or item.step.effect is not Effect.ONCE:
+                return RequestHeld(item.call, event.at_ms, WaitReason.BREAKER, gate.connection)
+        return event
+
+    async def _report(self, report: w.GateTold) -> None:
+        """Resend the report until it is committed, or until the attempt has lost its assignment."""
+        while True:
+            answer = await self._calls.call(w.FromWorker(gate_told=report))
+            if answer.done or (answer.definite and answer.code in FENCED_CODES):
+                return
+            await asyncio.sleep(_PAUSE_S)

@@ -1,0 +1,40 @@
+"""Clients for operations that target the cluster or this worker's cache, not an external system.
+
+They are created per attempt, because their commands carry the attempt's fencing token.
+"""
+
+from molecule.definition.process.model import StepNode
+from molecule.wire.v1 import worker_pb2 as w
+from molecule.worker.node_client.assignment_client import AssignmentClient
+from molecule.worker.node_client.chunk_upload import ChunkUploader
+from molecule.worker.node_client.cluster_operations import ClusterOperations
+from molecule.worker.runtime.memory_cache import Caches, EnvironmentCache
+
+
+class InternalClients:
+    """The internal clients of one attempt."""
+
+    def __init__(
+        self, assignment: AssignmentClient, order: w.RunExecution, caches: Caches, *, pin_ms: int
+    ) -> None:
+        """Create the clients; `pin_ms` is how long voters retain unreferenced documents."""
+        self._assignment = assignment
+        self._pin_ms = pin_ms
+        self.keys = ClusterOperations(
+            assignment,
+            order.execution,
+            order.token,
+            order.sequence,
+            environment=order.environment,
+        )
+        self._cache = caches.for_environment(order.environment)
+
+    def new_uploader(self) -> ChunkUploader:
+        """Return a new uploader for one call that stores a document in chunks."""
+        return ChunkUploader(self._assignment, pin_ms=self._pin_ms)
+
+    def client(self, step: StepNode) -> ClusterOperations | EnvironmentCache | None:
+        """Return the step's internal client, or None if it uses the client of its connection."""
+        if step.spec.inside == "cluster":
+            return self.keys
+        return self._cache if step.spec.inside == "worker" else None

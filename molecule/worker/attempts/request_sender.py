@@ -1,0 +1,196 @@
+"""Send the requests of one attempt and turn their outcomes into events.
+
+`connection_gates.py` decides whether a connection admits a request.
+
+Invariant: a `once` request is sent only while its intent is valid, because a later verification
+waits no longer than that.
+"""
+
+import asyncio
+import time
+from collections.abc import Awaitable, Callable, Iterable, Sequence
+from typing import Final, Protocol
+
+from molecule.component.contract import CallContext, Reply
+from molecule.engine.operations import retries
+from molecule.engine.protocol import failures
+from molecule.engine.protocol.events import Event, RequestDelayed, RequestFailed, RequestPerformed
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.instructions import PerformRequest, PlannedIntent
+from molecule.model.effect import Effect, ErrorClass
+from molecule.model.errors import CredentialUnavailable, MoleculeError, StepError
+from molecule.model.naming.ids import EffectKey
+from molecule.model.settings.gate_policy import GatePolicy
+from molecule.worker.attempts.concurrency_slots import ConcurrencySlots
+from molecule.worker.attempts.connection_gates import (
+    UNLIMITED_PERMIT,
+    Answered,
+    GateClient,
+    IntentExpired,
+    NotSent,
+    Permit,
+    PermitExpired,
+    Send,
+    SendGuard,
+)
+from molecule.worker.attempts.internal_clients import InternalClients
+from molecule.worker.monitoring.metrics import AttemptMetrics
+from molecule.worker.monitoring.running_steps import RunningSteps
+from molecule.worker.runtime import component_calls
+from molecule.worker.runtime.process_cache import OpenedProcess
+
+_NO_INTENT_US: Final = 1
+"""A time in the past, so that a `once` request without an intent is never sent."""
+
+
+class AdmissionCheck(Protocol):
+    """An admission check that a request must pass before it is sent."""
+
+    async def __call__(
+        self, item: PerformRequest, gate: GatePolicy, send: Send, *, now_ms: Callable[[], int]
+    ) -> Answered | NotSent:
+        """Send the request if it is admitted, and return its outcome or why it was not sent."""
+        ...
+
+
+class RequestSender:
+    """Sends the requests of one attempt; `check` raises if the lease or fencing token is gone."""
+
+    def __init__(
+        self,
+        gates: GateClient,
+        slots: ConcurrencySlots,
+        internal_clients: InternalClients,
+        running_steps: RunningSteps,
+        metrics: AttemptMetrics,
+        *,
+        check: Callable[[], None],
+        now_ms: Callable[[], int],
+    ) -> None:
+        self._gates = gates
+        self._slots = slots
+        self._internal_clients = internal_clients
+        self._running_steps = running_steps
+        self._metrics = metrics
+        self._check = check
+        self._now_ms = now_ms
+        self._covered_until_us: dict[EffectKey, int] = {}
+        """The time on the lease clock until which each committed intent's request may be sent."""
+        self.has_left_doubt = False
+        """Whether a `once` request ended with an unknown outcome and may still be in flight."""
+
+    def register_intents(self, intents: Iterable[PlannedIntent], *, sent_us: int) -> None:
+        """Register committed intents, whose command was sent no earlier than `sent_us`."""
+        for intent in intents:
+            until_us = sent_us + intent.leaves_within_ms * 1_000
+            self._covered_until_us[intent.effect_key] = until_us
+
+    def withdraw_intents(self, intents: Iterable[PlannedIntent]) -> None:
+        """Forget intents whose requests this attempt will not send."""
+        for intent in intents:
+            self._covered_until_us.pop(intent.effect_key, None)
+
+    def has_intent(self, item: PerformRequest) -> bool:
+        """Return True if the request has a committed intent, so the cluster expects its outcome."""
+        return item.effect_key in self._covered_until_us
+
+    async def perform(self, item: PerformRequest, opened: OpenedProcess) -> Event:
+        """Send a request through its gates and return the resulting event."""
+        gates = [item.step.guard, opened.gate(item.step.connection)]
+        slot_checks = [(self._slots.send_through, gate) for gate in gates if gate.at_once]
+        # At most one gate has a rate limit. Its permit is short-lived, so it is acquired last.
+        gates.sort(key=lambda gate: gate.has_rate)
+        gate_checks = [
+            (self._gates.send_through, gate) for gate in gates if self._gates.is_gated(gate)
+        ]
+        try:
+            return await self._admit_and_send(
+                item, opened, [*slot_checks, *gate_checks], UNLIMITED_PERMIT
+            )
+        finally:
+            # Remove the entry, because a large file has more records than would fit in memory.
+            self._covered_until_us.pop(item.effect_key, None)
+
+    async def _admit_and_send(
+        self,
+        item: PerformRequest,
+        opened: OpenedProcess,
+        checks: Sequence[tuple[AdmissionCheck, GatePolicy]],
+        permit: Permit,
+    ) -> Answered | NotSent:
+        if not checks:
+            return await self._send(item, opened, permit)
+        admit, gate = checks[0]
+
+        def send(granted: Permit) -> Awaitable[Answered | NotSent]:
+            return self._admit_and_send(item, opened, checks[1:], permit.intersect(granted))
+
+        return await admit(item, gate, send, now_ms=self._now_ms)
+
+    def _intent_until_us(self, item: PerformRequest) -> int:
+        if item.step.effect is not Effect.ONCE:
+            return 0
+        return self._covered_until_us.get(item.effect_key, _NO_INTENT_US)
+
+    async def _send(
+        self, item: PerformRequest, opened: OpenedProcess, permit: Permit
+    ) -> Answered | RequestDelayed:
+        with self._metrics.in_flight(item):
+            event = await self._call_component(item, opened, permit)
+        if not isinstance(event, RequestDelayed):
+            self._metrics.request(item, event)
+        return event
+
+    async def _call_component(
+        self, item: PerformRequest, opened: OpenedProcess, permit: Permit
+    ) -> Answered | RequestDelayed:
+        await self._running_steps.begin(item.call, item.step.path)
+        began = time.perf_counter_ns()
+        guard = SendGuard(self._check, permit, intent_until_us=self._intent_until_us(item))
+        result: Reply | Failure
+        try:
+            client = self._internal_clients.client(item.step) or await opened.client_of(item.step)
+        except StepError as error:
+            result = failures.from_error(error).at(item.step.path)
+        except CredentialUnavailable as error:
+            result = Failure(
+                ErrorClass.TRANSIENT_DEFINITE, error.code, error.message, item.step.path
+            )
+        except MoleculeError as error:
+            result = Failure(ErrorClass.PERMANENT, error.code, error.message, item.step.path)
+        except Exception as error:  # noqa: BLE001 - the boundary to foreign code
+            message = f"cannot open the connection {item.step.connection}: {error}"
+            result = Failure(ErrorClass.TRANSIENT_DEFINITE, "open", message, item.step.path)
+        else:
+            timeout_s = item.timeout_ms / 1_000
+            deadline = asyncio.get_running_loop().time() + timeout_s
+            keep = self._internal_clients.new_uploader().upload
+            trace = self._metrics.trace.headers(item.effect_key, item.retry)
+            call = CallContext(
+                item.effect_key,
+                timeout_s,
+                deadline,
+                guard,
+                item.retry,
+                keep=keep,
+                trace=trace,
+                may_repeat=item.may_repeat,
+            )
+            try:
+                result = await component_calls.perform(item, client, call)
+            except PermitExpired:
+                self._running_steps.end(item.call)
+                raise
+            except IntentExpired:
+                self._running_steps.end(item.call)
+                return RequestDelayed(item.call, self._now_ms())
+        spent_us = (time.perf_counter_ns() - began) // 1_000
+        self._running_steps.end(item.call)
+        if isinstance(result, Failure):
+            if item.step.effect is Effect.ONCE and not retries.is_certainly_not_done(
+                result, sent=guard.sent
+            ):
+                self.has_left_doubt = True
+            result = opened.credentials.redactor.failure(result)
+            return RequestFailed(item.call, self._now_ms(), spent_us, result, guard.sent)
+        return RequestPerformed(item.call, self._now_ms(), spent_us, result)

@@ -1,0 +1,397 @@
+"""Run one attempt: carry out the interpreter's instructions and feed it the resulting events.
+
+Local work runs inline, while requests and commits run concurrently.
+
+Invariant: the lease and the fencing token are checked immediately before a request is sent, and a
+fenced execution stops without sending another command.
+"""
+
+import asyncio
+import time
+from collections import deque
+from collections.abc import Coroutine
+from dataclasses import dataclass, field, replace
+from enum import Enum, auto
+from typing import Any, Final, assert_never
+
+import structlog
+
+from molecule.config import Limits
+from molecule.engine.interpreter import Interpreter
+from molecule.engine.protocol.events import (
+    Committed,
+    Event,
+    PartsRead,
+    RequestsPrepared,
+    StepRan,
+    TimerFired,
+)
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.instructions import (
+    Commit,
+    Finish,
+    Instruction,
+    PerformRequest,
+    PrepareRequests,
+    ReadParts,
+    RunStep,
+    StartTimer,
+)
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import MoleculeError
+from molecule.model.runtime.execution_states import ExecutionState
+from molecule.wire.v1 import worker_pb2 as w
+from molecule.worker.attempts import attempt_start
+from molecule.worker.attempts.concurrency_slots import ConcurrencySlots
+from molecule.worker.attempts.connection_gates import GateClient
+from molecule.worker.attempts.internal_clients import InternalClients
+from molecule.worker.attempts.request_sender import RequestSender
+from molecule.worker.monitoring.metrics import AttemptMetrics, WorkerMetrics
+from molecule.worker.monitoring.running_steps import ReportStep, RunningSteps
+from molecule.worker.node_client.assignment_client import (
+    AssignmentClient,
+    CommandRejected,
+    NodeCalls,
+)
+from molecule.worker.node_client.cluster_clock import ClusterClock
+from molecule.worker.node_client.kernel_lease import Fenced, Lease
+from molecule.worker.runtime import component_calls
+from molecule.worker.runtime.memory_cache import Caches
+from molecule.worker.runtime.process_cache import OpenedProcess, ProcessCache
+from molecule.worker.runtime.record_reader import RecordReader
+from molecule.worker.runtime.step_executor import StepExecutor
+
+_log = structlog.get_logger()
+
+_READING: Final = -1
+_TURN_S: Final = 0.005
+"""After this much local work, the attempt yields to other executions, requests and lease
+renewal.
+"""
+HANDED_BACK: Final = "drained"
+
+
+class HandBackMode(Enum):
+    """Whether and when the execution should be handed back to the cluster before it finishes."""
+
+    NOT = auto()
+    SOON = auto()
+    NOW = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class Services:
+    """The dependencies shared by all work of a worker; `settle_ms` is the lease plus margin."""
+
+    calls: NodeCalls
+    lease: Lease
+    clock: ClusterClock
+    packages: ProcessCache
+    step_executor: StepExecutor
+    limits: Limits
+    settle_ms: int
+    careful_turn: asyncio.Lock = field(default_factory=asyncio.Lock)
+    """The lock that lets only one local step of careful (crash suspect) attempts run at a time."""
+    caches: Caches = field(default_factory=lambda: Caches(Limits()))
+    metrics: WorkerMetrics = field(default_factory=WorkerMetrics)
+    overrides: dict[str, bool] = field(default_factory=dict)
+    """The connections with an operator override, by ENVIRONMENT/NAME; True if calls are paused."""
+
+
+class ExecutionRunner:
+    """Runs one attempt until it finishes, is stopped or is fenced."""
+
+    def __init__(
+        self, order: w.RunExecution, services: Services, report_step: ReportStep | None = None
+    ) -> None:
+        self._order, self._services = order, services
+        redactor, limits = services.packages.credentials.redactor, services.limits
+        self._assignment = AssignmentClient(
+            services.calls, order.execution, order.token, limits, redactor
+        )
+        self._internal_clients = InternalClients(
+            self._assignment, order, services.caches, pin_ms=limits.document_pin_ms
+        )
+        self._record_reader = RecordReader(self._assignment.fetch)
+        self._events: asyncio.Queue[Event | None] = asyncio.Queue()
+        """Events from background work; None only wakes the consumer."""
+        self._pending: deque[Event] = deque()
+        self._timers: dict[int, asyncio.TimerHandle] = {}
+        """The timers that have not fired yet."""
+        self._began_s = time.monotonic()
+        self._turn_ends_s = 0.0
+        self._in_flight = 0
+        self._is_stopped = False
+        self._hand_back_mode = HandBackMode.NOT
+        self._interpreter: Interpreter | None = None
+        self._metrics = AttemptMetrics(services.metrics, order)
+        self._internal_clients.keys.trace = self._metrics.trace.child_context
+        self.running_steps = RunningSteps(order, report_step, services.careful_turn)
+        self._sender = RequestSender(
+            GateClient(services.calls, order, services.limits, services.overrides),
+            ConcurrencySlots(
+                self._assignment, order, services.limits, settle_ms=services.settle_ms
+            ),
+            self._internal_clients,
+            self.running_steps,
+            self._metrics,
+            check=self._check,
+            now_ms=self._now_ms,
+        )
+
+    @property
+    def token(self) -> int:
+        """The fencing token of this attempt."""
+        return self._order.token
+
+    @property
+    def has_left_doubt(self) -> bool:
+        """Whether a `once` request with an unknown outcome may still reach its target."""
+        return self._sender.has_left_doubt
+
+    def stop(self) -> None:
+        """Prevent any further send; the caller must then cancel `run`."""
+        self._is_stopped = True
+
+    def hand_back(self, *, at_once: bool) -> None:
+        """Start nothing new, and hand the execution back once nothing is in flight, or at once.
+
+        With `at_once`, the caller must cancel `run` immediately afterwards.
+        """
+        self._hand_back_mode = HandBackMode.NOW if at_once else HandBackMode.SOON
+        self._events.put_nowait(None)
+
+    async def run(self) -> None:
+        """Run until `Finish` is committed. An error in the attempt itself fails the execution."""
+        self._metrics.bind_log_context()
+        try:
+            try:
+                await self._attempt()
+            except asyncio.CancelledError:
+                if self._hand_back_mode is not HandBackMode.NOW or self._is_stopped:
+                    raise
+                # The node requested an immediate hand-back, so this same task sends the final
+                # command.
+                if (task := asyncio.current_task()) is not None:
+                    task.uncancel()
+                await self._checkpoint_and_hand_back()
+        except Fenced:
+            _log.info("execution_fenced")
+        except MoleculeError as error:
+            await self._abort(error.code, error.message)
+        except Exception as error:  # noqa: BLE001
+            # Error boundary: an internal bug ends this execution, not the worker.
+            _log.exception("execution_broken")
+            await self._abort("internal", f"{type(error).__name__}: {error}")
+        finally:
+            for timer in self._timers.values():
+                timer.cancel()
+            self._record_reader.close()
+
+    async def _attempt(self) -> None:
+        order = self._order
+        with self._services.packages.using(order.version, order.environment) as opened:
+            await self._run_opened(opened)
+
+    async def _run_opened(self, opened: OpenedProcess) -> None:
+        facts = attempt_start.execution_facts(self._order, settle_ms=self._services.settle_ms)
+        interpreter = Interpreter(opened.process, facts, self._services.limits)
+        async with self.running_steps.turn():
+            # Reading the input and position can also crash a worker, so it counts as a step of this
+            # execution.
+            await self.running_steps.begin(_READING, "reading")
+            started = await attempt_start.started_event(
+                self._order, opened.process, self._assignment, self._record_reader, self._now_ms
+            )
+            self.running_steps.end(_READING)
+        self._pending.append(started)
+        self._interpreter = interpreter
+        try:
+            async with asyncio.TaskGroup() as group:
+                while (
+                    self._hand_back_mode is HandBackMode.NOT
+                    or self._in_flight
+                    or self._has_pending_events()
+                ):
+                    event = await self._next_event()
+                    instructions = interpreter.handle(event) if event is not None else []
+                    for instruction in instructions:
+                        if isinstance(instruction, Finish):
+                            self.stop()
+                            self._metrics.record_finish(instruction)
+                            await self._assignment.finish(instruction)
+                            return
+                        if not self._may_start(instruction):
+                            continue
+                        is_alone = len(instructions) == 1 and self._is_idle()
+                        result = await self._execute(instruction, opened, group, is_alone=is_alone)
+                        if result is not None:
+                            self._pending.append(result)
+        except BaseExceptionGroup as group:
+            raise _cause(group) from group
+        await self._checkpoint_and_hand_back()
+
+    def _may_start(self, instruction: Instruction) -> bool:
+        if self._hand_back_mode is HandBackMode.NOT or isinstance(instruction, Commit):
+            return True
+        # A request whose intent is committed must still be sent, or its effect would be left in
+        # doubt.
+        return isinstance(instruction, PerformRequest) and self._sender.has_intent(instruction)
+
+    async def _next_event(self) -> Event | None:
+        if self._pending and time.monotonic() >= self._turn_ends_s:
+            # Thousands of short steps never block, so without yielding the lease would expire.
+            await asyncio.sleep(0)
+            self._turn_ends_s = time.monotonic() + _TURN_S
+        # Handle external events first, because continuous local work would otherwise starve them.
+        if self._pending and self._events.empty():
+            return self._pending.popleft()
+        return await self._events.get()
+
+    def _is_idle(self) -> bool:
+        """Return True if no event can occur other than from the next instruction."""
+        return not (self._in_flight or self._timers or self._has_pending_events())
+
+    def _has_pending_events(self) -> bool:
+        """Return True if any event has not been handled yet."""
+        return bool(self._pending) or not self._events.empty()
+
+    async def _checkpoint_and_hand_back(self) -> None:
+        """End the attempt with a checkpoint of its progress, from which the next owner resumes."""
+        self.stop()
+        instructions = self._interpreter.pause() if self._interpreter is not None else []
+        final = next((each for each in instructions if isinstance(each, Commit | Finish)), None)
+        if isinstance(final, Finish):
+            self._metrics.record_finish(final)
+            await self._assignment.finish(final)
+        else:
+            if final is not None:
+                self._metrics.record_steps(final)
+            await self._assignment.hand_back(final, reason=HANDED_BACK)
+
+    async def _execute(
+        self,
+        instruction: Instruction,
+        opened: OpenedProcess,
+        group: asyncio.TaskGroup,
+        *,
+        is_alone: bool,
+    ) -> Event | None:
+        """Carry out an instruction; return its event, or None if the event arrives later."""
+        match instruction:
+            case RunStep():
+                return await self._run_step(instruction)
+            case PrepareRequests():
+                return await self._prepare(instruction)
+            case ReadParts():
+                work = self._read_parts(instruction)
+            case PerformRequest():
+                work = self._sender.perform(instruction, opened)
+            case Commit():
+                work = self._commit(instruction)
+            case StartTimer():
+                self._start_timer(instruction)
+                return None
+            case Finish():
+                return None
+            case _:
+                assert_never(instruction)
+        if is_alone:
+            # Nothing else is awaited meanwhile, so a separate task would only add overhead.
+            return await work
+        self._in_flight += 1
+        task = group.create_task(self._run_in_background(work))
+        # If the task is cancelled before it starts, `work` never runs. Close it so that Python does
+        # not warn that the coroutine was never awaited.
+        task.add_done_callback(lambda _: work.close())
+        return None
+
+    async def _run_in_background(self, work: Coroutine[Any, Any, Event]) -> None:
+        event = await work
+        self._in_flight -= 1
+        self._events.put_nowait(event)
+
+    async def _run_step(self, item: RunStep) -> Event:
+        async with self.running_steps.turn():
+            await self.running_steps.begin(item.call, item.step.path)
+            began = time.perf_counter_ns()
+            outcomes = await self._services.step_executor.run_step(item)
+            spent_us = (time.perf_counter_ns() - began) // 1_000
+            self.running_steps.end(item.call)
+        lines, answers = component_calls.logged_lines(item), component_calls.http_answers(item)
+        return StepRan(item.call, self._now_ms(), spent_us, outcomes, lines, answers)
+
+    async def _read_parts(self, item: ReadParts) -> Event:
+        async with self.running_steps.turn():
+            await self.running_steps.begin(item.call, item.step.path)
+            began = time.perf_counter_ns()
+            batch = await self._record_reader.read(
+                item.step, item.document, item.cursor, size=item.size
+            )
+            spent_us = (time.perf_counter_ns() - began) // 1_000
+            self.running_steps.end(item.call)
+        return PartsRead(item.call, self._now_ms(), spent_us, batch)
+
+    async def _prepare(self, item: PrepareRequests) -> Event:
+        async with self.running_steps.turn():
+            await self.running_steps.begin(item.call, item.step.path)
+            began = time.perf_counter_ns()
+            requests = await self._services.step_executor.prepare(item)
+            spent_us = (time.perf_counter_ns() - began) // 1_000
+            self.running_steps.end(item.call)
+        return RequestsPrepared(item.call, self._now_ms(), spent_us, requests)
+
+    async def _commit(self, item: Commit) -> Event:
+        if self._hand_back_mode is not HandBackMode.NOT:
+            # This attempt will not send these requests, so their intents are omitted.
+            self._sender.withdraw_intents(item.intents)
+            item = replace(item, intents=())
+        self._metrics.record_steps(item)
+        sent_us = await self._assignment.commit(item)
+        self._sender.register_intents(item.intents, sent_us=sent_us)
+        self._internal_clients.keys.sequence = item.checkpoint.sequence
+        return Committed(item.number, self._now_ms())
+
+    def _start_timer(self, item: StartTimer) -> None:
+        loop = asyncio.get_running_loop()
+
+        def fire() -> None:
+            del self._timers[item.timer]
+            self._events.put_nowait(TimerFired(item.timer, self._now_ms()))
+
+        self._timers[item.timer] = loop.call_later(item.delay_ms / 1_000, fire)
+
+    def _check(self) -> None:
+        """Raise `Fenced` if the lease or the assignment is gone; called just before each send."""
+        self._services.lease.check()
+        if self._is_stopped:
+            raise Fenced
+
+    async def _abort(self, code: str, message: str) -> None:
+        """End the attempt with a failure, bypassing the interpreter."""
+        failure = Failure(ErrorClass.PERMANENT, code, message)
+        # The cluster knows whether effects are in doubt or need compensation, and rejects a state
+        # that does not apply.
+        parked = (ExecutionState.IN_DOUBT, ExecutionState.COMPENSATION_FAILED)
+        for state in (*parked, ExecutionState.FAILED):
+            end = Finish(state, (), None, (), (), (), failure=failure, reason=code)
+            try:
+                await self._assignment.finish(end)
+            except CommandRejected:
+                continue
+            except (Fenced, MoleculeError):
+                return
+            self._metrics.trace.record_finish(end)
+            return
+
+    def _now_ms(self) -> int:
+        return self._order.cluster_time_ms + int((time.monotonic() - self._began_s) * 1_000)
+
+
+def _cause(group: BaseExceptionGroup[BaseException]) -> BaseException:
+    """Return the error that ended the work, preferring `Fenced` as it forbids further commands."""
+    fenced = group.subgroup(Fenced)
+    error: BaseException = fenced if fenced is not None else group
+    while isinstance(error, BaseExceptionGroup):
+        error = error.exceptions[0]
+    return error

@@ -1,0 +1,1 @@
+"""Metrics, traces, trigger health and the steps that are running."""

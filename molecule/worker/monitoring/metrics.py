@@ -1,0 +1,233 @@
+"""Collect this worker's metrics and report them periodically to the node process.
+
+Recording a metric never fails and never affects an execution.
+
+Invariant: reports are batched, never sent per request.
+"""
+
+import time
+from collections import Counter
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager
+from typing import Final
+
+import structlog
+
+from molecule.engine.protocol.events import RequestFailed, RequestPerformed
+from molecule.engine.protocol.instructions import Commit, Finish, PerformRequest
+from molecule.expression import expression
+from molecule.model.effect import ErrorClass
+from molecule.model.naming.ids import EffectKey
+from molecule.model.runtime.execution_states import ExecutionState
+from molecule.telemetry import logs, metric_families
+from molecule.telemetry.labels import Labels
+from molecule.telemetry.metric_buffer import MetricBuffer
+from molecule.telemetry.spans import SpanRecorder
+from molecule.wire.v1 import worker_pb2 as w
+from molecule.worker.monitoring import tracing
+from molecule.worker.monitoring.tracing import AttemptTrace
+from molecule.worker.runtime.process_cache import ProcessCache
+
+_log = structlog.get_logger()
+
+_REPORT_INTERVAL_S: Final = 0.25
+"""The minimum interval between two reports."""
+_REACHABILITY_REFRESH_S: Final = 60.0
+_REACHABILITY_MAX_AGE_S: Final = 26 * 3_600.0
+"""Reachability results older than this are discarded, because the connection may no longer
+exist.
+"""
+_TRANSIENT: Final = (ErrorClass.TRANSIENT_DEFINITE, ErrorClass.TRANSIENT_UNKNOWN)
+_LOCAL_ERROR_CODES: Final = frozenset({"pool_exhausted", "credential_unavailable"})
+"""Error codes of unsent requests, which do not show whether the target system is reachable."""
+_ROUTINE_STATES: Final = (ExecutionState.COMPLETED, ExecutionState.WAITING)
+"""Routine attempt outcomes, logged only at debug level because the timeline records them."""
+_LOGGED_VERSION_LENGTH: Final = 12
+_FAILED_MAX: Final = 1_000
+"""The limit on remembered failures, needed because most failed requests are never retried."""
+_DONE: Final = "done"
+_UNKNOWN: Final = "unknown"
+
+SendMessage = Callable[[w.FromWorker], None]
+
+
+def _discard(_message: w.FromWorker) -> None:
+    """Discard a report; used when executions run without a node."""
+
+
+class WorkerMetrics:
+    """The metrics and spans of one worker process."""
+
+    def __init__(
+        self,
+        send: SendMessage = _discard,
+        *,
+        node: str = "",
+        spans: SpanRecorder | None = None,
+        now_s: Callable[[], float] = time.monotonic,
+        wall_s: Callable[[], float] = time.time,
+    ) -> None:
+        self._wall_s = wall_s
+        """The wall clock, which all workers of a node share."""
+        self._send = send
+        self._node = node
+        self._now_s = now_s
+        self._reported_at_s = float("-inf")
+        self._reached: dict[Labels, float] = {}
+        self._in_flight: Counter[tuple[str, str]] = Counter()
+        self.tally = MetricBuffer()
+        self._spans = spans
+
+    def trace(self, order: w.RunExecution) -> AttemptTrace:
+        """Create the span recorder for an attempt."""
+        return AttemptTrace(self._spans, order, node=self._node)
+
+    def ended_elsewhere(self, ended: w.EndedElsewhere) -> None:
+        """Record the span of an execution that finished while no worker owned it."""
+        tracing.ended_elsewhere(self._spans, ended)
+
+    def report(self, *, is_last: bool = False) -> None:
+        """Send new metrics, unless a report was sent very recently and this is not the last one."""
+        if self._now_s() - self._reported_at_s < _REPORT_INTERVAL_S and not is_last:
+            return
+        if self._spans is not None and (dropped := self._spans.take_dropped()):
+            self.tally.count(metric_families.TELEMETRY_DROPPED, "span", by=dropped)
+        if hidden := logs.take_suppressed_count():
+            self.tally.count(metric_families.TELEMETRY_DROPPED, "log_line", by=hidden)
+        oldest_s = self._wall_s() - _REACHABILITY_MAX_AGE_S
+        self._reached = {name: at for name, at in self._reached.items() if abs(at) >= oldest_s}
+        self.tally.set_gauge(metric_families.REACHABLE, self._reached)
+        measured = self.tally.take()
+        if measured is not None:
+            self._reported_at_s = self._now_s()
+            self._send(w.FromWorker(measured=measured))
+
+    def record_reachability(self, environment: str, connection: str, *, is_reached: bool) -> None:
+        """Record whether a request reached its target; repeat a result at most once a minute."""
+        name, at_s = (environment, connection, self._node), self._wall_s()
+        previous = self._reached.get(name, 0.0)
+        if (previous > 0) is not is_reached or at_s - abs(previous) >= _REACHABILITY_REFRESH_S:
+            self._reached[name] = at_s if is_reached else -at_s
+
+    @contextmanager
+    def in_flight(self, environment: str, connection: str) -> Iterator[None]:
+        """Count a request as using its connection's pool for the duration of the block."""
+        self._in_flight[environment, connection] += 1
+        try:
+            yield
+        finally:
+            self._in_flight[environment, connection] -= 1
+
+    def sample_clients(self, packages: ProcessCache) -> None:
+        """Sample the pool usage and credential expiry of the open clients."""
+        pools: dict[Labels, float] = {}
+        for name, size in packages.pools().items():
+            used = min(size, self._in_flight[name])
+            pools[*name, "used"], pools[*name, "free"] = used, size - used
+        self.tally.set_gauge(metric_families.POOL, pools)
+        self.tally.set_gauge(metric_families.CREDENTIAL_EXPIRY, packages.expiries())
+
+    def record_schedule_fired(self, late_ms: int) -> None:
+        """Record how late a scheduled execution was accepted."""
+        self.tally.observe(metric_families.SCHEDULE_LATENESS, value=max(0, late_ms) / 1_000)
+
+    def record_schedule_missed(self, process: str, times: int) -> None:
+        """Count schedule occurrences that were skipped."""
+        self.tally.count(metric_families.SCHEDULE_MISSED, process, by=times)
+
+
+class AttemptMetrics:
+    """Records the metrics, spans and log lines of one attempt."""
+
+    def __init__(self, metrics: WorkerMetrics, order: w.RunExecution) -> None:
+        self._metrics = metrics
+        self._order = order
+        self.trace = metrics.trace(order)
+        self._failed: dict[EffectKey, str] = {}
+        """The last error class of each request that may be retried."""
+
+    def bind_log_context(self) -> None:
+        """Attach the attempt's identifiers to all further log lines of this task."""
+        order = self._order
+        logs.set_context(
+            environment=order.environment,
+            process=order.process,
+            version=order.version[:_LOGGED_VERSION_LENGTH],
+            execution=order.execution,
+            attempt=order.attempt,
+            token=order.token,
+            trace_id=self.trace.id,
+        )
+
+    def record_steps(self, instruction: Commit | Finish) -> None:
+        """Record the steps and dead letters that a commit is about to report."""
+        process, tally = self._order.process, self._metrics.tally
+        trace = self.trace.id
+        self.trace.record_steps(instruction)
+        for note in instruction.steps:
+            seconds = note.duration_us / 1_000_000
+            tally.observe(
+                metric_families.STEP_DURATION, process, note.type, value=seconds, trace=trace
+            )
+            if note.error_code == expression.TIMEOUT:
+                tally.count(metric_families.EXPRESSION_TIMEOUTS, process)
+
+        if logs.is_debug_enabled(self._order.environment, process):
+            for note in instruction.steps:
+                _log.debug(
+                    "step_ran",
+                    step=note.step,
+                    type=note.type,
+                    duration_us=note.duration_us,
+                    documents_in=note.documents_in,
+                    documents_out=note.documents_out,
+                    code=note.error_code,
+                )
+        if instruction.dead_letters:
+            tally.count(
+                metric_families.DOCUMENTS, process, "failed", by=len(instruction.dead_letters)
+            )
+
+    def record_finish(self, finish: Finish) -> None:
+        """Record the end of the attempt before it is reported.
+
+        An isolated worker is stopped right afterwards, so it sends its metrics immediately.
+        """
+        self.record_steps(finish)
+        self.trace.record_finish(finish)
+        code = finish.failure.code if finish.failure is not None else ""
+        if finish.state not in _ROUTINE_STATES:
+            _log.info("attempt_ended", state=finish.state.value, step=finish.step, code=code)
+        elif logs.is_debug_enabled(self._order.environment, self._order.process):
+            _log.debug("attempt_ended", state=finish.state.value, step=finish.step, code=code)
+        if finish.state is ExecutionState.COMPLETED and finish.documents:
+            labels = (self._order.process, "completed")
+            self._metrics.tally.count(metric_families.DOCUMENTS, *labels, by=len(finish.documents))
+        self._metrics.report(is_last=self._order.alone)
+
+    def in_flight(self, item: PerformRequest) -> AbstractContextManager[None]:
+        """Return a context manager that counts the request as in flight."""
+        return self._metrics.in_flight(self._order.environment, item.step.connection or "")
+
+    def request(self, item: PerformRequest, event: RequestPerformed | RequestFailed) -> None:
+        """Record the outcome of a request."""
+        self.trace.request(item, event)
+        connection, order, tally = item.step.connection, self._order, self._metrics.tally
+        if not connection:
+            return  # the target is the cluster itself
+        if item.retry:
+            before = self._failed.pop(item.effect_key, _UNKNOWN)
+            tally.count(metric_families.RETRIES, order.process, connection, before)
+        outcome, is_reached = _DONE, True
+        if isinstance(event, RequestFailed):
+            failure = event.failure
+            outcome = self._failed[item.effect_key] = failure.error_class.value
+            if len(self._failed) > _FAILED_MAX:
+                del self._failed[next(iter(self._failed))]
+            is_reached = event.sent or failure.error_class not in _TRANSIENT
+        name = (order.environment, connection)
+        seconds = event.duration_us / 1_000_000
+        tally.count(metric_families.REQUESTS, *name, outcome)
+        tally.observe(metric_families.REQUEST_DURATION, *name, value=seconds, trace=self.trace.id)
+        if not isinstance(event, RequestFailed) or event.failure.code not in _LOCAL_ERROR_CODES:
+            self._metrics.record_reachability(*name, is_reached=is_reached)

@@ -1,0 +1,57 @@
+"""Track a trigger's health: its last success, consecutive failures, last error and lag.
+
+The module is pure. The data is shown to operators and affects no decision.
+"""
+
+from collections.abc import Callable
+
+from molecule.engine.protocol.failures import escape_invalid
+from molecule.wire.v1 import worker_pb2 as w
+
+
+class TriggerHealthTracker:
+    """The health of one trigger under one fencing token, changed only by its runner."""
+
+    def __init__(self, *, error_length_max: int, redact: Callable[[str], str] = str) -> None:
+        self._error_length_max = error_length_max
+        self._redact = redact
+        self._health = w.TriggerHealth()
+        self._has_failed = False
+        """Whether anything failed in the current poll."""
+        self._last: BaseException | None = None
+
+    def record_success(self, *, now_ms: int) -> None:
+        """Record a success, such as an accepted submission."""
+        self._health.succeeded_at_ms = now_ms
+        self._health.failures = 0
+
+    def end_poll(self, *, now_ms: int) -> None:
+        """End a poll, which counts as a success unless something failed in it."""
+        if not self._has_failed:
+            self.record_success(now_ms=now_ms)
+        self._has_failed = False
+
+    def record_failure(self, error: BaseException, message: str, *, now_ms: int) -> None:
+        """Record a failure; an exception that is seen again while it propagates counts once."""
+        if error is self._last:
+            return
+        self._last = error
+        self._has_failed = True
+        self._health.failures += 1
+        self._health.failed_at_ms = now_ms
+        self._health.error = self._redact(escape_invalid(message))[: self._error_length_max]
+
+    def record_restart(self) -> None:
+        """Start the first poll after a restart."""
+        self._has_failed = False
+
+    def record_lag(self, messages: int, *, now_ms: int) -> None:
+        """Record the number of messages waiting at the source."""
+        self._health.lag = messages
+        self._health.lags_since_ms = (self._health.lags_since_ms or now_ms) if messages else 0
+
+    def snapshot(self) -> w.TriggerHealth:
+        """Return a copy of the current health for the node process."""
+        copy = w.TriggerHealth()
+        copy.CopyFrom(self._health)
+        return copy

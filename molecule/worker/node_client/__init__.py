@@ -1,0 +1,1 @@
+"""Communication with the node process: stream, lease, cluster time and commands."""

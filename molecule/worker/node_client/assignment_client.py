@@ -1,0 +1,416 @@
+"""Send an assignment's commands and documents to the node process, retrying until answered.
+
+Commands are idempotent, because checkpoints carry a sequence number and the end of an attempt
+carries a fencing token. A command without a definite reply is therefore sent again.
+
+Invariant: a rejection for a stale fencing token ends the attempt without any further command.
+"""
+
+import asyncio
+from collections.abc import Iterable, Sequence
+from dataclasses import asdict
+from itertools import chain
+from typing import Final, Protocol
+
+from molecule.component.http_answer import Answer
+from molecule.config import Limits
+from molecule.engine.protocol.events import StoredSignal
+from molecule.engine.protocol.failures import escape_invalid
+from molecule.engine.protocol.instructions import (
+    Awaited,
+    Blob,
+    Checkpoint,
+    Commit,
+    Confirmed,
+    FailedDocument,
+    Finish,
+    PlannedIntent,
+    StepNote,
+)
+from molecule.model.document import Document, DocumentRef, Stored
+from molecule.model.encoding import payload
+from molecule.model.errors import Conflict, LimitExceeded
+from molecule.model.naming.ids import SignalId
+from molecule.model.runtime.execution_states import ExecutionState
+from molecule.wire.v1 import commands_pb2 as c
+from molecule.wire.v1 import worker_pb2 as w
+from molecule.worker.node_client import kernel_lease
+from molecule.worker.node_client.kernel_lease import Fenced
+from molecule.worker.security.redaction import Redactor
+
+_PAUSE_S: Final = 0.2
+_ENTRY_OVERHEAD_BYTES: Final = 1_024
+"""A generous estimate of a log entry's overhead around a command."""
+FENCED_CODES: Final = frozenset({"stale_token", "unknown_execution"})
+
+
+class NodeCalls(Protocol):
+    """The request-reply interface of the stream to the node process."""
+
+    async def call(self, message: w.FromWorker) -> w.CallAnswer:
+        """Send a message and wait for the reply."""
+        ...
+
+
+class CommandRejected(Conflict):
+    """The cluster rejected a command for a reason other than a stale fencing token."""
+
+    code = "word_refused"
+
+
+class AssignmentClient:
+    """Sends the commands of one execution under one fencing token."""
+
+    def __init__(
+        self,
+        calls: NodeCalls,
+        execution: str,
+        token: int,
+        limits: Limits,
+        redactor: Redactor | None = None,
+    ) -> None:
+        self._calls = calls
+        self._execution = execution
+        self._token = token
+        self._limits = limits
+        self._redactor = redactor or Redactor()
+
+    async def commit(self, item: Commit) -> int:
+        """Commit a checkpoint, and return the CLOCK_BOOTTIME at which it was first sent.
+
+        Raises `Fenced` or `CommandRejected`.
+        """
+        await self._store(item.checkpoint.blobs)
+        commands = [
+            *self._confirmations(item.confirmations, item.checkpoint.sequence),
+            await self._checkpoint(item.checkpoint, item.steps, item.dead_letters, item.answer),
+            *self._intents(item.intents, item.checkpoint.sequence),
+        ]
+        sent_us = kernel_lease.boottime_us()
+        await self._send_commands(commands)
+        return sent_us
+
+    async def finish(self, item: Finish) -> None:
+        """Commit the end of the attempt. Raises `Fenced` or `CommandRejected`."""
+        commands = list(self._confirmations(item.confirmations))
+        if item.checkpoint is not None:
+            await self._store(item.checkpoint.blobs)
+            commands.append(await self._checkpoint(item.checkpoint, (), ()))
+        end = c.EndAttempt(
+            execution=self._execution,
+            token=self._token,
+            state=item.state.value,
+            reason=self.sanitize(item.reason),
+            error_code=item.failure.code if item.failure else "",
+            error=self.sanitize(item.failure.message) if item.failure else "",
+            documents_failed=item.documents_failed,
+            steps=step_records(await self._redactor.notes_async(item.steps), self._limits),
+            dead_letters=await self._dead_letters(item.dead_letters),
+            wait_ms=item.wait_ms,
+            step=item.step,
+            wait_until_ms=item.wait_until_ms,
+            awaited=[c.Awaited(**asdict(one)) for one in item.awaited],
+            until_released=_until_released(item),
+            gate=item.gate,
+            answer=_answer(item.answer),
+            documents=len(item.documents),
+        )
+        if item.documents:
+            content = payload.encode_documents(item.documents)
+            stored = (one.value.parts for one in item.documents if isinstance(one.value, Stored))
+            try:
+                end.result.CopyFrom(await self.to_payload(content, chain.from_iterable(stored)))
+            except LimitExceeded as error:
+                problem = (
+                    "all steps finished, but the output of the last step is too large to "
+                    "store as the result"
+                )
+                error.message = (
+                    f"{problem}: {error.message}; discard the output, for example with `hand_on: "
+                    "false`"
+                )
+                raise
+        commands.append(c.Command(version=1, end_attempt=end))
+        await self._send_commands(commands)
+
+    async def hand_back(self, last_commit: Commit | None, *, reason: str) -> None:
+        """End the attempt as PENDING, saving `last_commit` without its intents."""
+        commands: list[c.Command] = []
+        if last_commit is not None:
+            await self._store(last_commit.checkpoint.blobs)
+            commands = [
+                *self._confirmations(last_commit.confirmations),
+                await self._checkpoint(
+                    last_commit.checkpoint,
+                    last_commit.steps,
+                    last_commit.dead_letters,
+                    last_commit.answer,
+                ),
+            ]
+        end = c.EndAttempt(
+            execution=self._execution,
+            token=self._token,
+            state=ExecutionState.PENDING.value,
+            reason=reason,
+        )
+        await self._send_commands([*commands, c.Command(version=1, end_attempt=end)])
+
+    async def fetch(self, reference: c.DocumentRef) -> bytes:
+        """Return the bytes of a stored payload."""
+        answer = await self._call_with_retry(
+            w.FromWorker(document_get=w.DocumentGet(reference=reference))
+        )
+        return answer.content
+
+    async def signal(self, arrived: w.SignalArrived) -> StoredSignal:
+        """Convert a signal delivered to this execution, fetching its payload if necessary."""
+        source = arrived.payload
+        is_stored = source.WhichOneof("body") == "stored"
+        content = await self.fetch(source.stored) if is_stored else source.inline
+        value = payload.decode_value(content) if content else None
+        awaited = Awaited(arrived.name, arrived.correlation)
+        result = await self._result(arrived.result) if arrived.HasField("result") else ()
+        return StoredSignal(SignalId(arrived.id), awaited, value, arrived.arrived_at_ms, result)
+
+    async def _result(self, source: c.Payload) -> tuple[Document, ...]:
+        is_stored = source.WhichOneof("body") == "stored"
+        return decode(await self.fetch(source.stored) if is_stored else source.inline)
+
+    async def ask(self, command: c.Command) -> w.WordOutcome:
+        """Send one command and return its outcome, applied or not. Raises `Fenced`."""
+        if command.ByteSize() > self._limits.entry_bytes_max - _ENTRY_OVERHEAD_BYTES:
+            # Reject locally, because the message could exceed the size limit of the stream to the
+            # node.
+            return w.WordOutcome(code="limit", message="limit=entry_bytes_max")
+        answer = await self._call_with_retry(w.FromWorker(word=w.Word(commands=[command])))
+        outcome = answer.outcomes[0]
+        if not outcome.applied and outcome.code in FENCED_CODES:
+            raise Fenced
+        return outcome
+
+    async def dispatch(self, request: w.DispatchAsk) -> w.WordOutcome:
+        """Request the start of another execution and return the outcome. Raises `Fenced`."""
+        limit, allowed = "submission_body_bytes_max", self._limits.submission_body_bytes_max
+        if len(request.input) > allowed:
+            # Reject locally, because the message would exceed the size limit of the stream to the
+            # node.
+            return w.WordOutcome(code=limit, message=f"the input exceeds {limit} ({allowed} bytes)")
+        answer = await self._call_with_retry(w.FromWorker(dispatch=request))
+        outcome = answer.outcomes[0]
+        if not outcome.applied and outcome.code in FENCED_CODES:
+            raise Fenced
+        return outcome
+
+    async def _send_commands(self, commands: Sequence[c.Command]) -> None:
+        answer = await self._call_with_retry(w.FromWorker(word=w.Word(commands=commands)))
+        for outcome in answer.outcomes:
+            if not outcome.applied:
+                _raise_for(outcome.code, outcome.message)
+
+    async def _store(self, blobs: Iterable[Blob]) -> None:
+        for blob in blobs:
+            await self.put(blob.content)
+
+    async def to_payload(self, content: bytes, refers_to: Iterable[DocumentRef] = ()) -> c.Payload:
+        """Return a payload that holds the bytes inline, or refers to them on a majority of voters.
+
+        `refers_to` lists the stored documents that the bytes refer to.
+        """
+        named = [_reference(reference) for reference in refers_to]
+        if len(content) <= self._limits.payload_inline_bytes_max:
+            return c.Payload(inline=content, refers_to=named)
+        return c.Payload(stored=await self.put(content), refers_to=named)
+
+    async def put(self, content: bytes) -> c.DocumentRef:
+        """Store bytes on a majority of voters, pending a reference. Raises `LimitExceeded`."""
+        check_size(content, self._limits)
+        put = w.DocumentPut(execution=self._execution, token=self._token, content=content)
+        return (await self._call_with_retry(w.FromWorker(document_put=put))).reference
+
+    async def _call_with_retry(self, message: w.FromWorker) -> w.CallAnswer:
+        """Resend a message until it gets a definite reply or the stream ends."""
+        while True:
+            again = w.FromWorker()
+            again.CopyFrom(message)
+            answer = await self._calls.call(again)
+            if answer.done:
+                return answer
+            if answer.definite and answer.code not in _TRANSIENT_CODES:
+                _raise_for(answer.code, answer.message)
+            await asyncio.sleep(_PAUSE_S)
+
+    async def _checkpoint(
+        self,
+        checkpoint: Checkpoint,
+        steps: Sequence[StepNote],
+        dead_letters: Sequence[FailedDocument],
+        answer: Answer | None = None,
+    ) -> c.Command:
+        return c.Command(
+            version=1,
+            record_checkpoint=c.RecordCheckpoint(
+                execution=self._execution,
+                token=self._token,
+                sequence=checkpoint.sequence,
+                position=await self.to_payload(checkpoint.position, checkpoint.refers_to),
+                steps=step_records(await self._redactor.notes_async(steps), self._limits),
+                dead_letters=await self._dead_letters(dead_letters),
+                consumed=checkpoint.consumed,
+                undo=checkpoint.undo,
+                answer=_answer(answer),
+            ),
+        )
+
+    def _confirmations(self, confirmed: Sequence[Confirmed], sequence: int = 0) -> list[c.Command]:
+        """Build the confirmations for checkpoint `sequence`, or 0 if the attempt is ending."""
+        if not confirmed:
+            return []
+        body = c.ConfirmEffects(
+            execution=self._execution,
+            token=self._token,
+            confirmations=[
+                c.Confirmation(effect_key=one.effect_key, how=one.how) for one in confirmed
+            ],
+            sequence=sequence,
+        )
+        return [c.Command(version=1, confirm_effects=body)]
+
+    def _intents(self, planned: Sequence[PlannedIntent], sequence: int) -> list[c.Command]:
+        if not planned:
+            return []
+        longest = self._limits.entry_bytes_max // _SHARE_OF_TARGETS // len(planned)
+        intents = [
+            c.Intent(
+                effect_key=intent.effect_key,
+                step=intent.step,
+                document=intent.document,
+                effect=intent.effect.value,
+                timeout_ms=intent.under_way_ms,
+                target=_truncate(self.sanitize(intent.target), longest),
+                request=_reference(intent.request) if intent.request else None,
+                verifiable=intent.verifiable,
+            )
+            for intent in planned
+        ]
+        body = c.RecordIntents(
+            execution=self._execution,
+            token=self._token,
+            intents=intents,
+            # The sequence number keeps a delayed copy of this command from reopening a finished
+            # effect.
+            sequence=sequence,
+        )
+        return [c.Command(version=1, record_intents=body)]
+
+    async def _dead_letters(self, failed: Sequence[FailedDocument]) -> list[c.DeadLetter]:
+        """Encode dead letters, inline only while their total size leaves room in the log entry."""
+        records = []
+        free_bytes = self._limits.entry_bytes_max // 4
+        for one in await self._redactor.dead_letters_async(failed):
+            content = payload.encode_documents([one.document])
+            free_bytes -= len(content)
+            if free_bytes >= 0:
+                document_payload = await self.to_payload(content)
+            else:
+                document_payload = c.Payload(stored=await self.put(content))
+            records.append(self._dead_letter(one, document_payload))
+        return records
+
+    def _dead_letter(self, failed: FailedDocument, document_payload: c.Payload) -> c.DeadLetter:
+        return c.DeadLetter(
+            document=failed.document.id,
+            step=failed.failure.step,
+            error_class=failed.failure.error_class.value,
+            error_code=failed.failure.code,
+            error=self.sanitize(failed.failure.message),
+            payload=document_payload,
+            stood_at=failed.stood_at,
+        )
+
+    def sanitize(self, text: str) -> str:
+        """Return `text` with secrets redacted, truncated to the length that the cluster stores."""
+        most = self._limits.timeline_text_length_max
+        # Truncate first, because scanning a very long text would block the event loop.
+        return self._redactor.text(escape_invalid(text[: 2 * most]))[:most]
+
+
+_SHARE_OF_TARGETS: Final = 32
+"""Divides the entry size to get the character budget for intent targets. A character may take four
+bytes, and a command may have a thousand intents.
+"""
+_MARK_LENGTH_MAX: Final = 40
+"""The maximum length of the marker that replaces truncated text."""
+_TRANSIENT_CODES: Final = frozenset(
+    {"no_leader", "overloaded", "draining", "storage_full", "unavailable"}
+)
+"""Definite but temporary rejections, which are retried like every indefinite reply."""
+
+
+def check_size(content: bytes, limits: Limits) -> None:
+    """Reject an oversized document locally, as sending it would end the stream and the worker."""
+    if len(content) > limits.document_bytes_max:
+        raise LimitExceeded(
+            limit="document_bytes_max", allowed=limits.document_bytes_max, asked=len(content)
+        )
+
+
+def decode(content: bytes) -> tuple[Document, ...]:
+    """Decode the documents of a submission; empty content has none."""
+    return payload.decode_documents(content) if content else ()
+
+
+def _until_released(item: Finish) -> bool:
+    """Return True for a wait that only the leader can end."""
+    is_untimed = not item.wait_ms and not item.wait_until_ms and not item.awaited
+    return item.state is ExecutionState.WAITING and is_untimed
+
+
+def _raise_for(code: str, message: str) -> None:
+    if code in FENCED_CODES:
+        raise Fenced
+    raise CommandRejected(f"{code}: {message}" if message else code)
+
+
+def _answer(answer: Answer | None) -> c.HttpAnswer | None:
+    if answer is None:
+        return None
+    headers = [c.HttpHeader(name=name, value=value) for name, value in answer.headers]
+    return c.HttpAnswer(status=answer.status, headers=headers, body=answer.body)
+
+
+def _reference(reference: DocumentRef) -> c.DocumentRef:
+    return c.DocumentRef(digest=reference.digest, size_bytes=reference.size_bytes)
+
+
+def step_records(notes: Sequence[StepNote], limits: Limits) -> list[c.StepRecord]:
+    """Convert timeline entries, truncating their text if they would not fit in one log entry."""
+    records = [_step(note, limits.timeline_text_length_max) for note in notes]
+    free_bytes = limits.entry_bytes_max // 2
+    if sum(record.ByteSize() for record in records) <= free_bytes:
+        return records
+    # Each record has two strings, with at most four bytes per character.
+    return [_step(note, free_bytes // len(notes) // 8) for note in notes]
+
+
+def _step(note: StepNote, longest: int) -> c.StepRecord:
+    return c.StepRecord(
+        step=note.step,
+        type=note.type,
+        started_at_ms=note.started_at_ms,
+        duration_us=note.duration_us,
+        documents_in=note.documents_in,
+        documents_out=note.documents_out,
+        retries=note.retries,
+        error=_truncate(note.error, longest),
+        error_code=note.error_code,
+        detail=_truncate(note.detail, longest),
+    )
+
+
+def _truncate(text: str, longest: int) -> str:
+    """Return `text`, or its beginning followed by the number of omitted characters."""
+    text = escape_invalid(text)
+    if len(text) <= longest:
+        return text
+    kept_length = max(0, longest - _MARK_LENGTH_MAX)
+    return f"{text[:kept_length]}… ({len(text) - kept_length} more characters)"[:longest]

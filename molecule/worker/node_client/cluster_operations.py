@@ -1,0 +1,343 @@
+"""The client for operations on key tables, claims, queues and other executions in the cluster.
+
+The commands are sent like all other worker commands, and the cluster decides their outcome.
+
+Invariant: a command that is rejected because a newer checkpoint exists is resent with that
+checkpoint's sequence number. It is never abandoned or treated as applied.
+"""
+
+import asyncio
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from dataclasses import replace
+from itertools import chain
+from typing import Any, Final
+
+import orjson
+
+from molecule.component.contract import KeyAnswer, TableChange
+from molecule.component.queue_clients import CollectedDocument, TakenItems
+from molecule.model.document import Stored
+from molecule.model.effect import ErrorClass
+from molecule.model.encoding import payload
+from molecule.model.errors import LimitExceeded, StepError
+from molecule.model.naming import queue_names
+from molecule.model.naming.ids import DocumentId, EffectKey
+from molecule.wire.v1 import commands_pb2 as c
+from molecule.wire.v1 import worker_pb2 as w
+from molecule.worker.node_client.assignment_client import AssignmentClient
+
+_PAUSE_S: Final = 0.01
+
+
+class ClusterOperations:
+    """The client of one attempt for all operations whose target is the cluster.
+
+    It implements `ClusterKeys`, `Queues`, `Collector`, `Comparer`, `People`, `Spreader` and
+    `Dispatcher`. `sequence` is the sequence number of the last checkpoint.
+    """
+
+    def __init__(
+        self,
+        assignment: AssignmentClient,
+        execution: str,
+        token: int,
+        sequence: int,
+        *,
+        environment: str = "",
+    ) -> None:
+        self._assignment = assignment
+        self._execution = execution
+        self._token = token
+        self._environment = environment
+        self.sequence = sequence
+        self.trace = b""
+        """The packed parent span for executions started here; empty if tracing is off."""
+
+    async def table(self, change: TableChange, *, effect_key: EffectKey) -> KeyAnswer:
+        """Read or change a row."""
+
+        def build_command(sequence: int) -> c.Command:
+            body = c.UseTable(
+                execution=self._execution,
+                token=self._token,
+                sequence=sequence,
+                effect_key=effect_key,
+                change=change_to_wire(change),
+            )
+            return c.Command(version=1, use_table=body)
+
+        return await self._apply(build_command)
+
+    async def claim(
+        self, scope: str, key: str, *, window_ms: int, wait: bool, effect_key: EffectKey
+    ) -> KeyAnswer:
+        """Claim a key for this effect."""
+
+        def build_command(sequence: int) -> c.Command:
+            body = c.ClaimKey(
+                execution=self._execution,
+                token=self._token,
+                sequence=sequence,
+                effect_key=effect_key,
+                scope=scope,
+                key=key,
+                window_ms=window_ms,
+                wait=wait,
+            )
+            return c.Command(version=1, claim_key=body)
+
+        return await self._apply(build_command)
+
+    async def put_item(
+        self, queue: str, value: str, *, key: str, delay_ms: int, effect_key: EffectKey
+    ) -> None:
+        """Put a value into a queue."""
+
+        def build_command(sequence: int) -> c.Command:
+            body = c.PutItem(
+                execution=self._execution,
+                token=self._token,
+                sequence=sequence,
+                effect_key=effect_key,
+                queue=queue,
+                value=value,
+                key=key,
+                delay_ms=delay_ms,
+            )
+            return c.Command(version=1, put_item=body)
+
+        await self._apply(build_command)
+
+    async def notify(
+        self,
+        route: str,
+        *,
+        severity: str,
+        title: str,
+        text: str,
+        labels: Mapping[str, str],
+        effect_key: EffectKey,
+    ) -> None:
+        """Send a notification, with long text truncated."""
+        sanitize = self._assignment.sanitize
+        notice = c.Notice(
+            route=route,
+            severity=severity,
+            title=sanitize(title),
+            text=sanitize(text),
+            labels={name: sanitize(value) for name, value in labels.items()},
+        )
+
+        def build_command(sequence: int) -> c.Command:
+            body = c.SendNotice(
+                execution=self._execution,
+                token=self._token,
+                sequence=sequence,
+                effect_key=effect_key,
+                notice=notice,
+            )
+            return c.Command(version=1, send_notice=body)
+
+        await self._apply(build_command)
+
+    async def take_items(
+        self, queue: str, *, count: int, tries: int, effect_key: EffectKey
+    ) -> TakenItems:
+        """Take the next items of a queue."""
+
+        def build_command(sequence: int) -> c.Command:
+            body = c.TakeItems(
+                execution=self._execution,
+                token=self._token,
+                sequence=sequence,
+                effect_key=effect_key,
+                queue=queue,
+                count=count,
+                tries=tries,
+            )
+            return c.Command(version=1, take_items=body)
+
+        answer = await self._apply(build_command)
+        values = tuple(orjson.loads(answer.value))
+        return TakenItems(values, is_older=answer.answer == queue_names.TAKEN_OLDER)
+
+    async def collect(self, added: CollectedDocument, *, effect_key: EffectKey) -> str:
+        """Add a document to the list that a `collect` step gathers across executions."""
+        # Make the id unique: other executions use the same document ids, which appear in effect
+        # keys.
+        unique_id = DocumentId(f"{self._execution}-{added.document.id.replace('.', '-')}")
+        # The cluster concatenates these fragments into a list without parsing them.
+        text = payload.encode_documents([replace(added.document, id=unique_id)])[1:-1].decode()
+
+        def build_command(sequence: int) -> c.Command:
+            body = c.CollectDocument(
+                execution=self._execution,
+                token=self._token,
+                sequence=sequence,
+                effect_key=effect_key,
+                step=added.step,
+                key=added.key,
+                document=text,
+                count=added.count,
+                last=added.is_last,
+                timeout_ms=added.timeout_ms,
+            )
+            return c.Command(version=1, collect_document=body)
+
+        return (await self._apply(build_command)).value
+
+    async def compare(self, step: str, new_set: bytes, *, effect_key: EffectKey) -> bytes:
+        """Submit a step's new set, and return its previous complete set."""
+        try:
+            reference = await self._assignment.put(new_set)
+        except LimitExceeded as error:
+            raise _too_large(error) from None
+
+        def build_command(sequence: int) -> c.Command:
+            body = c.CompareSet(
+                execution=self._execution,
+                token=self._token,
+                sequence=sequence,
+                effect_key=effect_key,
+                step=step,
+                set=reference,
+            )
+            return c.Command(version=1, compare_set=body)
+
+        digest, _, size = (await self._apply(build_command)).value.partition(" ")
+        if not digest:
+            return b""
+        if digest == reference.digest:
+            return new_set
+        return await self._assignment.fetch(c.DocumentRef(digest=digest, size_bytes=int(size)))
+
+    async def dispatch(
+        self, process: str, content: bytes, *, wait: bool, effect_key: EffectKey
+    ) -> str:
+        """Start another execution."""
+
+        async def ask(sequence: int) -> w.WordOutcome:
+            request = w.DispatchAsk(
+                execution=self._execution,
+                token=self._token,
+                sequence=sequence,
+                effect_key=effect_key,
+                environment=self._environment,
+                process=process,
+                input=content,
+                wait=wait,
+                trace=self.trace,
+            )
+            return await self._assignment.dispatch(request)
+
+        outcome = await self._retry_on_stale_sequence(ask)
+        if not outcome.applied:
+            raise _dispatch_error(outcome.code, outcome.message)
+        return outcome.value
+
+    async def begin_part(
+        self, step: str, documents: Sequence[Mapping[str, Any]], *, effect_key: EffectKey
+    ) -> str:
+        """Start a child execution for one `foreach` iteration, and return its id."""
+        stored = (
+            document["value"].parts
+            for document in documents
+            if isinstance(document["value"], Stored)
+        )
+        try:
+            content = payload.encode_value(documents)
+            input_payload = await self._assignment.to_payload(content, chain.from_iterable(stored))
+        except LimitExceeded as error:
+            raise _too_large(error) from None
+
+        def build_command(sequence: int) -> c.Command:
+            body = c.BeginPart(
+                execution=self._execution,
+                token=self._token,
+                sequence=sequence,
+                effect_key=effect_key,
+                step=step,
+                input=input_payload,
+            )
+            return c.Command(version=1, begin_part=body)
+
+        outcome = await self._retry_on_stale_sequence(
+            lambda sequence: self._assignment.ask(build_command(sequence))
+        )
+        if outcome.applied:
+            return outcome.value
+        # Too many children were started since the last checkpoint; a retry succeeds after the next
+        # one.
+        raise _rejection_error(
+            "overloaded" if outcome.code == "limit" else outcome.code, outcome.message
+        )
+
+    async def _apply(self, build_command: Callable[[int], c.Command]) -> KeyAnswer:
+        outcome = await self._retry_on_stale_sequence(
+            lambda sequence: self._assignment.ask(build_command(sequence))
+        )
+        if not outcome.applied:
+            raise _rejection_error(outcome.code, outcome.message)
+        return KeyAnswer(outcome.answer, outcome.value)
+
+    async def _retry_on_stale_sequence(
+        self, ask: Callable[[int], Awaitable[w.WordOutcome]]
+    ) -> w.WordOutcome:
+        sequence = self.sequence
+        while True:
+            outcome = await ask(sequence)
+            if outcome.applied or outcome.code != "stale_sequence":
+                return outcome
+            sequence = outcome.current
+            await asyncio.sleep(_PAUSE_S)
+
+
+def change_to_wire(change: TableChange) -> c.TableChange:
+    """Convert a table change to its protobuf message."""
+    return c.TableChange(
+        table=change.table,
+        key=change.key,
+        action=change.action,
+        by=change.by,
+        value=change.value,
+        unique=dict(change.unique),
+        condition=change.condition,
+        expected=change.expected,
+    )
+
+
+_TRANSIENT_CODES: Final = frozenset({"overloaded", "storage_full", "draining"})
+"""Rejection codes which mean that the cluster is temporarily not accepting new work."""
+
+
+def _too_large(error: LimitExceeded) -> StepError:
+    return StepError(error.message, error_class=ErrorClass.LIMIT, error_code="document_bytes_max")
+
+
+def _dispatch_error(code: str, message: str) -> StepError:
+    error = ErrorClass.DATA
+    if code in _TRANSIENT_CODES:
+        error = ErrorClass.TRANSIENT_DEFINITE
+    elif code in ("limit", "limit_exceeded") or code.endswith("_max"):
+        error = ErrorClass.LIMIT
+    elif code == "waits_for_itself":
+        error = ErrorClass.PERMANENT
+    return StepError(message or code, error_class=error, error_code=code)
+
+
+def _rejection_error(code: str, message: str) -> StepError:
+    if code == "under_way":
+        text = f"the key is claimed by an execution that has not finished ({message})"
+        return StepError(text, error_class=ErrorClass.TRANSIENT_DEFINITE, error_code=code)
+    if code in _TRANSIENT_CODES:
+        text = "the cluster is not accepting new work at the moment"
+        return StepError(text, error_class=ErrorClass.TRANSIENT_DEFINITE, error_code=code)
+    if code == "queue_full":
+        text = f"the queue is full: the limit {message.partition('=')[2] or code} was reached"
+        return StepError(text, error_class=ErrorClass.TRANSIENT_DEFINITE, error_code=code)
+    if code == "limit":
+        limit = message.partition("=")[2] or code
+        text = f"the limit {limit} was reached"
+        return StepError(text, error_class=ErrorClass.LIMIT, error_code=limit)
+    text = f"the cluster rejected the request: {code} {message}".rstrip()
+    return StepError(text, error_class=ErrorClass.PERMANENT, error_code=code)

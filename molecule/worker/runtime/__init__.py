@@ -1,0 +1,1 @@
+"""Loading processes and calling their components."""

@@ -1,0 +1,147 @@
+"""Call components, and convert any exception they raise into an outcome.
+
+This is an error boundary. A component is third-party code, so any ordinary exception fails its
+document, never the worker.
+
+Invariant: a component's return value is validated before the interpreter sees it.
+"""
+
+import asyncio
+import math
+import time
+from collections.abc import Callable
+from dataclasses import replace
+from functools import partial
+from typing import Any, Final
+
+from molecule.component.contract import (
+    CallContext,
+    Emit,
+    EndExecution,
+    Pause,
+    Reply,
+    Request,
+    StepContext,
+)
+from molecule.component.http_answer import Answer
+from molecule.definition.process.model import StepNode
+from molecule.engine.protocol import failures
+from molecule.engine.protocol.events import Outcome
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.instructions import PerformRequest, PrepareRequests, RunStep
+from molecule.model.document import Document
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import MoleculeError, StepError
+
+_BACKSTOP_S: Final = 0.1
+"""The grace period after an operation's own timeout before it is cancelled; shorter than the lease
+margin.
+"""
+
+
+def run_step(instruction: RunStep, stop_at: float = math.inf) -> tuple[Outcome, ...]:
+    """Run a local step and return one outcome for the list, or one per document.
+
+    The first document is always processed. Further ones are processed until `stop_at`, a
+    `time.perf_counter` value.
+    """
+    step = instruction.step
+    if step.spec.per == "list":
+        context = instruction.contexts[0]
+        result = _guarded(
+            step, partial(step.component.process_list, instruction.documents, context)
+        )
+        return (_outcome(step, result),)
+    outcomes: list[Outcome] = []
+    for document, context in zip(instruction.documents, instruction.contexts, strict=True):
+        result = _guarded(step, partial(step.component.process, document, context))
+        outcomes.append(_outcome(step, result))
+        if time.perf_counter() > stop_at:
+            break
+    return tuple(outcomes)
+
+
+def prepare(
+    instruction: PrepareRequests, stop_at: float = math.inf
+) -> tuple[Request | Failure, ...]:
+    """Return the request or failure for each document; `stop_at` is as in `run_step`."""
+    requests: list[Request | Failure] = []
+    for document, context in zip(instruction.documents, instruction.contexts, strict=True):
+        requests.append(_prepare(instruction.step, document, context))
+        if time.perf_counter() > stop_at:
+            break
+    return tuple(requests)
+
+
+def logged_lines(instruction: RunStep) -> tuple[str, ...]:
+    """Return the lines that the step logged."""
+    return tuple(line for context in instruction.contexts for line in context.lines)
+
+
+def http_answers(instruction: RunStep) -> tuple[Answer, ...]:
+    """Return the responses that the step produced for the HTTP caller."""
+    return tuple(answer for context in instruction.contexts for answer in context.answers)
+
+
+async def perform(instruction: PerformRequest, client: Any, call: CallContext) -> Reply | Failure:
+    """Send a request and return the target system's reply or a classified failure.
+
+    Cancellation and the exceptions of `before_send` are not `Exception`s, and propagate. So does a
+    `MoleculeError` other than `StepError`. Any other exception leaves the outcome unknown, because
+    the effect may have happened.
+    """
+    step = instruction.step
+    try:
+        # Let the operation's own timeout fire first, because it knows whether anything was sent.
+        async with asyncio.timeout(call.timeout_s + _BACKSTOP_S):
+            reply = await step.component.perform(client, instruction.request, call)
+    except StepError as error:
+        return failures.from_error(error).at(step.path)
+    except TimeoutError:
+        message = f"no response within {instruction.timeout_ms} ms"
+        return Failure(ErrorClass.TRANSIENT_UNKNOWN, "timeout", message, step.path)
+    except MoleculeError:
+        raise
+    except Exception as error:  # noqa: BLE001 - the boundary to foreign code
+        return replace(unexpected_error(step, error), error_class=ErrorClass.TRANSIENT_UNKNOWN)
+    if not isinstance(reply, Reply):
+        failure = _broken_component(step, f"returned {type(reply).__name__} instead of a Reply")
+        return replace(failure, error_class=ErrorClass.TRANSIENT_UNKNOWN)
+    return reply
+
+
+def unexpected_error(step: StepNode, error: Exception) -> Failure:
+    """Return the failure for a component that raised something other than a `StepError`."""
+    return _broken_component(step, f"raised {type(error).__name__}: {error}")
+
+
+def _prepare(step: StepNode, document: Document, context: StepContext) -> Request | Failure:
+    result = _guarded(step, partial(step.component.prepare, document, context))
+    if isinstance(result, Request | Failure):
+        return result
+    return _broken_component(step, f"returned {type(result).__name__} instead of a Request")
+
+
+def _guarded(step: StepNode, call: Callable[[], Any]) -> Any:
+    try:
+        return call()
+    except StepError as error:
+        return failures.from_error(error).at(step.path)
+    except Exception as error:  # noqa: BLE001 - the boundary to foreign code
+        return unexpected_error(step, error)
+
+
+def _outcome(step: StepNode, result: Any) -> Outcome:
+    match result:
+        case Emit():
+            return (result,)
+        case Failure() | EndExecution() | Pause():
+            return result
+        case list() | tuple() if all(isinstance(item, Emit) for item in result):
+            return tuple(result)
+        case _:
+            return _broken_component(step, f"returned {type(result).__name__} instead of documents")
+
+
+def _broken_component(step: StepNode, problem: str) -> Failure:
+    return Failure(ErrorClass.PERMANENT, "broken_component", f"{step.type} {problem}", step.path)

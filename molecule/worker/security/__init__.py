@@ -1,0 +1,1 @@
+"""Credentials, node-local secrets and their redaction."""

@@ -1,0 +1,105 @@
+"""Hold this worker's encrypted credentials, and decrypt them on demand.
+
+A credential is decrypted only when a client is created.
+
+Invariant: the redactor learns each secret before any other code receives it.
+"""
+
+from collections.abc import Iterable, Mapping
+from typing import Final, Protocol
+
+from molecule.model.errors import CredentialUnavailable
+from molecule.model.naming import credential_references
+from molecule.wire.v1 import commands_pb2 as c
+from molecule.wire.v1 import worker_pb2 as w
+from molecule.worker.security import secret_expiry
+from molecule.worker.security.node_secrets import NodeSecrets
+from molecule.worker.security.redaction import Redactor
+
+_MISSING: Final = 0
+"""The version of a credential that has not been set."""
+
+
+class Vault(Protocol):
+    """Decrypts credentials with the master key."""
+
+    def unseal(self, encrypted: c.SealedValue, *, environment: str, name: str, version: int) -> str:
+        """Return the decrypted value. Raises `CredentialUnavailable`, with advice, on failure."""
+        ...
+
+
+class NoVault:
+    """A vault without a key, for running processes outside a cluster."""
+
+    def unseal(self, _sealed: c.SealedValue, *, name: str, **_of: object) -> str:
+        """Raise `CredentialUnavailable`."""
+        raise CredentialUnavailable(f"{name} can be decrypted only by the workers of a node")
+
+
+class Credentials:
+    """The credentials of one worker, for all environments."""
+
+    def __init__(
+        self,
+        vault: Vault | None = None,
+        redactor: Redactor | None = None,
+        on_node: NodeSecrets | None = None,
+    ) -> None:
+        self._vault = vault or NoVault()
+        self.redactor = redactor or Redactor()
+        self.on_node = on_node or NodeSecrets()
+        self._encrypted: dict[str, Mapping[str, w.SealedCredential]] = {}
+        self._newest: dict[str, int] = {}
+        self.expiries: dict[tuple[str, str], float | None] = {}
+        """The expiry of each secret as Unix time, by environment and reference; None if unknown."""
+
+    def put(self, environment: str, content: bytes) -> None:
+        """Replace an environment's credentials with an encoded `SealedCredentials`, unless older.
+
+        Credentials arrive with orders, and an order may be delayed until after newer ones.
+        """
+        update = w.SealedCredentials.FromString(content)
+        if update.version >= self._newest.get(environment, _MISSING):
+            self._newest[environment] = update.version
+            before = self._encrypted.get(environment, {})
+            now = self._encrypted[environment] = {
+                credential.name: credential for credential in update.credentials
+            }
+            for name in before:
+                if name not in now or now[name].version != before[name].version:
+                    # This version is no longer used, so its expiry must not raise an alert.
+                    self.expiries.pop((environment, name), None)
+
+    def versions(self, environment: str, names: Iterable[str]) -> tuple[int, ...]:
+        """Return the version of each named credential, or 0 if it is not set."""
+        available = self._encrypted.get(environment, {})
+        return tuple(available[name].version if name in available else _MISSING for name in names)
+
+    def value(self, environment: str, connection: str, reference: str) -> str:
+        """Return the secret that a connection's credential reference points to.
+
+        Raises `CredentialUnavailable`, or `InvalidConfig` if a node-local secret is unavailable.
+        """
+        if not credential_references.is_name(reference):
+            value = self.on_node.value(reference)
+        else:
+            value = self._decrypt(environment, connection, reference)
+        self.redactor.learn(reference, value)
+        self.expiries[environment, reference] = secret_expiry.expires_s(value)
+        return value
+
+    def _decrypt(self, environment: str, connection: str, name: str) -> str:
+        credential = self._encrypted.get(environment, {}).get(name)
+        if credential is None:
+            raise CredentialUnavailable(
+                f"connection {connection} needs the credential {name}, which is not set "
+                f"in {environment}: molecule credential set {name} --environment "
+                f"{environment}"
+            )
+        try:
+            return self._vault.unseal(
+                credential.sealed, environment=environment, name=name, version=credential.version
+            )
+        except CredentialUnavailable as error:
+            message = f"the credential of connection {connection} is unavailable: {error.message}"
+            raise CredentialUnavailable(message) from None

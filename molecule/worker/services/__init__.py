@@ -1,0 +1,1 @@
+"""Work other than executions: triggers, builds, connection tests and notifications."""

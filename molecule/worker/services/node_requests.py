@@ -1,0 +1,260 @@
+"""Serve requests that must not block the node process, such as builds and admission checks.
+
+Builds run in a thread, because a repository may be large.
+
+Invariant: whatever a user's files contain, the result is a reply with lint findings or an error
+code, never a worker crash.
+"""
+
+import asyncio
+import time
+from collections.abc import Awaitable, Callable, Iterable
+from dataclasses import asdict
+
+import orjson
+
+from molecule.component.listener_protocols import ListenerSettings, ListeningTrigger, RawRequest
+from molecule.component.registry import Registry
+from molecule.config import Limits
+from molecule.definition import description
+from molecule.definition import package as packages
+from molecule.definition.resources.build_results import BuildResult, BuiltOptions
+from molecule.engine.control import start_at_step
+from molecule.engine.protocol.failures import escape_invalid
+from molecule.model.encoding import payload
+from molecule.model.errors import (
+    Finding,
+    InvalidConfig,
+    InvalidProcess,
+    MoleculeError,
+    NotFound,
+    Unavailable,
+)
+from molecule.model.naming.credential_references import is_name
+from molecule.model.runtime import resource_shortages
+from molecule.model.settings.gate_policy import GatePolicy
+from molecule.wire.v1 import commands_pb2 as c
+from molecule.wire.v1 import worker_pb2 as w
+from molecule.worker.runtime.process_cache import ProcessCache
+from molecule.worker.security.node_secrets import NodeSecrets
+from molecule.worker.services import connection_test
+
+DryRun = Callable[[w.DryRun], Awaitable[w.WorkerReply]]
+
+
+async def handle_request(
+    request: w.WorkerRequest,
+    process_cache: ProcessCache,
+    registry: Registry,
+    limits: Limits,
+    *,
+    dry_run: DryRun | None = None,
+) -> w.WorkerReply:
+    """Handle a request and return a reply with the same number."""
+    try:
+        match request.WhichOneof("kind"):
+            case "build":
+                reply = await asyncio.to_thread(_build, request.build, registry, limits)
+            case "describe":
+                reply = await asyncio.to_thread(
+                    _describe, request.describe, registry, limits, process_cache.credentials.on_node
+                )
+            case "door":
+                reply = await _evaluate_admission(request.door, process_cache)
+            case "test_connection":
+                tested = await connection_test.run(request.test_connection, process_cache, limits)
+                reply = w.WorkerReply(tested=tested)
+            case "dry_run" if dry_run is not None:
+                reply = await dry_run(request.dry_run)
+            case _:
+                reply = w.WorkerReply(
+                    code="unknown_request", message="this worker is too old to handle the request"
+                )
+    except MoleculeError as error:
+        reply = w.WorkerReply(code=error.code, message=escape_invalid(error.message))
+    except Exception as error:  # noqa: BLE001 - a named boundary: the asker gets the error
+        message = escape_invalid(f"{type(error).__name__}: {error}")
+        reply = w.WorkerReply(code="internal", message=message)
+        if resource_shortages.is_shortage(error):
+            # The request is not at fault, and a permanent error would make the caller give up.
+            message = f"the worker is temporarily out of memory or files: {type(error).__name__}"
+            reply = w.WorkerReply(code=Unavailable.code, message=message)
+    reply.number = request.number
+    return reply
+
+
+def _build(request: w.BuildPackage, registry: Registry, limits: Limits) -> w.WorkerReply:
+    built = packages.build(dict(request.files), request.environment, registry, limits)
+    return _build_reply(built)
+
+
+def _describe(
+    request: w.DescribeVersion, registry: Registry, limits: Limits, on_node: NodeSecrets
+) -> w.WorkerReply:
+    """Describe a version as JSON, including `fit` if environment settings were provided."""
+    details = asdict(description.of_package(request.package, registry, limits))
+    if request.environment_settings:
+        fit = description.in_environment(
+            request.package, request.environment_settings, registry, limits
+        )
+        details["fit"] = asdict(fit) | {
+            "credentials_missing": _missing_credentials(fit.credentials, on_node)
+        }
+    return w.WorkerReply(description=orjson.dumps(details))
+
+
+def _missing_credentials(credentials: Iterable[str], on_node: NodeSecrets) -> list[str]:
+    """Return the node-local references that this node cannot resolve.
+
+    Cluster credentials are skipped, because the replicated state knows which of them exist.
+    """
+    missing = []
+    for reference in credentials:
+        if is_name(reference):
+            continue
+        try:
+            on_node.value(reference)
+        except InvalidConfig:
+            missing.append(reference)
+    return missing
+
+
+def _build_reply(built: BuildResult) -> w.WorkerReply:
+    return w.WorkerReply(
+        code=InvalidProcess.code if built.findings else "",
+        message=f"{len(built.findings)} validation errors were found" if built.findings else "",
+        findings=_findings(built.findings),
+        warnings=_findings(built.warnings),
+        versions=[
+            w.BuiltVersion(
+                process=version.process,
+                version=version.version,
+                options=_options(version.options),
+                package=version.package,
+                trigger_on=version.trigger_on,
+                components=version.components,
+            )
+            for version in built.versions
+        ],
+        environment_settings=built.environment_settings,
+    )
+
+
+def _findings(findings: Iterable[Finding]) -> list[w.FoundFault]:
+    return [
+        w.FoundFault(
+            file=finding.file,
+            line=finding.line,
+            column=finding.column,
+            where=finding.where,
+            what=finding.what,
+            hint=finding.hint,
+        )
+        for finding in findings
+    ]
+
+
+def _options(options: BuiltOptions) -> c.VersionOptions:
+    return c.VersionOptions(
+        failover=options.failover,
+        keyed=options.keyed,
+        concurrency_limit=options.concurrency_limit,
+        timeout_ms=options.timeout_ms,
+        crash_budget=options.crash_budget,
+        priority=options.priority,
+        require=dict(options.require),
+        prefer=dict(options.prefer),
+        has_trigger=options.has_trigger,
+        on_dead_letter=options.on_dead_letter,
+        tracked=options.tracked,
+        hold_for_ms=options.hold_for_ms,
+        isolation=options.isolation,
+        overlap=options.overlap,
+        on_park=options.on_park,
+        share=options.share,
+        zone=options.zone,
+        spread=options.spread,
+        expires_ms=options.expires_ms,
+        dedup_window_ms=options.dedup_window_ms,
+        listener=_listener(options.listening),
+        gates=[_gate(policy) for policy in options.gates],
+        durability=options.durability,
+        hearing=c.Hearing(**asdict(options.hearing)) if options.hearing is not None else None,
+        retain_ms=options.retain_ms,
+        deadline=c.Deadline(**asdict(options.deadline)) if options.deadline is not None else None,
+    )
+
+
+def _gate(policy: GatePolicy) -> c.GatePolicy:
+    return c.GatePolicy(
+        connection=policy.connection,
+        failures=policy.failures,
+        within_ms=policy.within_ms,
+        open_ms=policy.open_ms,
+        rate_limit=policy.rate_limit,
+        rate_per_ms=policy.rate_per_ms,
+        rate_burst=policy.rate_burst,
+        at_once=policy.at_once,
+    )
+
+
+def _listener(listening: ListenerSettings | None) -> c.Listener | None:
+    return None if listening is None else c.Listener(**asdict(listening))
+
+
+async def _authenticate_caller(
+    request: w.EvaluateDoor, process_cache: ProcessCache
+) -> w.WorkerReply:
+    """Authenticate a listener's caller; raises an error that contains no secret if that fails."""
+    with process_cache.using(request.version, request.environment) as entry:
+        trigger = entry.process.definition.trigger
+        if not isinstance(trigger.component, ListeningTrigger) or trigger.connection is None:
+            raise NotFound("this version has no listener that authenticates callers with a key")
+        client = await entry.client(trigger.connection)
+        incoming = RawRequest(dict(request.came.headers), request.came.body)
+        now_ms = time.time_ns() // 1_000_000
+        # Hashing a large body would block the event loop.
+        check = trigger.component.check_caller
+        await asyncio.to_thread(check, incoming, client.secrets(), now_ms=now_ms)
+    return w.WorkerReply()
+
+
+async def _evaluate_admission(
+    request: w.EvaluateDoor, process_cache: ProcessCache
+) -> w.WorkerReply:
+    if request.HasField("came"):
+        return await _authenticate_caller(request, process_cache)
+    process = process_cache.open(request.version, request.environment).process
+    if request.HasField("beginning"):
+        redrive = request.beginning
+        start_at_step.check_redrive(
+            process.definition,
+            start_at_step.RedriveRequest(
+                redrive.begins_at,
+                redrive.stood_at,
+                redrive.failed_at,
+                redrive.error_class,
+                redrive.error_code,
+                redrive.may_repeat,
+                redrive.ended_as,
+            ),
+        )
+        return w.WorkerReply()
+    admission = process.door
+    now_ms = time.time_ns() // 1_000_000
+    stamps = []
+    for content in request.inputs:
+        try:
+            stamp = admission.stamp(payload.decode_documents(content), now_ms=now_ms)
+        except MoleculeError as error:
+            stamps.append(w.DoorStamp(code=error.code, message=error.message))
+            continue
+        stamps.append(
+            w.DoorStamp(
+                concurrency_key=stamp.concurrency_key,
+                track=dict(stamp.track),
+                idempotency_key=stamp.idempotency_key,
+            )
+        )
+        await asyncio.sleep(0)
+    return w.WorkerReply(stamps=stamps)

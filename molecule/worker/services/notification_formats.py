@@ -1,0 +1,126 @@
+"""Format notifications for mail, Slack, PagerDuty and webhooks.
+
+The functions are pure.
+
+Invariant: a message contains everything that an operator needs to act, and at least the count if
+there are many notifications. No notification content can become markup or a header.
+"""
+
+import hashlib
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
+
+from molecule.model import instants
+from molecule.model.alerting.notification_routes import SEVERITIES
+from molecule.model.alerting.notifications import Notification
+
+_SHOWN_MAX: Final = 20
+_LINE_MAX: Final = 180
+_SLACK_MAX: Final = 3_500
+"""Slack truncates longer text at an arbitrary point."""
+_SUMMARY_MAX: Final = 1_024
+"""PagerDuty rejects longer summaries."""
+_INCIDENT_MAX: Final = 255
+"""PagerDuty rejects longer incident keys."""
+_SOURCE: Final = "molecule"
+_URGENCY: Final = {"page": "critical", "ticket": "warning", "info": "info"}
+
+
+def headline(notices: Sequence[Notification]) -> str:
+    """Return a one-line summary of the notifications."""
+    first = _by_urgency(notices)[0]
+    mark = "over" if first.state == "resolved" else first.severity
+    more = f" (and {len(notices) - 1} more)" if len(notices) > 1 else ""
+    place = f" [{first.environment}]" if first.environment else ""
+    return f"[{mark}]{place} {' '.join(first.title.split())[:_LINE_MAX]}{more}"
+
+
+def plain_text(notices: Sequence[Notification]) -> str:
+    """Return the plain text body, with the most urgent notification first."""
+    order = _by_urgency(notices)
+    blocks = [_block(notice) for notice in order[:_SHOWN_MAX]]
+    if len(order) > _SHOWN_MAX:
+        blocks.append(f"... and {len(order) - _SHOWN_MAX} more: see `molecule alert list`")
+    return "\n\n".join(blocks) + "\n"
+
+
+def _by_urgency(notices: Sequence[Notification]) -> list[Notification]:
+    return sorted(
+        notices, key=lambda notice: (notice.state != "firing", SEVERITIES.index(notice.severity))
+    )
+
+
+def _block(notice: Notification) -> str:
+    label = "over" if notice.state == "resolved" else notice.severity
+    labels = ", ".join(f"{name}={value}" for name, value in notice.labels.items())
+    lines = [
+        f"[{label}] {notice.title}",
+        f"{notice.name}, {instants.shown(notice.at_ms)}" + (f", {labels}" if labels else ""),
+        notice.text,
+        f"What to do: {notice.runbook}" if notice.runbook else "",
+    ]
+    return "\n".join(line for line in lines if line)
+
+
+def slack(notices: Sequence[Notification]) -> dict[str, Any]:
+    """Return the payload for a Slack incoming webhook."""
+    text = (
+        f"{headline(notices)}\n{plain_text(notices)}" if len(notices) > 1 else plain_text(notices)
+    )
+    for character, escaped in (("&", "&amp;"), ("<", "&lt;"), (">", "&gt;")):
+        text = text.replace(character, escaped)
+    return {"text": text if len(text) <= _SLACK_MAX else f"{text[:_SLACK_MAX]}..."}
+
+
+def pagerduty(notices: Sequence[Notification], *, routing_key: str, part: str) -> dict[str, Any]:
+    """Return an Events API v2 event; `part` identifies the incident, also when it is resolved."""
+    if len(part) > _INCIDENT_MAX:
+        part = hashlib.sha256(part.encode()).hexdigest()
+    event: dict[str, Any] = {"routing_key": routing_key, "dedup_key": part}
+    if all(notice.state == "resolved" for notice in notices):
+        return {**event, "event_action": "resolve"}
+    first = _by_urgency(notices)[0]
+    urgent = any(notice.severity == "page" for notice in notices)
+    event |= {
+        "event_action": "trigger",
+        "client": "Molecule",
+        "payload": {
+            "summary": headline(notices)[:_SUMMARY_MAX],
+            "source": first.environment or _SOURCE,
+            "severity": _URGENCY["page" if urgent else first.severity],
+            "timestamp": instants.shown(first.at_ms),
+            "component": first.labels.get("process", _SOURCE),
+            "class": first.name,
+            "custom_details": {"text": plain_text(notices)},
+        },
+    }
+    if first.runbook.startswith("https://"):
+        event["links"] = [{"href": first.runbook, "text": "Runbook"}]
+    return event
+
+
+def webhook(notices: Sequence[Notification], *, key: str, route: str) -> dict[str, Any]:
+    """Return the generic webhook payload, with every field of every notification."""
+    return {
+        "version": 1,
+        "key": key,
+        "route": route,
+        "title": headline(notices),
+        "notices": [_fields(notice) for notice in notices],
+    }
+
+
+def _fields(notice: Notification) -> Mapping[str, Any]:
+    return {
+        "id": notice.id,
+        "kind": notice.kind,
+        "name": notice.name,
+        "severity": notice.severity,
+        "state": notice.state,
+        "title": notice.title,
+        "text": notice.text,
+        "labels": dict(notice.labels),
+        "environment": notice.environment,
+        "runbook": notice.runbook,
+        "at": instants.shown(notice.at_ms),
+    }

@@ -1,0 +1,421 @@
+"""Run triggers in this worker, and give them access to the cluster.
+
+A trigger that fails is restarted after a delay.
+
+Invariant: a submission counts as done only when it is committed, and a rejection for a stale
+fencing token stops the trigger on this worker.
+"""
+
+import asyncio
+import hashlib
+import time
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any, Final
+
+import orjson
+import structlog
+
+from molecule.component.contract import Table
+from molecule.component.queue_clients import QueuedItem
+from molecule.component.triggering import (
+    TRIGGER_PROPERTY,
+    BadRecord,
+    Door,
+    GroupProgress,
+    GroupRecord,
+    SubmissionRefused,
+    TriggerSubmission,
+)
+from molecule.engine.protocol.failures import escape_invalid
+from molecule.model import instants
+from molecule.model.document import Document
+from molecule.model.encoding import payload, trace_context
+from molecule.model.errors import LimitExceeded, MoleculeError, Overlap, Overloaded, StorageFull
+from molecule.model.naming import queue_names
+from molecule.model.runtime.execution_states import ExecutionState
+from molecule.telemetry import logs
+from molecule.wire.v1 import commands_pb2 as c
+from molecule.wire.v1 import worker_pb2 as w
+from molecule.worker.attempts.runner import Services
+from molecule.worker.monitoring.trigger_health import TriggerHealthTracker
+from molecule.worker.node_client import assignment_client
+from molecule.worker.node_client.kernel_lease import Fenced
+
+_log = structlog.get_logger()
+
+_PAUSE_S: Final = 0.5
+_RESTART_S: Final = 5.0
+_REASSIGNED_CODES: Final = frozenset({"stale_token"})
+_UNSUCCESSFUL_STATES: Final = frozenset({ExecutionState.FAILED, ExecutionState.CANCELLED})
+_CAPACITY_CODES: Final = frozenset({Overloaded.code, StorageFull.code})
+
+
+@dataclass(frozen=True, slots=True)
+class _EncodedSubmission:
+    """A trigger's submission together with its protobuf command."""
+
+    submission: TriggerSubmission
+    command: c.SubmitExecution
+
+
+class TriggerRunner:
+    """Runs one trigger under one fencing token, and implements `TriggerContext`."""
+
+    client: Any
+    door: Door
+
+    def __init__(self, order: w.RunTrigger, services: Services) -> None:
+        self._order = order
+        self._calls = services.calls
+        self._metrics = services.metrics
+        self._lease = services.lease
+        self._packages = services.packages
+        self._limits = services.limits
+        self._clock = services.clock
+        self._now_s = time.monotonic
+        self.tables: Mapping[str, Table] = {}
+        self.on_since_ms = order.on_since_ms
+        self.activated_at_ms = order.activated_at_ms
+        self.process = order.process
+        self.environment = order.environment
+        self.health = TriggerHealthTracker(
+            error_length_max=services.limits.trigger_error_length_max,
+            redact=services.packages.credentials.redactor.text,
+        )
+
+    @property
+    def token(self) -> int:
+        """The fencing token of this assignment."""
+        return self._order.token
+
+    async def run(self) -> None:
+        """Run until cancelled or reassigned, restarting the trigger after a delay if it fails."""
+        logs.set_context(environment=self.environment, process=self.process, token=self.token)
+        while True:
+            try:
+                await self._run_once()
+            except Fenced:
+                _log.info("trigger_fenced")
+                return
+            except MoleculeError as error:
+                _log.warning("trigger_failed", error=error.message)
+                self.health.record_failure(error, error.message, now_ms=self.now_ms())
+            except Exception as error:  # noqa: BLE001
+                # Error boundary: a broken trigger must not end the worker.
+                _log.exception("trigger_broken")
+                message = f"{type(error).__name__}: {error}"
+                self.health.record_failure(error, message, now_ms=self.now_ms())
+            else:
+                return
+            await asyncio.sleep(_RESTART_S)
+            self.health.record_restart()
+
+    async def _run_once(self) -> None:
+        with self._packages.using(self._order.version, self._order.environment) as opened:
+            node = opened.process.definition.trigger
+            self.client = await opened.client(node.connection)
+            self.door = opened.process.door
+            self.tables = opened.process.tables
+            await node.component.run(self)
+
+    async def submit(
+        self, submissions: Sequence[TriggerSubmission], group: GroupRecord | None = None
+    ) -> Sequence[str]:
+        """Commit the submissions in batches, with `group` in the last one.
+
+        Returns the ids of existing executions for the same keys that had failed or were cancelled.
+        """
+        try:
+            unsuccessful = await self._submit(submissions, group)
+        except TriggerRefused as refused:
+            # Some triggers skip the rejected event and continue, but operators should still see the
+            # error.
+            self.health.record_failure(refused, refused.message, now_ms=self.now_ms())
+            raise
+        if submissions:
+            self.health.record_success(now_ms=self.now_ms())
+        return unsuccessful
+
+    async def _submit(
+        self, submissions: Sequence[TriggerSubmission], group: GroupRecord | None
+    ) -> list[str]:
+        self._lease.check()
+        unsuccessful: list[str] = []
+        put_s = self._now_s()
+        name = group.group if group is not None else ""
+        parts = self._batches([await self._encode(one, name) for one in submissions])
+        for number, part in enumerate(parts, start=1):
+            # Each batch records its progress, because its idempotency keys may expire before a
+            # successor takes over.
+            reported = (
+                group if number == len(parts) else _group_up_to(group, part[-1].submission.through)
+            )
+            for outcome in await self._submit_batch(part, reported, put_s=put_s):
+                if outcome.code == Overlap.code:
+                    # A definite rejection that the process's overlap policy requested, so the event
+                    # is skipped.
+                    _log.info("event_skipped", why=outcome.message)
+                elif not outcome.applied:
+                    _raise_rejection(outcome.code, outcome.message)
+                elif outcome.answer in _UNSUCCESSFUL_STATES:
+                    unsuccessful.append(outcome.execution)
+            group = _without_reported(group, reported)
+        return unsuccessful
+
+    async def _submit_batch(
+        self, part: list[_EncodedSubmission], group: GroupRecord | None, *, put_s: float
+    ) -> list[w.WordOutcome]:
+        """Submit a batch, retrying rejections for lack of capacity, and return all outcomes.
+
+        A rejected submission waits here and is not recorded in the group as submitted. An accepted
+        one is not resent, because it may have finished and its idempotency key may have expired.
+        """
+        outcomes: list[w.WordOutcome] = []
+        while True:
+            if self._now_s() - put_s > self._limits.document_pin_ms / 2_000:
+                # Upload the documents again, because unreferenced documents would be deleted.
+                put_s = self._now_s()
+                part = [await self._encode(one.submission, one.command.group) for one in part]
+            answer = await self._call_with_retry(
+                await self._submit_message(part, group), passing=_CAPACITY_CODES
+            )
+            if answer.done:
+                outcomes += [one for one in answer.outcomes if one.code not in _CAPACITY_CODES]
+                full = [one.code in _CAPACITY_CODES for one in answer.outcomes]
+                if not any(full):
+                    return outcomes
+                before = part[: full.index(True)]
+                accepted = _group_up_to(group, before[-1].submission.through) if before else None
+                if accepted is not None:
+                    await self._call_with_retry(await self._submit_message((), accepted))
+                    group = _without_reported(group, accepted)
+                part = [one for one, is_full in zip(part, full, strict=False) if is_full]
+            await asyncio.sleep(_PAUSE_S)
+
+    async def _submit_message(
+        self, part: Sequence[_EncodedSubmission], group: GroupRecord | None
+    ) -> w.FromWorker:
+        request = w.TriggerSubmit(
+            environment=self.environment,
+            process=self.process,
+            token=self.token,
+            submissions=[one.command for one in part],
+        )
+        if group is not None:
+            request.group.CopyFrom(await self._group_record(group))
+        return w.FromWorker(trigger_submit=request)
+
+    def _batches(self, submissions: Sequence[_EncodedSubmission]) -> list[list[_EncodedSubmission]]:
+        """Split submissions into batches that each fit in a log entry, by their encoded size."""
+        limits = self._limits
+        # A batch becomes one log entry, which every voter applies without yielding.
+        together_max = min(limits.submissions_per_batch_max, limits.entry_commands_gathered_max)
+        parts: list[list[_EncodedSubmission]] = [[]]
+        size_bytes = 0
+        for one in submissions:
+            size_bytes += one.command.ByteSize()
+            is_full = len(parts[-1]) >= together_max
+            # The other half is reserved for the group's progress and the fields that the node adds.
+            if parts[-1] and (is_full or size_bytes > limits.entry_bytes_max // 2):
+                parts.append([])
+                size_bytes = one.command.ByteSize()
+            parts[-1].append(one)
+        return parts
+
+    async def group(self, group: str) -> GroupProgress:
+        """Return the committed progress of a group."""
+        answer = await self._call_with_retry(
+            w.FromWorker(group_get=w.GroupGet(group=group, token=self.token))
+        )
+        progress = answer.group
+        return GroupProgress(
+            progress.known,
+            progress.through,
+            progress.closed,
+            progress.open,
+            progress.failed,
+            progress.rejected,
+            progress.done,
+            progress.name,
+            progress.fire,
+            progress.round,
+            progress.accepted,
+        )
+
+    async def settle_group(self, group: str) -> None:
+        """Allow the cluster to forget a group."""
+        body = c.SettleGroup(group=group, trigger_token=self.token)
+        await self._send_command(c.Command(version=1, settle_group=body))
+
+    async def _send_command(self, command: c.Command) -> None:
+        answer = await self._call_with_retry(w.FromWorker(word=w.Word(commands=[command])))
+        for outcome in answer.outcomes:
+            if not outcome.applied and outcome.code in _REASSIGNED_CODES:
+                raise Fenced
+
+    async def waiting(self, queue: str) -> Sequence[QueuedItem]:
+        """Return the next items of a queue."""
+        request = w.GroupGet(
+            group=queue_names.query_name(self.environment, queue), token=self.token
+        )
+        answer = await self._call_with_retry(w.FromWorker(group_get=request))
+        return [
+            QueuedItem(one.serial, orjson.loads(one.value), one.key, one.put_at_ms)
+            for one in answer.group.items
+        ]
+
+    async def set_aside(self, queue: str, item: int) -> None:
+        """Move an item to the queue of failed items."""
+        body = c.SetItemAside(
+            environment=self.environment,
+            process=self.process,
+            trigger_token=self.token,
+            item=c.QueueItem(queue=queue, serial=item),
+        )
+        await self._send_command(c.Command(version=1, set_item_aside=body))
+
+    async def wait(self, seconds: float) -> None:
+        """Sleep between two polls, which also marks the current poll as finished."""
+        self.health.end_poll(now_ms=self.now_ms())
+        await asyncio.sleep(seconds)
+
+    def tell_lag(self, messages: int) -> None:
+        """Report the number of messages waiting at the source."""
+        self.health.record_lag(messages, now_ms=self.now_ms())
+
+    def tell_fired(self, late_ms: int) -> None:
+        """Report that a scheduled execution was accepted, and how late."""
+        self._metrics.record_schedule_fired(late_ms)
+
+    def tell_missed(self, times: int) -> None:
+        """Report schedule occurrences that were skipped."""
+        self._metrics.record_schedule_missed(self.process, times)
+
+    def now_ms(self) -> int:
+        """Return the cluster time."""
+        return self._clock.now_ms()
+
+    async def _encode(self, submission: TriggerSubmission, group: str) -> _EncodedSubmission:
+        content = payload.encode_documents(submission.documents)
+        compared = submission.content.encode() or content
+        parent_trace = trace_context.parse_header(submission.traceparent)
+        body = f"{self.environment}\n{self.process}\n".encode() + compared
+        command = c.SubmitExecution(
+            idempotency_key=submission.idempotency_key,
+            body_digest=hashlib.sha256(body).hexdigest(),
+            environment=self.environment,
+            process=self.process,
+            # Pin the version that read the event, because the node's view of deployments may be
+            # stale.
+            version=self._order.version,
+            input=await self._payload(content),
+            concurrency_key=submission.stamp.concurrency_key,
+            track=dict(submission.stamp.track),
+            group=group,
+            trigger_token=self.token,
+            trace=parent_trace.packed if parent_trace is not None else b"",
+            # Clamp the time: a sender may supply any number, as in a Redis entry id, and that must
+            # not stop the trigger.
+            came_at_ms=min(max(submission.came_at_ms, 0), instants.MS_MAX),
+            names_event=submission.names_event,
+        )
+        if submission.queue:
+            command.item.CopyFrom(c.QueueItem(queue=submission.queue, serial=submission.item))
+        return _EncodedSubmission(submission, command)
+
+    async def _group_record(self, group: GroupRecord) -> c.RecordGroup:
+        return c.RecordGroup(
+            group=group.group,
+            environment=self.environment,
+            process=self.process,
+            trigger_token=self.token,
+            through=group.through,
+            closed=group.closed,
+            rejected=group.rejected,
+            name=group.name,
+            bad_records=[await self._bad_record(one) for one in group.bad_records],
+            next_ms=group.next_ms,
+            fired=group.fired,
+        )
+
+    async def _bad_record(self, bad: BadRecord) -> c.DeadLetter:
+        properties: dict[str, Any] = {"place": bad.place}
+        if bad.facts is not None:
+            properties[TRIGGER_PROPERTY] = bad.facts
+        document = Document(bad.id, bad.content, properties=properties)
+        return c.DeadLetter(
+            document=bad.id,
+            step="trigger",
+            error_class="data",
+            error_code="bad_record",
+            error=escape_invalid(f"{bad.place}: {bad.reason}")[
+                : self._limits.timeline_text_length_max
+            ],
+            payload=await self._payload(payload.encode_documents([document])),
+        )
+
+    async def _payload(self, content: bytes) -> c.Payload:
+        if len(content) <= self._limits.payload_inline_bytes_max:
+            return c.Payload(inline=content)
+        try:
+            assignment_client.check_size(content, self._limits)
+        except LimitExceeded as error:
+            _raise_rejection(error.code, error.message)
+        put = w.DocumentPut(token=self.token, content=content)
+        answer = await self._call_with_retry(w.FromWorker(document_put=put))
+        return c.Payload(stored=answer.reference)
+
+    async def _call_with_retry(
+        self, message: w.FromWorker, *, passing: Collection[str] = ()
+    ) -> w.CallAnswer:
+        """Resend a message until it gets a definite reply; keys and tokens make repeats harmless.
+
+        `passing` lists temporary rejections that are returned to the caller instead of being
+        retried.
+        """
+        while True:
+            again = w.FromWorker()
+            again.CopyFrom(message)
+            answer = await self._calls.call(again)
+            if answer.done or (answer.definite and answer.code in passing):
+                return answer
+            if answer.definite and answer.code in _PERMANENT_CODES:
+                _raise_rejection(answer.code, answer.message)
+            await asyncio.sleep(_PAUSE_S)
+
+
+_PERMANENT_CODES: Final = frozenset(
+    {"stale_token", "invalid_input", "limit_exceeded", "forbidden", "key_conflict", "not_found"}
+)
+
+
+def _group_up_to(group: GroupRecord | None, through: int) -> GroupRecord | None:
+    """Return the group's record up to position `through`, or None if that is unknown."""
+    if group is None or not through:
+        return None
+    bad = tuple(one for one in group.bad_records if one.number < through)
+    rejected = group.rejected - len(group.bad_records) + len(bad)
+    return replace(group, through=through, closed=False, rejected=rejected, bad_records=bad)
+
+
+def _without_reported(
+    group: GroupRecord | None, reported: GroupRecord | None
+) -> GroupRecord | None:
+    """Return the group's record without the bad records that were already reported."""
+    if group is None or reported is None:
+        return group
+    remaining = tuple(one for one in group.bad_records if one not in reported.bad_records)
+    return replace(group, bad_records=remaining)
+
+
+class TriggerRefused(SubmissionRefused):
+    """The cluster rejected a trigger's request; the message gives the reason."""
+
+    code = "trigger_refused"
+
+
+def _raise_rejection(code: str, message: str) -> None:
+    if code in _REASSIGNED_CODES:
+        raise Fenced
+    raise TriggerRefused(code, message)

@@ -1,0 +1,201 @@
+"""Backups of one voter: when one is due, what is kept of them, and what the metrics say."""
+
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+
+from molecule.cli.client.polling import poll_until
+from molecule.model.errors import Conflict, Unavailable
+from molecule.model.settings.backup_settings import BackupSettings
+from molecule.node.backup import log_archive, policy
+from molecule.node.backup.destinations import DirectoryDestination
+from molecule.node.backup.runner import is_due
+from molecule.offline import restore
+from molecule.wire.v1 import commands_pb2 as c
+from tests.adapters.node.backing import Voter
+from tests.adapters.offline.backups import KEY, LIMITS
+from tests.unit.cluster.builders import NOW_MS, Replica
+
+SETTINGS = BackupSettings(to="/nowhere", every_ms=60_000, keep=2)
+
+
+async def test_a_backup_can_be_restored_and_is_remembered_and_counted(tmp_path: Path) -> None:
+    voter = Voter(SETTINGS.model_copy(update={"to": str(tmp_path / "to")}), tmp_path)
+    async with voter.backups() as backups:
+        await backups.begin(within_s=120)
+        (file,) = (tmp_path / "to").iterdir()
+        known = voter.replica.state.backup
+        assert (known.name, known.size_bytes) == (file.name, file.stat().st_size)
+        assert known.verified_at_ms
+        told = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
+        assert (told["executions"], told["documents"]) == ({"PENDING": 1}, 1)
+        await backups.begin(within_s=120)
+    assert voter.metric("molecule_backup_last_success_timestamp_seconds") == NOW_MS / 1000
+    assert voter.metric("molecule_backup_last_verified_timestamp_seconds") > 0
+
+
+async def test_what_was_accepted_before_somebody_asked_is_in_the_backup(tmp_path: Path) -> None:
+    voter = Voter(SETTINGS.model_copy(update={"to": str(tmp_path / "to")}), tmp_path)
+    async with voter.backups() as backups:
+        voter.replica.submit("e2")
+        await backups.begin(within_s=120)
+    (file,) = (tmp_path / "to").iterdir()
+    told = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
+    assert told["executions"] == {"PENDING": 2}
+
+
+async def test_what_is_purged_while_it_is_made_is_in_it(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """To write a large state to a slow place takes longer than two rounds of the collection."""
+    voter = Voter(SETTINGS.model_copy(update={"to": str(tmp_path / "to")}), tmp_path)
+    write = DirectoryDestination.write
+
+    async def slowly(place: DirectoryDestination, name: str, pieces: AsyncIterator[bytes]) -> int:
+        async def collected_in_between() -> AsyncIterator[bytes]:
+            async for piece in pieces:
+                yield piece
+                voter.documents_ms += LIMITS.document_pin_ms
+                await voter.documents.collect(lambda _digest: False)
+
+        return await write(place, name, collected_in_between())
+
+    monkeypatch.setattr(DirectoryDestination, "write", slowly)
+    async with voter.backups() as backups:
+        (digest,) = voter.replica.state.documents
+        await backups.begin(within_s=120)
+        await voter.documents.collect(lambda _digest: False)
+        assert await voter.documents.get(digest) is None  # it is held for the backup only
+    (file,) = (tmp_path / "to").iterdir()
+    assert (await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS))["documents"] == 1
+
+
+async def test_only_the_newest_of_this_cluster_are_kept(tmp_path: Path) -> None:
+    to = tmp_path / "to"
+    to.mkdir()
+    old = [f"test-2020010{day}T000000Z-7.backup" for day in (1, 2, 3)]
+    others = ["test-two-20200101T000000Z-7.backup", "notes.txt"]
+    for name in (*old, *others):
+        (to / name).touch()
+    voter = Voter(SETTINGS.model_copy(update={"to": str(to)}), tmp_path)
+    async with voter.backups() as backups:
+        await backups.begin(within_s=120)
+    left = {path.name for path in to.iterdir()}
+    assert left == {*others, old[-1], voter.replica.state.backup.name}
+
+
+async def test_the_newest_is_kept_also_when_its_node_lives_in_the_past(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A machine that has just started may not have asked for the time yet."""
+    to = tmp_path / "to"
+    to.mkdir()
+    for day in (1, 2):
+        (to / f"test-2020010{day}T000000Z-7.backup").touch()
+    monkeypatch.setattr("molecule.node.backup.runner.wall_ms", lambda: 1_000)
+    voter = Voter(SETTINGS.model_copy(update={"to": str(to)}), tmp_path)
+    async with voter.backups() as backups:
+        await backups.begin(within_s=120)
+    assert (to / voter.replica.state.backup.name).is_file()
+
+
+async def test_a_backup_that_fails_is_told_counted_and_leaves_nothing(tmp_path: Path) -> None:
+    (tmp_path / "file").touch()
+    voter = Voter(SETTINGS.model_copy(update={"to": str(tmp_path / "file")}), tmp_path)
+    async with voter.backups() as backups:
+        with pytest.raises(Conflict, match="file: File exists"):
+            await backups.begin(within_s=120)
+    assert voter.metric("molecule_backup_failures_total") == 1
+    assert not voter.replica.state.backup.name
+
+
+async def test_a_fault_of_the_place_ends_no_voter(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The next voter would try it, and end as well."""
+    monkeypatch.setattr(log_archive, "_CHECK_INTERVAL_S", 0.01)
+    monkeypatch.setattr(log_archive, "_RETRY_DELAY_S", 0.01)
+    given = {"to": str(tmp_path / "to"), "log_every_ms": 1}
+    voter = Voter(SETTINGS.model_copy(update=given), tmp_path)
+    voter.replica.register("n1", life="2", voter=True, slots=1)
+
+    async def broken(*_: object) -> int:
+        raise RuntimeError("a library of the store gave up")
+
+    async def failed() -> bool | None:
+        return bool(voter.metric("molecule_backup_log_failures_total")) or None
+
+    async with voter.backups() as backups:
+        await backups.begin(within_s=120)
+        monkeypatch.setattr(DirectoryDestination, "write", broken)
+        with pytest.raises(Unavailable, match="gave up"):
+            await backups.begin(within_s=120)
+        voter.replica.submit("e2")
+        await poll_until(failed, what="a piece that fails", within_s=120)
+        monkeypatch.undo()
+        await backups.begin(within_s=120)
+
+
+async def test_a_person_does_not_wait_for_the_pause_after_a_failure(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("molecule.node.backup.runner._CHECK_INTERVAL_S", 0.01)
+    (tmp_path / "to").touch()
+    voter = Voter(SETTINGS.model_copy(update={"to": str(tmp_path / "to")}), tmp_path)
+    voter.replica.register("n1", life="2", voter=True, slots=1)
+
+    async def failed() -> bool | None:
+        return voter.metric("molecule_backup_failures_total") == 1 or None
+
+    async with voter.backups() as backups:
+        await poll_until(failed, what="the one that was due to fail", within_s=120)
+        (tmp_path / "to").unlink()
+        await backups.begin(within_s=10)
+        assert voter.replica.state.backup.name
+
+
+async def test_without_a_place_it_is_refused_with_what_to_do(tmp_path: Path) -> None:
+    async with Voter(None, tmp_path).backups() as backups:
+        with pytest.raises(Conflict, match="setting `backup`"):
+            await backups.begin(within_s=120)
+
+
+async def test_the_next_voter_makes_the_one_that_the_first_does_not_make(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("molecule.node.backup.runner._CHECK_INTERVAL_S", 0.01)
+    monkeypatch.setattr("molecule.node.backup.runner._TAKEOVER_DELAY_S", 0.0)
+    settings = SETTINGS.model_copy(update={"to": str(tmp_path / "to"), "every_ms": 1_000})
+    voter = Voter(settings, tmp_path)
+    for name in ("n1", "n2"):
+        voter.replica.register(name, life="2", voter=True, slots=1)
+    assert policy.candidate_voters(voter.replica.state) == ["n2", "n1"]
+
+    async def made() -> str | None:
+        return voter.replica.state.backup.node or None
+
+    async with voter.backups():
+        assert await poll_until(made, what="a backup", within_s=120) == "n1"
+
+
+def test_a_follower_with_few_slots_makes_the_one_that_is_due() -> None:
+    replica = Replica(nodes=0)
+    for name, slots in (("n1", 1), ("n2", 2), ("n3", 1)):
+        replica.register(name, voter=True, slots=slots)
+    replica.submit("e1")
+
+    def due() -> list[str]:
+        state, every_ms = replica.state, SETTINGS.every_ms
+        return policy.candidate_voters(state)[:1] if is_due(state, every_ms=every_ms) else []
+
+    assert replica.state.leader == "n1"
+    assert due() == ["n3"]
+    replica.say(record_backup=c.RecordBackup(node="n3", name="one"))
+    assert due() == []
+    replica.at_ms += SETTINGS.every_ms
+    replica.submit("e2")
+    assert due() == ["n3"]
+    # It goes on making it, whatever it is given to do meanwhile.
+    replica.start("e3", "n3")
+    assert due() == ["n3"]

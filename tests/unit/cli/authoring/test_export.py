@@ -1,0 +1,50 @@
+"""`export`: files appear as they are active, and nothing that is there is lost."""
+
+from typing import Any
+
+import pytest
+
+from tests.fakes.door import FakeDoor
+from tests.unit.cli.authoring.test_plan_output import NOTHING
+from tests.unit.cli.conftest import Shell
+
+FILES = {"environments/dev.yaml": "environment: dev\n", "processes/a/p.yaml": "process: p\r\n"}
+
+
+@pytest.fixture(autouse=True)
+def active(door: FakeDoor) -> None:
+    door.resources["sources/dev"] = {"environment": "dev", "files": FILES}
+    door.resources["plan_apply/dev"] = NOTHING
+
+
+def export(shell: Shell, *options: str) -> Any:
+    return shell.run("export", "-f", "out", "--environment", "dev", *options)
+
+
+def test_files_are_written_to_the_byte_and_again_without_harm(shell: Shell) -> None:
+    for _ in range(2):
+        assert export(shell).code == 0
+    written = (shell.folder / "out/processes/a/p.yaml").read_bytes()
+    assert written == FILES["processes/a/p.yaml"].encode()
+
+
+def test_nothing_is_overwritten_without_being_told(shell: Shell) -> None:
+    mine = shell.folder / "out/processes/a/p.yaml"
+    mine.parent.mkdir(parents=True)
+    mine.write_text("mine")
+    (mine.parent / "q.yaml").write_text("also mine")
+    said = export(shell)
+    assert (said.code, mine.read_text()) == (1, "mine")
+    assert "nothing was written: 1 file would be overwritten" in said.talk
+    assert "out/processes/a/p.yaml" in said.talk
+    assert not (shell.folder / "out/environments").exists()
+    said = export(shell, "--overwrite")
+    assert (said.code, mine.read_bytes()) == (0, FILES["processes/a/p.yaml"].encode())
+    assert "out also holds what is not active in dev: processes/a/q.yaml" in said.talk
+
+
+def test_what_would_not_be_the_same_again_is_not_written(shell: Shell, door: FakeDoor) -> None:
+    door.resources["plan_apply/dev"] = NOTHING | {"changes": True}
+    said = export(shell)
+    assert (said.code, (shell.folder / "out").exists()) == (1, False)
+    assert "changed meanwhile" in said.talk

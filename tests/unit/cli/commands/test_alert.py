@@ -1,0 +1,58 @@
+"""`molecule alert`: what it prints and sends."""
+
+import json
+
+import yaml
+
+from molecule.cli.commands import prometheus_rules
+from tests.fakes.door import FakeDoor
+from tests.unit.cli.conftest import Shell
+
+SILENCE = {"id": "s1", "name": "*", "labels": {}, "until_ms": 1, "actor": "token:admin"}
+
+
+def test_list_shows_what_fires_and_what_is_silent(shell: Shell, door: FakeDoor) -> None:
+    alert = {"id": "a1", "name": "NoLeader", "severity": "page", "text": "nobody leads"}
+    door.resources["alerts"] = {"items": [alert], "silences": [SILENCE], "next": None}
+    said = shell.run("alert", "list")
+    assert said.code == 0
+    assert "nobody leads" in said.out
+    assert "s1" in said.out
+    assert json.loads(shell.run("alert", "list", "-o", "json").out)["items"] == [alert]
+
+
+def test_a_silence_has_labels_and_an_end(shell: Shell, door: FakeDoor) -> None:
+    door.resources["alert_silence/PendingOldest"] = {"id": "s1", "silent": True}
+    said = shell.run(
+        *("alert", "silence", "PendingOldest", "--for", "2h"),
+        *("--label", "process=orders", "--reason", "we load"),
+    )
+    assert said.code == 0, said.talk
+    sent = json.loads(door.calls[-1].json)
+    assert sent == {"labels": {"process": "orders"}, "for_ms": 7_200_000, "reason": "we load"}
+    assert shell.run("alert", "silence", "x", "--for", "2h", "--label", "process").code == 2
+
+
+def test_rules_are_those_of_prometheus_and_may_be_faster(shell: Shell) -> None:
+    assert yaml.safe_load(shell.run("alert", "rules").out) == prometheus_rules.rules()
+    quick = yaml.safe_load(shell.run("alert", "rules", "--faster", "60").out)
+    durations = {one["alert"]: one["for"] for one in quick["groups"][0]["rules"] if "alert" in one}
+    assert (durations["QuorumAtRisk"], durations["BackupTooOld"]) == ("2s", "60s")
+    assert shell.run("alert", "rules", "--faster", "0").code == 2
+
+
+def test_cluster_status_names_what_fires(shell: Shell, door: FakeDoor) -> None:
+    told = {
+        **dict.fromkeys(("cluster", "leader", "epoch", "index", "accepted", "conservation_gap"), 1),
+        "voters": ["n1"],
+        "learners": [],
+        "may_lose_voters": 0,
+        "nodes": [],
+        "counts": {},
+    }
+    firing = {"name": "PendingOldest", "labels": {"process": "orders"}}
+    door.resources["cluster"] = {**told, "alerts": [firing, {"name": "QuorumAtRisk", "labels": {}}]}
+    assert (
+        "PendingOldest process=orders, QuorumAtRisk; see: molecule alert list"
+        in shell.run("cluster", "status").out
+    )

@@ -1,0 +1,38 @@
+"""`molecule retention`: what destroys asks first."""
+
+import pytest
+
+from molecule.cli.client.cluster_probe import ClusterSnapshot, NodeSnapshot
+from molecule.cli.commands import retention
+from tests.fakes.door import FakeDoor
+from tests.unit.cli.conftest import Shell
+
+
+@pytest.mark.parametrize(("more", "asks"), [((), True), (("--yes",), False), (("--plan",), False)])
+def test_a_purge_asks_first(
+    shell: Shell, door: FakeDoor, more: tuple[str, ...], *, asks: bool
+) -> None:
+    door.resources["retention"] = {}
+    said = shell.run("retention", "purge", "--class", "history", *more)
+    assert (not shell.nodes.asked) == asks
+    assert ("add --yes" in said.talk) == asks
+
+
+def test_disks_are_those_that_any_node_knows() -> None:
+    """Only the leader hears the others: whoever else answers knows its own disk alone."""
+    own, other = ({"node": name, "used_percent": part} for name, part in (("n1", 3), ("n2", 91)))
+    answers = {"n1": {"disks": [own]}, "n2": {"disks": [other]}, "n3": {}}
+    seen = ClusterSnapshot(
+        0, [NodeSnapshot("", name, "", {"retention": answers[name]}) for name in answers], {}
+    )
+    assert retention.merge_disk_reports(answers["n1"], seen) == [own, other]
+
+
+@pytest.mark.parametrize("option", ["--class", "--older-than"])
+def test_a_variable_that_was_not_set_purges_nothing(
+    shell: Shell, door: FakeDoor, option: str
+) -> None:
+    said = shell.run("retention", "purge", option, "", "--yes")
+
+    assert (said.code, said.talk.splitlines()[0]) == (2, f"error: {option} is empty")
+    assert door.calls == []

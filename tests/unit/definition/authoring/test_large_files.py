@@ -1,0 +1,52 @@
+"""Who would make one list of a file larger than memory is told before it runs."""
+
+import pytest
+
+from molecule.component.registry import discover
+from molecule.config import Limits
+from molecule.definition.authoring.lint import lint
+
+REGISTRY = discover(extensions=False)
+READ = "- {id: r, type: file.read, connection: f, path: a.csv, format: bytes, timeout: 5s%s}\n"
+LARGE = READ % ", large: true"
+SPLIT = "- {id: s, type: split, format: csv}\n"
+EACH = "- {id: e, type: foreach, size: 9%s, steps: [{id: l, type: log, message: a}%s]}\n"
+SORT = "- {id: o, type: sort, by: a}\n"
+FAILS = "a large file is split for a foreach directly behind, and fails without"
+GATHERS = "what these rounds hand on of a large file is one list in memory"
+
+
+def doubts(steps: str) -> list[tuple[int, str]]:
+    """Lines, counted from that of the first step as 0, with what is said there."""
+    text = f"molecule: 1\nprocess: p\nowner: me\nsteps:\n{steps}"
+    files = {"connections/f.yaml": b"connection: f\nconnector: file\n"}
+    found = lint({**files, "processes/p.yaml": text.encode()}, REGISTRY, Limits())
+    assert found.faults == ()
+    return [(one.line - 5, one.what) for one in found.warnings]
+
+
+def test_a_step_that_needs_the_whole_list_of_a_large_file_is_doubted() -> None:
+    assert doubts(LARGE + SPLIT + SORT) == [(1, FAILS)]
+    assert doubts(LARGE + SPLIT) == [(1, FAILS)]
+    assert doubts(READ % "" + SPLIT + SORT) == []
+
+
+def test_rounds_that_hand_on_the_records_of_a_large_file_are_doubted() -> None:
+    assert doubts(LARGE + SPLIT + EACH % ("", "") + SORT) == [(2, GATHERS)]
+    assert doubts(READ % "" + SPLIT + EACH % ("", "") + SORT) == []
+
+
+@pytest.mark.parametrize("written", [", hand_on: false", ", hand_on: true"])
+def test_who_has_decided_what_rounds_hand_on_is_not_asked(written: str) -> None:
+    assert doubts(LARGE + SPLIT + EACH % (written, "")) == []
+
+
+def test_rounds_that_aggregate_hand_on_little() -> None:
+    assert doubts(LARGE + SPLIT + EACH % ("", ", {id: t, type: aggregate, count: n}") + SORT) == []
+
+
+def test_what_stands_in_a_block_is_looked_at_once() -> None:
+    steps = "".join(f"    {line}\n" for line in (LARGE + SPLIT + SORT).splitlines())
+    caught = "  catch: [{steps: [{id: l, type: log, message: a}]}]\n"
+    block = f"- id: b\n  type: try\n{caught}  body:\n{steps}"
+    assert doubts(block) == [(5, FAILS)]

@@ -1,0 +1,313 @@
+"""What `molecule process lint` says of a repository, and where it is silent."""
+
+import pytest
+
+from molecule.component.registry import discover
+from molecule.config import Limits
+from molecule.definition.authoring.lint import LintResult, lint
+from tests.tidy.source import ROOT
+
+REGISTRY = discover(extensions=False)
+HEAD = "molecule: 1\nprocess: p\nowner: me\n"
+DESK = "connection: desk\nconnector: http\n"
+CASES = "process: p\ncases: [{name: a, input: [{order-id: 1, amount: 2}], expect: {}}]\n"
+
+
+def linted(**files: str) -> LintResult:
+    """Of files named by their folder; all are called p, d or desk."""
+    stems = {"connections": "desk", "environments": "d"}
+    given = {
+        f"{folder}/{stems.get(folder, 'p')}.yaml": text.encode() for folder, text in files.items()
+    }
+    return lint(given, REGISTRY, Limits())
+
+
+def warned(steps: str, *, cases: str = CASES, head: str = HEAD) -> list[str]:
+    found = linted(processes=f"{head}steps:\n{steps}", connections=DESK, tests=cases)
+    assert found.faults == ()
+    return [f"{one.line}:{one.column} {one.what} ({one.hint})" for one in found.warnings]
+
+
+def test_a_name_that_no_document_has_is_doubted_where_fields_are_known() -> None:
+    steps = """\
+- {id: a, type: map, to: {total: amount, "lines[]": amount}}
+- {id: b, type: map, merge: true, to: {double: totl, all: lines}}
+- {id: c, type: log, message: "${double} ${amount}"}
+"""
+    told = "no case and no step before gives a field %s: this yields nothing"
+    assert warned(steps) == [
+        f"6:48 {told % 'totl'} (did you mean total?)",
+        f"7:31 {told % 'amount'} (known: all, double, lines, total)",
+    ]
+
+
+def test_a_name_inside_of_a_new_object_is_doubted_too() -> None:
+    (told,) = warned("- {id: a, type: map, to: {all: amount, bill: {total: amuont}}}")
+    assert "5:54 no case and no step before gives a field amuont" in told
+
+
+def test_a_text_without_quotes_is_told_how_to_be_one() -> None:
+    (told,) = warned("- {id: a, type: map, to: {state: accepted}}")
+    assert "(a text stands in quotes: '\"accepted\"'; known: amount, order-id)" in told
+
+
+def test_nothing_is_said_where_any_field_may_be() -> None:
+    steps = """\
+- {id: a, type: map, to: "$"}
+- {id: b, type: log, message: "${whatever}"}
+"""
+    assert warned(steps) == []
+    assert warned("- {id: b, type: map, to: {a: whatever}}", cases="process: q\ncases: []") == []
+
+
+def test_expressions_over_an_answer_are_not_taken_for_ones_over_the_document() -> None:
+    get = "{id: a, type: http.paginate, connection: desk, items: orders, path: '/${amont}'}"
+    (told,) = warned(f"- {get}")
+    assert "no case and no step before gives a field amont" in told
+
+
+@pytest.mark.parametrize("match", ["type: lookup", "type: join, on: made_by"])
+def test_fields_of_all_paths_are_known_behind_them_and_rows_where_they_match(match: str) -> None:
+    process = f"""{HEAD}steps:
+- id: way
+  type: decision
+  if: amount > 1
+  then: [{{id: big, type: map, merge: true, to: {{size: '"big"'}}}}]
+- {{id: name, {match}, table: planes, by: size, set: {{maker: made_by, year: yaer}}}}
+- {{id: end, type: map, to: {{maker: maker, year: year}}}}
+"""
+    files = {
+        "processes/p.yaml": process.encode(),
+        "tests/p.yaml": CASES.encode(),
+        "tables/planes.csv": b"id,made_by,year\n1,a,b\n",
+    }
+    found = lint(files, REGISTRY, Limits())
+    assert found.faults == ()
+    assert [one.where for one in found.warnings] == ["steps[1].set.year"]
+
+
+def test_what_others_of_the_list_match_may_have_any_field() -> None:
+    assert warned("- {id: a, type: join, others: amount > 1, by: amount, set: {b: whatever}}") == []
+
+
+def test_what_a_path_of_parallel_found_is_gone_behind_it() -> None:
+    steps = """\
+- id: both
+  type: parallel
+  paths:
+    one: [{id: a, type: map, merge: true, to: {price: amount}}]
+    two: [{id: b, type: map, to: {left: amount}}]
+- {id: end, type: map, to: {all: price, same: amount}}
+"""
+    (told,) = warned(steps)
+    assert "gives a field price: this yields nothing" in told
+
+
+def test_a_minus_in_the_name_of_a_field_is_a_subtraction() -> None:
+    what = "order-id is a subtraction here, and there is a field of that name"
+    assert warned(
+        "- {id: a, type: map, to: {id: order-id, same: '`order-id`', no: '\"order-id\"'}}"
+    ) == [f"5:31 {what} (write `order-id` in backquotes)"]
+
+
+def test_an_effect_wants_a_timeout_and_a_verify() -> None:
+    step = "- {id: tell, type: http.request, connection: desk, method: POST%s}"
+    assert [told.split(" (")[0] for told in warned(step % "")] == [
+        "5:3 a once step without verify waits for a person when its outcome is unknown",
+        "5:3 an effect without timeout: each try may take 30 seconds",
+    ]
+    assert len(warned(step % ", timeout: 5s")) == 1
+    assert warned("- {id: ask, type: http.request, connection: desk}") == []
+
+
+def test_what_a_step_takes_no_notice_of_is_told() -> None:
+    steps = """\
+- id: a
+  type: try
+  retry: {max: 3}
+  output: {into: x}
+  body: [{id: b, type: sort, by: amount, output: keep}]
+  finally: [{id: c, type: map, output: {into: x}, to: {n: amount}, retry: {max: 3}}]
+- {id: d, type: dedup, key: amount, retry: {max: 3}, output: keep, under_way: fail}
+- {id: e, type: decision, if: amount > 1, output: keep, then: [{id: f, type: stop}]}
+"""
+    assert warned(steps) == [
+        "7:10 retry does nothing here (write it on the steps inside that ask others)",
+        "8:11 output does nothing here (this step hands on what its paths hand on)",
+        "9:50 output does nothing here (this step hands on what it makes of the list)",
+        "10:75 retry does nothing here (remove it)",
+        "12:51 output does nothing here (this step hands on what its paths hand on)",
+    ]
+
+
+def test_a_post_that_only_asks_wants_its_answer_to_go_somewhere() -> None:
+    step = "- {id: ask, type: http.request, connection: desk, method: POST, effect: pure%s}"
+    (told,) = warned(step % "")
+    assert told.startswith("5:3 this step only asks, and its answer goes nowhere (write output")
+    assert warned(step % ", output: replace") == []
+
+
+def test_dedup_wants_to_know_what_becomes_of_the_second_while_the_first_may_fail() -> None:
+    (told,) = warned("- {id: once, type: dedup, key: amount}")
+    assert told.startswith("5:3 what comes while the first is under way is dropped")
+    assert warned("- {id: once, type: dedup, key: amount, under_way: duplicate}") == []
+
+
+def test_what_the_paths_made_is_a_field_behind_them() -> None:
+    paths = "paths: {a: [{id: b, type: log, message: c}]}"
+    steps = (
+        f"- {{id: all, type: parallel, into: found, {paths}}}\n- {{id: d, type: filter, if: %s}}"
+    )
+    assert warned(steps % "found") == []
+    assert len(warned(steps % "lost")) == 1
+
+
+def test_a_process_wants_an_owner() -> None:
+    head = HEAD.replace("owner: me\n", "")
+    assert warned("- {id: a, type: stop}", head=head) == [
+        "1:1 nobody is named who is asked when it fails (write owner: WHO)"
+    ]
+
+
+@pytest.mark.parametrize(
+    ("text", "is_secret"),
+    [
+        ("password: hunter2", True),
+        ("api_key: abc", True),
+        ("password: env:DB", False),
+        ("token_url: 'https://id.example.com'", False),
+        ("url: 'postgresql://me:hunter2@db/x'", True),
+        ("url: 'postgresql://me@db/x'", False),
+        ("headers: {Authorization: Bearer abcdefghijklmnopqrst}", True),
+    ],
+)
+def test_a_secret_in_an_environment_is_told_and_not_repeated(text: str, *, is_secret: bool) -> None:
+    found = linted(
+        processes=f"{HEAD}steps: [{{id: a, type: stop}}]",
+        environments=f"environment: d\nconnections:\n  x:\n    {text}\n",
+    )
+    told = [one.what for one in found.warnings]
+    assert any("secret" in what for what in told) == is_secret
+    assert "hunter2" not in str(found.warnings)
+
+
+def test_an_address_in_a_process_is_told_and_the_name_of_a_schema_is_not() -> None:
+    steps = """\
+- {id: a, type: http.request, connection: desk, path: "/x", headers: {to: "https://a.example.com"}}
+- {id: b, type: validate, schema: {$schema: "http://json-schema.org/draft-07/schema#"}}
+"""
+    (told,) = warned(steps)
+    assert told.startswith("5:75 an address stands outside of environments/")
+
+
+def test_a_file_that_nobody_reads_is_told() -> None:
+    files = {"processes/a.yaml": f"{HEAD}steps: [{{id: a, type: stop}}]".encode()}
+    (told,) = lint({**files, "tests/a.yml": b""}, REGISTRY, Limits()).warnings
+    assert str(told) == "tests/a.yml:1:1 nobody reads this file (give its name the ending .yaml)"
+
+
+def test_faults_are_those_of_every_environment_each_once() -> None:
+    found = linted(
+        processes=f"{HEAD}steps: [{{id: a, type: http.request, connection: desk, pat: /}}]",
+        connections=DESK,
+        environments="environment: d\nvalue: {}\n",
+    )
+    assert [(one.file, one.what) for one in found.faults] == [
+        ("environments/d.yaml", "unknown field value"),
+        ("processes/p.yaml", "unknown field pat"),
+    ]
+
+
+def test_the_repository_of_the_demo_has_neither() -> None:
+    root = ROOT / "molecule" / "demo" / "repository"
+    files = {
+        path.relative_to(root).as_posix(): path.read_bytes()
+        for path in root.rglob("*")
+        if path.is_file()
+    }
+    assert len(files) > 5
+    assert lint(files, REGISTRY, Limits()) == LintResult((), ())
+
+
+def test_the_field_of_a_decision_is_known_behind_it() -> None:
+    steps = """\
+- {id: ok, type: approval, show: {what: amount}}
+- {id: a, type: map, to: {all: decision, none: decide}}
+"""
+    (told,) = warned(steps)
+    assert "gives a field decide" in told
+
+
+@pytest.mark.parametrize(
+    ("each", "before", "is_asked"),
+    [
+        ("", "{id: s, type: split, path: lines}", True),
+        ("each: false, ", "{id: s, type: split, path: lines}", False),
+        ("each: true, ", "{id: s, type: split, path: lines}", False),
+        ("", "{id: s, type: log, message: one}", False),
+        ("", "{id: s, type: split, path: lines}\n- {id: c, type: combine}", False),
+    ],
+)
+def test_a_try_for_several_documents_wants_to_know_whether_each_is_caught_alone(
+    each: str, before: str, *, is_asked: bool
+) -> None:
+    safe = "{id: t, type: try, %sbody: [{id: a, type: raise, code: X}], catch: [{steps: %s}]}"
+    safe %= (each, "[{id: l, type: log, message: no}]")
+    told = [one for one in warned(f"- {before}\n- {safe}") if "takes all others along" in one]
+    assert bool(told) is is_asked
+    inside = f"- {before}\n- {{id: f, type: foreach, steps: [{safe}]}}"
+    assert not any("takes all others along" in one for one in warned(inside))
+
+
+def test_a_query_into_a_field_wants_to_know_whether_that_is_a_list() -> None:
+    query = "{id: q, type: file.list, connection: desk, output: %s}"
+    files = {"processes": f"{HEAD}steps:\n- {query}", "connections": DESK.replace("http", "file")}
+
+    def told(output: str) -> list[str]:
+        given = {**files, "processes": files["processes"] % output}
+        return [one.what for one in linted(**given).warnings if "a list or null" in one.what]
+
+    assert told("{into: found}") == ["found is one row, a list or null, as many as there are"]
+    assert told("{into: found}, rows: all") == told("replace") == []
+
+
+def test_a_repeat_is_done_by_what_its_round_hands_on() -> None:
+    steps = """\
+- id: r
+  type: repeat
+  until: done
+  max: 3
+  steps: [{id: a, type: map, merge: true, to: {done: amount = 2}}]
+"""
+    assert warned(steps) == []
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        "amount /* order-id, don't */",
+        "$contains($string(amount), /order-id/)",
+        'amount & "not \\" order-id"',
+    ],
+)
+def test_a_minus_in_a_comment_a_pattern_or_a_text_is_no_subtraction(source: str) -> None:
+    steps = f"- id: a\n  type: map\n  to:\n    x: >-\n      {source}\n"
+    found = linted(processes=f"{HEAD}steps:\n{steps}", tests=CASES)
+    assert found.faults == ()
+    assert [one.what for one in found.warnings if "subtraction" in one.what] == []
+
+
+def test_the_name_of_an_xml_namespace_is_no_address() -> None:
+    layout = "{record: r, namespace: 'http://a.example/1', namespaces: {b: 'http://b.example/1'}}"
+    assert warned(f"- {{id: a, type: combine, format: xml, layout: {layout}}}") == []
+
+
+def test_a_secret_is_told_wherever_it_stands() -> None:
+    head = f'{HEAD}description: "https://ann:hunter2@crm.example.com"\n'
+    (told,) = warned("- {id: a, type: stop}", head=head)
+    assert told.startswith("4:14 a secret stands in the text")
+
+
+def test_a_case_without_documents_says_nothing_of_their_fields() -> None:
+    empty = "process: p\ncases: [{name: a, input: [], expect: {}}]\n"
+    assert warned("- {id: a, type: map, to: {all: amount}}", cases=empty) == []

@@ -1,0 +1,29 @@
+"""How the file of an environment reads that a cluster wrote."""
+
+from molecule.definition.resources import environment_export
+
+
+def test_it_reads_like_what_people_write() -> None:
+    settings = {
+        "environment": "prod",
+        "values": {"site": "A", "zones": ["a", "b"]},
+        "connections": {"desk": {"base_url": "https://desk"}},
+        "triggers": {"orders": True, "greet": False},
+    }
+    assert (
+        environment_export.format_environment(settings)
+        == """\
+environment: prod
+values:
+  site: A
+  zones:
+  - a
+  - b
+connections:
+  desk:
+    base_url: "https://desk"
+triggers:
+  greet: off
+  orders: on
+"""
+    )

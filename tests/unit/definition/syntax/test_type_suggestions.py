@@ -1,0 +1,39 @@
+"""Whoever writes the word of another tool is told ours."""
+
+from molecule.component.registry import discover
+from molecule.config import Limits
+from molecule.definition.authoring.lint import lint
+from molecule.definition.syntax import type_suggestions, unsupported_features
+
+REGISTRY = discover(extensions=False)
+
+
+def test_steps_and_triggers_of_other_tools_are_told_by_our_name() -> None:
+    text = """\
+molecule: 1
+process: p
+owner: me
+trigger: {type: Cron}
+steps:
+- {id: a, type: Try/Catch}
+- {id: b, type: set-payload}
+- {id: c, type: mpa}
+"""
+    found = lint({"processes/p.yaml": text.encode()}, REGISTRY, Limits())
+    assert [f"{one.what} ({one.hint})" for one in found.faults] == [
+        "there is no trigger Cron (it is called schedule here)",
+        "there is no step Try/Catch (it is called try here)",
+        "there is no step set-payload (it is called message here)",
+        "there is no step mpa (did you mean map?)",
+    ]
+
+
+def test_each_word_leads_to_one_name_that_exists() -> None:
+    for names, known in (
+        (type_suggestions.STEPS, set(REGISTRY.steps) | unsupported_features.STEPS),
+        (type_suggestions.TRIGGERS, set(REGISTRY.triggers) | unsupported_features.TRIGGERS),
+    ):
+        words = [word for others in names.values() for word in others.split()]
+        assert sorted(words) == sorted(set(words))
+        assert set(names) <= known
+        assert set(words) & known == set()

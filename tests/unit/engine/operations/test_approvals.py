@@ -1,0 +1,151 @@
+"""`approval`: a document waits for a person, and each decision is taken once."""
+
+import contextlib
+from typing import Any
+
+import pytest
+
+from molecule.config import Limits
+from molecule.engine.checkpoints import approval_codec as kept
+from molecule.engine.protocol.instructions import Finish, Instruction
+from molecule.model.instants import shown
+from molecule.model.runtime.execution_states import ExecutionState
+from tests.fakes.executions import NOW_MS, Crash, Crashed, Execution, a_process, documents, never
+
+WAITING, COMPLETED, FAILED = (
+    ExecutionState.WAITING,
+    ExecutionState.COMPLETED,
+    ExecutionState.FAILED,
+)
+HOUR_MS = 3_600_000
+ASK = "  - {id: ok, type: approval, show: {total: n * 2}%s}"
+AROUND = f"""
+  - {{id: before, type: target.put}}
+{ASK % ", timeout: 1d, on_timeout: reject"}
+  - {{id: behind, type: target.put, body: decision.choice}}
+"""
+
+
+def an_execution(steps: str, *values: Any, crash: Crash = never, **limits: int) -> Execution:
+    bounds = Limits().model_copy(update=limits)
+    given = documents(*(values or ({"n": 1},)))
+    return Execution(a_process(f"steps:\n{steps}"), given, crash=crash, limits=bounds)
+
+
+def asked(finish: Finish) -> dict[str, kept.OpenApproval]:
+    assert finish.checkpoint is not None
+    return kept.open_approvals(finish.checkpoint.position)
+
+
+def until_asked(execution: Execution) -> Finish:
+    """Owner after owner, until one says how the execution stands."""
+    while True:
+        with contextlib.suppress(Crashed):
+            return execution.attempt()
+
+
+def decide(execution: Execution, finish: Finish, *choices: str) -> None:
+    """A person decides each thing that is asked, in order."""
+    for one, choice in zip(finish.awaited, choices, strict=True):
+        told = {"choice": choice, "by": "user:ann", "comment": "fine"}
+        execution.signal(one.name, told, correlation=one.correlation)
+
+
+def test_the_question_stands_in_the_position_and_the_decision_goes_into_the_document() -> None:
+    execution = an_execution(ASK % ", timeout: 1d")
+    finish = until_asked(execution)
+    assert (finish.state, finish.reason) == (WAITING, "approval")
+    ((correlation, one),) = asked(finish).items()
+    assert finish.awaited[0].correlation == correlation
+    assert (one.step, one.question.show) == ("ok", '{"total":2}')
+    assert one.question.choices == ("approve", "reject")
+    assert one.until_ms - one.since_ms == 24 * HOUR_MS
+    decide(execution, finish, "approve")
+    told = {"choice": "approve", "by": "user:ann", "at": shown(0), "comment": "fine"}
+    assert execution.run().documents[0].value == {"n": 1, "decision": told}
+
+
+def test_output_may_put_the_decision_elsewhere() -> None:
+    execution = an_execution(ASK % ", choices: [a, b], output: replace")
+    decide(execution, execution.run(), "b")
+    assert execution.run().documents[0].value["choice"] == "b"
+
+
+def test_each_document_is_asked_about_by_itself() -> None:
+    execution = an_execution(ASK % "", {"n": 1}, {"n": 2})
+    finish = execution.run()
+    assert [one.question.show for one in asked(finish).values()] == ['{"total":2}', '{"total":4}']
+    decide(execution, finish, "approve", "reject")
+    values = [document.value["decision"]["choice"] for document in execution.run().documents]
+    assert values == ["approve", "reject"]
+
+
+def test_without_a_decision_in_time_a_choice_may_count_and_the_timeline_says_so() -> None:
+    execution = an_execution(ASK % ", timeout: 1h, on_timeout: reject")
+    finish = execution.run()
+    due_ms = execution.finishes[0].wait_until_ms
+    assert due_ms >= NOW_MS + HOUR_MS
+    told = {"choice": "reject", "by": "timeout", "at": shown(due_ms), "comment": ""}
+    assert finish.documents[0].value == {"n": 1, "decision": told}
+    assert execution.kept.notes[0].detail == "nobody decided in time: reject"
+
+
+def test_without_a_decision_in_time_the_document_fails() -> None:
+    finish = an_execution(ASK % ", timeout: 1h").run()
+    assert finish.failure is not None
+    assert (finish.state, finish.failure.code) == (FAILED, "approval_timeout")
+
+
+def test_what_is_shown_is_bounded() -> None:
+    finish = an_execution(ASK % "", approval_show_bytes_max=5).run()
+    assert finish.failure is not None
+    assert (finish.state, finish.failure.code) == (FAILED, "approval_show_bytes_max")
+
+
+@pytest.mark.parametrize("is_decided", [True, False], ids=["decided", "not decided"])
+def test_killed_at_every_single_point_it_is_asked_the_same_and_decided_once(
+    is_decided: bool,
+) -> None:
+    points, questions = 0, set()
+    while True:
+        passed, hit = 0, False
+
+        def crash(point: str, instruction: Instruction, limit: int = points) -> bool:
+            nonlocal passed, hit
+            del point, instruction
+            passed += 1
+            if passed == limit + 1 and not hit:
+                hit = True
+                return True
+            return False
+
+        execution = an_execution(AROUND, crash=crash)
+        finish = until_asked(execution)
+        if finish.state is WAITING:
+            questions.add(tuple(asked(finish)))
+            if is_decided:
+                decide(execution, finish, "approve")
+            finish = execution.run()
+        assert finish.state is COMPLETED, points
+        expected = "approve" if is_decided else "reject"
+        assert finish.documents[0].value["decision"]["choice"] == expected, points
+        assert len(execution.taken) == is_decided, points
+        sent = set(execution.target.received)
+        assert len(sent) == len(set(execution.target.keys())) == 2, "a repeat sent the same"
+        if not hit:
+            break
+        points += 1
+    assert points > 10
+    assert len(questions) == 1, "the same approval in every attempt"
+
+
+def test_each_owner_says_by_which_route_people_hear_of_what_still_waits() -> None:
+    execution = an_execution(ASK % ", notify: desk", {"n": 1}, {"n": 2})
+    first = execution.run()
+    assert [one.notify for one in first.awaited] == ["desk", "desk"]
+    told = {"choice": "approve", "by": "user:ann", "comment": ""}
+    execution.signal(first.awaited[0].name, told, correlation=first.awaited[0].correlation)
+    second = execution.run()
+    assert [(one.correlation, one.notify) for one in second.awaited] == [
+        (first.awaited[1].correlation, "desk")
+    ]

@@ -1,0 +1,135 @@
+"""What a node does before a planned end, seen from what the log answers."""
+
+import asyncio
+from collections.abc import Sequence
+from typing import Any, cast
+
+import pytest
+
+from molecule.cluster.state.outcome import Applied
+from molecule.config import Limits
+from molecule.model.errors import NoLeader, OutcomeUnknown
+from molecule.node.agent.graceful_shutdown import GracefulShutdown
+from molecule.node.replication.proposer import GroupResult
+from molecule.node.worker_runtime import NoLeadership
+from molecule.supervisor.node_supervisor import grace_s
+from molecule.wire.v1 import commands_pb2 as c
+
+
+class Log:
+    """Answers the drain with how many executions the node holds; None: nobody leads."""
+
+    def __init__(self, held: int | None) -> None:
+        self.held = held
+
+    async def propose_with_retry(
+        self, commands: Sequence[c.Command], *, within_s: float
+    ) -> GroupResult:
+        assert commands[0].drain_node.life == "a life", within_s
+        if self.held is None:
+            raise NoLeader("no node led in time")
+        return GroupResult(1, (Applied(self.held),))
+
+
+class Follower:
+    is_leader = False
+
+    def __init__(self, *, hears: bool = True) -> None:
+        self.hears = hears
+
+    def has_live_leader(self) -> bool:
+        return self.hears
+
+    def transfer_leadership(self) -> None:
+        raise AssertionError("it does not lead")
+
+
+@pytest.mark.parametrize(("held", "asked"), [(0, [True]), (2, [False]), (None, [])])
+async def test_a_node_that_the_log_knows_to_be_free_waits_for_no_word_of_the_leader(
+    held: int | None, asked: list[bool]
+) -> None:
+    """When all nodes of a cluster stop, the last leader is gone before it can say that word."""
+    told = []
+
+    async def emptied(*, is_free: bool) -> None:
+        told.append(is_free)
+
+    ending = GracefulShutdown(
+        node="n1",
+        life="a life",
+        forwarder=cast("Any", Log(held)),
+        wait_until_drained=emptied,
+        leadership=Follower(hears=False),
+        limits=Limits(),
+    )
+    await ending.run()
+    assert told == asked
+
+
+@pytest.mark.parametrize(
+    ("leadership", "asked"),
+    [
+        (Follower(), [False]),
+        (Follower(hears=False), []),
+        (NoLeadership(lambda: "n1"), [False]),
+        (NoLeadership(lambda: None), []),
+    ],
+)
+async def test_a_busy_leader_is_asked_again_and_a_dead_one_is_not(
+    leadership: Follower | NoLeadership, asked: list[bool]
+) -> None:
+    class Busy(Log):
+        tries = 0
+
+        async def insist(self, commands: Sequence[c.Command], *, within_s: float) -> GroupResult:
+            self.tries += 1
+            if self.tries < 3:
+                raise OutcomeUnknown("it may have been committed; ask again with the same key")
+            return await super().insist(commands, within_s=within_s)
+
+    told = []
+
+    async def emptied(*, is_free: bool) -> None:
+        told.append(is_free)
+
+    ending = GracefulShutdown(
+        node="n1",
+        life="a life",
+        forwarder=cast("Any", Busy(2)),
+        wait_until_drained=emptied,
+        leadership=leadership,
+        limits=Limits(),
+    )
+    await ending.run()
+    assert told == asked
+
+
+async def test_a_long_drain_ends_before_the_supervisor_ends_it(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    limits = Limits(stop_drain_ms_max=60_000)
+    loop, passed_s = asyncio.get_running_loop(), 0.0
+    clock = loop.time
+    monkeypatch.setattr(loop, "time", lambda: clock() + passed_s)
+
+    class Busy(Log):
+        async def insist(self, commands: Sequence[c.Command], *, within_s: float) -> GroupResult:
+            nonlocal passed_s
+            passed_s += within_s
+            raise OutcomeUnknown("it may have been committed; ask again with the same key")
+
+    async def emptied(*, is_free: bool) -> None:
+        raise AssertionError(is_free)
+
+    ending = GracefulShutdown(
+        node="n1",
+        life="a life",
+        forwarder=cast("Any", Busy(2)),
+        wait_until_drained=emptied,
+        leadership=Follower(),
+        limits=limits,
+    )
+    await ending.run()
+    # Had the last try gone well, the work would still have all of its time.
+    left_s = grace_s({"limits": limits.model_dump()}) - limits.stop_drain_ms_max / 1000
+    assert passed_s < left_s / 2

@@ -1,0 +1,78 @@
+"""What came with a new version is refused at the door, and stops no old node."""
+
+import asyncio
+
+import pytest
+
+from molecule.cluster.rules import feature_gates
+from molecule.cluster.state.cluster_state import RULES_VERSION
+from molecule.model.errors import InvalidInput, LimitExceeded, NeedsFinalize
+from molecule.node.replication import upgrade_guard
+from molecule.wire.v1 import commands_pb2 as c
+from tests.unit.cluster.builders import Replica
+from tests.unit.node.replication.test_forwarder import Cluster
+
+FINALIZE = c.Command(version=1, finalize_upgrade=c.FinalizeUpgrade(rules=RULES_VERSION))
+SUBMIT = c.Command(version=1, submit_execution=c.SubmitExecution())
+
+
+@pytest.fixture
+def replica(monkeypatch: pytest.MonkeyPatch) -> Replica:
+    """An old cluster to which `drain_node` is news."""
+    monkeypatch.setattr(
+        feature_gates, "COMMANDS", {**feature_gates.COMMANDS, "drain_node": RULES_VERSION}
+    )
+    replica = Replica(nodes=0, rules=feature_gates.FIRST_RELEASE)
+    replica.register("n1", software=feature_gates.software_string("0.2.0"), voter=True)
+    return replica
+
+
+DRAIN = c.Command(version=1, drain_node=c.DrainNode(node="n1"))
+
+
+def test_a_newer_command_is_refused_with_the_command_that_switches_it_on(replica: Replica) -> None:
+    upgrade_guard.check_commands(replica.state, [SUBMIT])
+    with pytest.raises(NeedsFinalize, match=r"drain_node .* run `molecule upgrade finalize`"):
+        upgrade_guard.check_commands(replica.state, [SUBMIT, DRAIN])
+    replica.say(finalize_upgrade=FINALIZE.finalize_upgrade)
+    upgrade_guard.check_commands(replica.state, [SUBMIT, DRAIN])
+
+
+def test_the_end_of_an_upgrade_never_reaches_the_log_while_an_old_node_reads_it(
+    replica: Replica,
+) -> None:
+    upgrade_guard.check_commands(replica.state, [FINALIZE])
+    replica.register("n2", software="0.1.0", voter=True)
+    with pytest.raises(NeedsFinalize, match="upgrade n2 first") as refused:
+        upgrade_guard.check_commands(replica.state, [FINALIZE])
+    assert refused.value.facts["old_nodes"] == ["n2"]
+    assert refused.value.definite
+
+
+async def test_an_older_leader_refuses_a_newer_command_and_nothing_that_was_said_beside_it() -> (
+    None
+):
+    nodes = Cluster("n2")
+    nodes.fails = [InvalidInput("n1 sent a command of a kind that this version does not know")]
+    async with asyncio.TaskGroup() as group:
+        asked = [group.create_task(_said(nodes, command)) for command in (FINALIZE, SUBMIT, SUBMIT)]
+        running = group.create_task(nodes.forwarder.run())
+        refused, *others = [await one for one in asked]
+        running.cancel()
+    assert isinstance(refused, NeedsFinalize)
+    assert refused.facts["old_nodes"] == ["n2"]
+    assert others == [None, None]
+    assert nodes.remote == [1, 2]
+
+
+async def _said(nodes: Cluster, command: c.Command) -> Exception | None:
+    try:
+        await nodes.forwarder.propose([command])
+    except NeedsFinalize as refused:
+        return refused
+    return None
+
+
+def test_another_refusal_stays_what_it_is() -> None:
+    too_much = LimitExceeded(limit="entry_bytes_max", allowed=1, asked=2)
+    assert upgrade_guard.translate_old_leader_error(too_much, "finalize_upgrade", "n2") is too_much

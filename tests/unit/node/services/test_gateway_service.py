@@ -1,0 +1,154 @@
+"""The door of the node process: what is said of submissions that may have been accepted."""
+
+import asyncio
+import contextlib
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from molecule.access.policy import Actor, ActorKind
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.config import Limits
+from molecule.model.errors import (
+    DeadlineExceeded,
+    InMaintenance,
+    MoleculeError,
+    NoLeader,
+    NotFound,
+    OutcomeUnknown,
+    Overloaded,
+    StorageFull,
+    Unavailable,
+)
+from molecule.node.actions.dispatch import ReadBarrier
+from molecule.node.clocks.cluster_clock import wall_ms
+from molecule.node.services.gateway_service import GatewayService
+from molecule.node.submission.submitter import SubmissionResult
+from molecule.wire.v1 import door_pb2 as d
+
+
+class Parts:
+    """What the door asks, as far as these tests need it: it accepts everything as `e1`."""
+
+    def __init__(self) -> None:
+        self.refusals: list[MoleculeError] = []
+        self.reading: MoleculeError | None = None
+        self.said: list[str] = []
+        self.state = ClusterState()
+        self.is_behind = False
+
+    def actor(self, _bearer: str) -> Actor:
+        return Actor(ActorKind.TOKEN, "admin")
+
+    async def submit(self, *_request: Any, within_s: float) -> tuple[list[SubmissionResult], int]:
+        self.said.append("submit")
+        if self.refusals:
+            raise self.refusals.pop(0)
+        return [SubmissionResult("e1")], 1
+
+    async def catch_up(self) -> None:
+        self.said.append("read_behind")
+
+    async def until_applied(self, _index: int) -> None:
+        self.said.append("until_applied")
+        if self.is_behind:
+            await asyncio.Event().wait()
+
+    async def read(self, *_what: Any) -> dict[str, Any]:
+        if self.reading is not None:
+            raise self.reading
+        return {"state": "ASSIGNED"}
+
+    def waiter(
+        self, _execution: str, *, or_answered: bool = False
+    ) -> contextlib.AbstractContextManager[None]:
+        raise Overloaded("waiters_max")
+
+    def time_remaining(self) -> float:
+        return 30.0
+
+
+def a_door(parts: Parts, *, age_s: float | None = 0.0) -> GatewayService:
+    anything: Any = parts
+    acts: Any = SimpleNamespace(reads=parts, fresh=ReadBarrier(parts.catch_up, 5.0))
+    return GatewayService(
+        identifier=anything,
+        submitter=anything,
+        actions=acts,
+        replica=anything,
+        store=anything,
+        payloads=anything,
+        health=dict,
+        metrics=lambda _form: b"",
+        until_applied=parts.until_applied,
+        limits=Limits(),
+        age_s=lambda: age_s,
+    )
+
+
+async def submitted(parts: Parts) -> d.SubmitReply:
+    return await a_door(parts).submit(d.SubmitRequest(process="echo", wait_ms=1000), 30.0)
+
+
+@pytest.mark.parametrize(
+    "refusal", [NotFound("no process echo"), StorageFull("full"), InMaintenance("closed")]
+)
+async def test_what_came_by_another_node_a_moment_ago_is_known_after_catching_up(
+    refusal: MoleculeError,
+) -> None:
+    """A process, or a key: who asks again would hear for certain that nothing was accepted."""
+    parts = Parts()
+    parts.refusals = [refusal]
+    reply = await submitted(parts)
+    assert reply.results[0].execution == "e1"
+    assert parts.said[:3] == ["submit", "read_behind", "submit"]
+
+
+async def test_what_was_accepted_is_told_although_nobody_may_wait_any_more() -> None:
+    reply = await submitted(Parts())
+    assert (reply.results[0].execution, reply.results[0].state) == ("e1", "ASSIGNED")
+
+
+async def test_a_copy_that_stays_behind_hides_nobody_that_was_accepted() -> None:
+    parts = Parts()
+    parts.is_behind = True
+    asked = d.SubmitRequest(process="echo", wait_ms=1000)
+    async with asyncio.timeout(10):
+        reply = await a_door(parts).submit(asked, 0.25)
+    assert reply.results[0].execution == "e1"
+
+
+async def test_a_failure_after_acceptance_is_never_definite() -> None:
+    parts = Parts()
+    parts.reading = Unavailable("its result lies on a voter that is down")
+    with pytest.raises(OutcomeUnknown):
+        await submitted(parts)
+
+
+async def test_a_read_tells_how_old_the_copy_is_and_a_fresh_one_is_not() -> None:
+    door = a_door(Parts(), age_s=1.25)
+    asked = d.ReadRequest(resource="execution", id="e1")
+    assert (await door.Read(asked, None)).age_ms == 1250
+    asked.fresh = True
+    assert (await door.Read(asked, None)).age_ms == 0
+
+
+async def test_without_any_leader_a_read_is_as_old_as_the_newest_entry() -> None:
+    parts = Parts()
+    parts.state.time_ms = wall_ms() - 60_000
+    reply = await a_door(parts, age_s=None).Read(d.ReadRequest(resource="execution"), None)
+    assert reply.age_ms >= 60_000
+
+
+@pytest.mark.parametrize("lost", [OutcomeUnknown("the link broke"), DeadlineExceeded("too late")])
+async def test_who_could_not_even_look_has_done_nothing(lost: MoleculeError) -> None:
+    """People pause, drain or decide behind it, and were told that it may have happened."""
+
+    async def read_behind() -> None:
+        raise lost
+
+    with pytest.raises(NoLeader) as refused:
+        await ReadBarrier(read_behind, 5.0).catch_up()
+
+    assert refused.value.definite

@@ -1,0 +1,52 @@
+"""How a node process ends when its life breaks off: what a restart may mend is started again."""
+
+import pytest
+from structlog.testing import capture_logs
+
+from molecule.model.errors import DamagedData, DiskFailed, InvalidConfig, StorageFull
+from molecule.node import exit_policy
+
+
+def group(*errors: Exception) -> BaseExceptionGroup[BaseException]:
+    """As task groups wrap what ended them, one in the other."""
+    return BaseExceptionGroup("outer", [BaseExceptionGroup("inner", list(errors))])
+
+
+def test_a_disk_that_fails_while_the_node_runs_is_looked_at_by_the_next_life() -> None:
+    # Found by runs with faults: one sync that failed stopped the node until a person came.
+    assert not exit_policy.needs_operator("n1", group(DiskFailed("could not be synced")))
+
+
+def test_a_disk_that_fails_while_the_node_starts_may_be_well_again_too() -> None:
+    # No task group is there yet, so it comes alone.
+    assert not exit_policy.needs_operator("n1", DiskFailed("could not be read"))
+    assert exit_policy.needs_operator("n1", DamagedData("a flipped byte"))
+
+
+def test_what_is_wrong_at_every_start_is_said_as_it_is(capsys: pytest.CaptureFixture[str]) -> None:
+    errors = InvalidConfig("the certificate is of another node"), DamagedData("a flipped byte")
+    assert exit_policy.needs_operator("n1", group(*errors))
+
+    told = capsys.readouterr().err
+    assert told == (
+        "molecule: node n1 cannot run: the certificate is of another node\n"
+        "molecule: node n1 cannot run: a flipped byte\n"
+    )
+
+
+def test_anything_else_is_started_again() -> None:
+    assert not exit_policy.needs_operator("n1", group(InvalidConfig("a"), ValueError("b")))
+    assert not exit_policy.needs_operator("n1", group(DamagedData("a"), DiskFailed("b")))
+
+
+def test_a_full_disk_is_told_in_words_and_not_by_a_place_in_the_code() -> None:
+    with capture_logs() as lines:
+        exit_policy.log_failure(StorageFull("the disk of /data is full"))
+        exit_policy.log_failure(ValueError("a fault of ours"))
+
+    assert lines[0] == {
+        "event": "storage_failed",
+        "log_level": "error",
+        "reason": "the disk of /data is full",
+    }
+    assert (lines[1]["event"], "exc_info" in lines[1]) == ("node_failed", True)

@@ -1,0 +1,105 @@
+"""What `why` says of a timeline that is not whole; the answers themselves are in the scenarios."""
+
+from typing import Any
+
+import pytest
+
+from molecule.cluster.views import core_views
+from molecule.model.naming.ids import ExecutionId
+from molecule.model.runtime import reason_codes
+from molecule.model.runtime.execution_states import BETWEEN_STEPS, WaitReason
+from molecule.scheduler import execution_explanation
+from tests.unit.cluster.builders import Replica
+
+
+def a_line(kind: str, **facts: Any) -> dict[str, Any]:
+    place = {"index": 7, "at_ms": 0, "node": "n1", "token": 1, "attempt": 1}
+    return {**place, "kind": kind, "facts": facts}
+
+
+@pytest.mark.parametrize(
+    ("kinds", "told"),
+    [
+        (("accepted", "pending"), ""),
+        ((), "was purged"),
+        (("assigned", "pending"), "was purged"),
+        (("accepted", "truncated"), "were not kept"),
+    ],
+)
+def test_where_lines_were_purged_or_not_kept_the_answer_says_so(
+    kinds: tuple[str, ...], told: str
+) -> None:
+    replica = Replica()
+    replica.submit("e1")
+    view = core_views.execution_view(replica.state, replica.state.executions[ExecutionId("e1")])
+    lines = [a_line(kind) for kind in kinds]
+    said = execution_explanation.explain(view, lines, replica.state, blockers={}, leader="n1")[
+        "incomplete"
+    ]
+    assert told in said
+    assert bool(told) == bool(said)
+
+
+def test_a_worker_that_died_in_no_step_died_between_two() -> None:
+    replica = Replica()
+    replica.submit("e1")
+    view = core_views.execution_view(replica.state, replica.state.executions[ExecutionId("e1")])
+    died = a_line("quarantined", crashes=1, node="n1", step=BETWEEN_STEPS, evidence="SIGSEGV")
+    parked = {**view, "state": "QUARANTINED", "last_death": died["facts"]}
+    told = execution_explanation.explain(parked, [died], replica.state, blockers={}, leader="n1")[
+        "answers"
+    ]
+    (text,) = [one["text"] for one in told if one["question"] == "parked"]
+    assert "the last between steps on n1" in text
+
+
+@pytest.mark.parametrize(
+    ("kind", "reason", "repeats"),
+    [
+        ("waiting", "timer", False),
+        ("waiting", "breaker", False),
+        ("waiting", "retry", True),
+        ("waiting", "lease_expired", True),
+        ("pending", "worker_died", True),
+    ],
+)
+def test_who_rested_at_a_place_repeats_nothing(kind: str, reason: str, repeats: bool) -> None:
+    """Whoever asks "twice?" would look for a second letter that nobody sent."""
+    replica = Replica()
+    replica.submit("e1")
+    view = core_views.execution_view(replica.state, replica.state.executions[ExecutionId("e1")])
+    lines = [
+        a_line("accepted"),
+        a_line("assigned"),
+        a_line("checkpoint", sequence=1),
+        a_line(kind, reason=reason),
+        {**a_line("assigned"), "attempt": 2, "token": 2},
+        a_line("step", step="tell", duration_us=5),
+    ]
+    told = execution_explanation.explain(view, lines, replica.state, blockers={}, leader="n1")[
+        "answers"
+    ]
+    assert [one["question"] for one in told].count("repeated") == repeats
+
+
+def test_who_cancelled_it_is_told_also_when_it_undid_something_first() -> None:
+    replica = Replica()
+    replica.submit("e1")
+    view = core_views.execution_view(replica.state, replica.state.executions[ExecutionId("e1")])
+    lines = [
+        a_line("accepted"),
+        a_line("cancel", actor="user:anna"),
+        {**a_line("ended", reason="a second order"), "index": 9},
+    ]
+    said = execution_explanation.explain(
+        {**view, "state": "CANCELLED"}, lines, replica.state, blockers={}, leader="n1"
+    )
+    (text,) = [one["text"] for one in said["answers"] if one["question"] == "ended"]
+    assert text == "cancelled by user:anna: a second order"
+
+
+@pytest.mark.parametrize("reason", WaitReason)
+def test_why_it_waits_is_told_in_words_that_are_true_while_it_does(reason: WaitReason) -> None:
+    told = reason_codes.explain_wait(reason)
+    assert told != reason
+    assert not told.endswith("came")

@@ -1,0 +1,51 @@
+"""May a voter be lost, may a node be restarted: the two questions before touching a machine."""
+
+from molecule.scheduler import restart_safety
+from molecule.wire.v1 import commands_pb2 as wire
+from tests.unit.cluster.builders import Replica
+
+VOTERS = ("n1", "n2", "n3")
+
+
+def lose(replica: Replica, *names: str) -> None:
+    for name in names:
+        replica.say(report_node_death=wire.ReportNodeDeath(node=name, life="1"))
+
+
+def test_with_all_up_one_may_be_lost_and_each_may_restart() -> None:
+    replica = Replica(nodes=3)
+    replica.start("e1", "n2")
+    assert restart_safety.failure_tolerance(replica.state, VOTERS)[0] == 1
+    assert all(restart_safety.check_restart(replica.state, VOTERS, name).safe for name in VOTERS)
+    assert "it leads" in restart_safety.check_restart(replica.state, VOTERS, "n1").because
+    assert (
+        "1 executions that it holds"
+        in restart_safety.check_restart(replica.state, VOTERS, "n2").because
+    )
+
+
+def test_with_one_down_none_may_be_lost_and_the_reason_names_it() -> None:
+    replica = Replica(nodes=3)
+    lose(replica, "n3")
+    assert restart_safety.failure_tolerance(replica.state, VOTERS) == (
+        *(0, "n3 is down, and 2 of 3 voters are needed"),
+    )
+    verdict = restart_safety.check_restart(replica.state, VOTERS, "n2")
+    assert (verdict.safe, verdict.because[:10]) == (False, "n3 down, o")
+    assert restart_safety.check_restart(replica.state, VOTERS, "n3").safe, "it is down anyway"
+
+
+def test_a_single_voter_says_what_to_do() -> None:
+    replica = Replica(nodes=1)
+    assert restart_safety.failure_tolerance(replica.state, ["n1"]) == (
+        *(0, "there is only one voter: with three of them one may be lost"),
+    )
+    assert not restart_safety.check_restart(replica.state, ["n1"], "n1").safe
+
+
+def test_a_worker_node_may_restart_while_others_take_work() -> None:
+    replica = Replica(nodes=3)
+    assert restart_safety.check_restart(replica.state, ["n1"], "n3").safe
+    for name in ("n1", "n2"):
+        replica.say(drain_node=wire.DrainNode(node=name))
+    assert not restart_safety.check_restart(replica.state, ["n1"], "n3").safe
