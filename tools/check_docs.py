@@ -16,8 +16,8 @@ from tools.generated_sections import GENERATORS
 from tools.markdown_format import slug
 from tools.repository import ROOT, tracked
 
-BEGIN = re.compile(r"<!-- drawn: (.+?) -->\n")
-END = "<!-- end of drawing -->"
+BEGIN = re.compile(r"<!-- generated: (.+?) -->\n")
+END = "<!-- end of generated section -->"
 LINK = re.compile(r"(?<!!)\[[^\]]*\]\(([^)\s]+)\)|!\[[^\]]*\]\(([^)\s]+)\)")
 
 

@@ -72,14 +72,14 @@ def test_triggers_and_operations_are_listed_under_their_connector() -> None:
 
 
 def test_regenerating_replaces_the_text_between_the_markers() -> None:
-    page = f"# T\n<!-- drawn: x -->\nold\n{check_docs.END}\nrest"
+    page = f"# T\n<!-- generated: x -->\nold\n{check_docs.END}\nrest"
     fresh = check_docs.regenerate(page, {"x": lambda: "new"})
-    assert fresh == f"# T\n<!-- drawn: x -->\n\nnew\n\n{check_docs.END}\nrest"
+    assert fresh == f"# T\n<!-- generated: x -->\n\nnew\n\n{check_docs.END}\nrest"
     assert check_docs.regenerate(fresh, {"x": lambda: "new"}) == fresh
 
 
 @pytest.mark.parametrize(
-    "page", ["<!-- drawn: x -->\nno end", f"<!-- drawn: y -->\n{check_docs.END}"]
+    "page", ["<!-- generated: x -->\nno end", f"<!-- generated: y -->\n{check_docs.END}"]
 )
 def test_a_section_without_end_marker_or_generator_is_rejected(page: str) -> None:
     with pytest.raises(ValueError, match="unknown or has no end"):
