@@ -1,2 +1,2 @@
--- The tables that the processes find in the database `stock`.
+-- Schema of the `stock` database.
 CREATE TABLE reserved (number TEXT NOT NULL, article TEXT NOT NULL, pieces INTEGER NOT NULL);

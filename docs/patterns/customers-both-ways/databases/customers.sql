@@ -1,4 +1,4 @@
--- What the processes find in the database `customers`.
+-- Schema of the `customers` database.
 CREATE TABLE customers (
   number text PRIMARY KEY, name text NOT NULL, mail text NOT NULL, changed timestamptz NOT NULL DEFAULT now()
 );
@@ -11,7 +11,7 @@ BEGIN
 END $$;
 CREATE TRIGGER stamp_customer BEFORE UPDATE ON customers FOR EACH ROW EXECUTE FUNCTION stamp_customer();
 
--- Whoever changes a customer leaves a note, but for the synchronisation itself.
+-- Record every customer change, except those made by the synchronization itself.
 CREATE FUNCTION note_customer() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
   IF current_setting('application_name') <> 'customer-sync' THEN

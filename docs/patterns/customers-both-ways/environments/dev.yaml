@@ -4,6 +4,6 @@ connections:
   crm-key: {credential: "env:CRM_KEY"}
   customers: {url: "postgresql://molecule@shop.example.com/customers", tls: verify, password: "env:CUSTOMERS_PASSWORD"}
 triggers:
-  hear-changed-customer: on
+  receive-crm-change: on
   match-customer: on
-  tell-changed-customer: on
+  watch-db-changes: on

@@ -1,11 +1,11 @@
--- What the processes find in the database `stock`.
+-- Schema of the `stock` database.
 CREATE TABLE stock (article text PRIMARY KEY, pieces integer NOT NULL);
 CREATE TABLE reservations (
   number bigint GENERATED ALWAYS AS IDENTITY, article text NOT NULL, pieces integer NOT NULL
 );
 INSERT INTO stock VALUES ('A-1', 4);
 
--- Takes pieces out of the stock and notes it, or does nothing and says how many are left.
+-- Reserve the pieces if enough are in stock. Always returns the number of pieces left.
 CREATE FUNCTION reserve(wanted text, number_of integer) RETURNS TABLE (reservation bigint, "left" integer)
 LANGUAGE plpgsql AS $$
 BEGIN

@@ -1,5 +1,5 @@
 molecule: 1
-process: hand-out-tasks
+process: dispatch-tasks
 description: Start a separate execution for each task, without waiting for it.
 owner: people@example.com
 trigger: {type: manual}

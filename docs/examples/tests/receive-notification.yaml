@@ -1,4 +1,4 @@
-process: hear-partner
+process: receive-notification
 cases:
   - name: stores the partner's change
     input: {change: C7, article: A1, price: "9.50"}

@@ -1,4 +1,4 @@
-process: tell-price
+process: get-price
 cases:
   - name: returns the price
     input: [null]

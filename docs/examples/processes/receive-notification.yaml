@@ -1,6 +1,6 @@
 molecule: 1
-process: hear-partner
-description: Receive requests from tell-partner, accepting only recent ones signed with the shared key.
+process: receive-notification
+description: Receive requests from notify-partner, accepting only recent ones signed with the shared key.
 owner: shop@example.com
 trigger:
   type: http.listen

@@ -1,5 +1,5 @@
 molecule: 1
-process: call-somebody
+process: page-on-call
 description: Page the on-call team over two channels, and continue when one succeeds.
 owner: shop@example.com
 trigger: {type: manual}
@@ -12,4 +12,4 @@ steps:
         - {id: ring, type: http.request, connection: desk, method: PUT, path: "/calls/${alarm}", timeout: 10s}
       pager:
         - {id: page, type: http.request, connection: desk, method: PUT, path: "/pages/${alarm}", timeout: 10s}
-  - {id: told, type: log, message: "somebody knows of ${alarm}"}
+  - {id: paged, type: log, message: "paged the on-call team about ${alarm}"}

@@ -1,4 +1,4 @@
-process: tell-stock
+process: get-stock
 cases:
   - name: hides a brief outage from the caller
     input: [null]

@@ -1,4 +1,4 @@
-process: hand-out-tasks
+process: dispatch-tasks
 cases:
   - name: starts one execution per task
     input: [{number: "1", text: count}, {number: "2", text: pack}]

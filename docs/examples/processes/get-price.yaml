@@ -1,5 +1,5 @@
 molecule: 1
-process: tell-price
+process: get-price
 description: Return an article's price to an HTTP caller.
 owner: shop@example.com
 trigger: {type: http.listen, method: GET, path: "/prices/{article}"}

@@ -1,7 +1,7 @@
 molecule: 1
-process: hand-over-parcels
+process: queue-parcels
 description: Put packed parcels into queues for other processes to deliver.
 owner: shop@example.com
 trigger: {type: manual}
 steps:
-  - {id: hand, type: queue.put, queue: "${size}-parcels", key: customer}
+  - {id: enqueue, type: queue.put, queue: "${size}-parcels", key: customer}

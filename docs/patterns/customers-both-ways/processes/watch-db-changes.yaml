@@ -1,5 +1,5 @@
 molecule: 1
-process: tell-changed-customer
+process: watch-db-changes
 description: Queues each customer change recorded by the database, in order for each customer.
 owner: customers@example.com
 trigger: {type: sql.watch, connection: customers, table: customer_changes, key: id}

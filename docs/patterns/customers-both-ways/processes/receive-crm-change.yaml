@@ -1,5 +1,5 @@
 molecule: 1
-process: hear-changed-customer
+process: receive-crm-change
 description: >-
   Receives the CRM's signed webhook for a changed customer and queues the customer for synchronization. A customer created in the
   CRM has no number yet, so one is derived from its CRM ID.

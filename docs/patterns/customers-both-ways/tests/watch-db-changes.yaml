@@ -1,4 +1,4 @@
-process: tell-changed-customer
+process: watch-db-changes
 cases:
   - name: a changed customer is queued under its number
     input: {id: 12, number: "5"}

@@ -1,4 +1,4 @@
-process: call-somebody
+process: page-on-call
 cases:
   - name: succeeds if one channel works
     input: {alarm: "7"}

@@ -1,7 +1,7 @@
 molecule: 1
-process: tell-partner
+process: notify-partner
 description: Send a partner a signed notification that an article changed.
 owner: shop@example.com
 trigger: {type: manual}
 steps:
-  - {id: tell, type: http.request, connection: partner, method: PUT, path: /changes, timeout: 10s}
+  - {id: notify, type: http.request, connection: partner, method: PUT, path: /changes, timeout: 10s}

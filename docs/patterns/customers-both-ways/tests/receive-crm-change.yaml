@@ -1,4 +1,4 @@
-process: hear-changed-customer
+process: receive-crm-change
 cases:
   - name: a customer with a number is queued under that number
     input: {event: e1, id: "77", number: "5"}

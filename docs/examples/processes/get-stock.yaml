@@ -1,5 +1,5 @@
 molecule: 1
-process: tell-stock
+process: get-stock
 description: Proxy stock queries to a slow and unreliable service.
 owner: shop@example.com
 trigger: {type: http.listen, method: GET, path: "/stock/{article}"}
